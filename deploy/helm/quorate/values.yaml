@@ -4,6 +4,7 @@
 replicaCount: 3
 
 image:
+  # -- Your image: [build and name one](#the-image). The default is the name that `make package` uses, not a published image.
   repository: docker.io/library/quorate
   # -- Default: the version of the chart's application.
   tag: ""
