@@ -1,5 +1,5 @@
 //! Feature levels let releases with different formats and rules run in one cluster
-//! ([ADR 0034](../../docs/adr/0034-feature-levels.md)).
+//! (`docs/adr/releases.md`).
 
 use std::fmt;
 

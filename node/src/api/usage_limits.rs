@@ -1,5 +1,5 @@
 //! Limits how many open runs and stored bytes an organization has, in all shards together
-//! ([ADR 0051](../../../docs/adr/0051-limits-of-organizations.md)).
+//! (`docs/adr/limits.md`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! What a backup reads from the groups ([ADR 0047](../../../docs/adr/0047-backups-are-states-and-logs.md)).
+//! What a backup reads from the groups (`docs/adr/backup-and-recovery.md`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

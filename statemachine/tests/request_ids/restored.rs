@@ -1,4 +1,4 @@
-//! Request ids after a restore that has each shard as of another moment ([ADR 0048](../../../docs/adr/0048-request-ids-after-a-restore.md)).
+//! Request ids after a restore that has each shard as of another moment (`docs/adr/request-ids.md`).
 
 use std::rc::Rc;
 
