@@ -27,7 +27,7 @@ static BEARER: LazyLock<Bearer> = LazyLock::new(|| {
         organization: "demo".to_owned(),
         groups: Vec::new(),
         operator: false,
-        ttl: std::time::Duration::from_secs(86_400),
+        ttl: std::time::Duration::from_hours(24),
     };
     let token = issuer.token(&identity).expect("a token is issued");
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("the runtime starts");

@@ -1,4 +1,5 @@
 //! The fixture of the fuzz targets: the API over in-memory groups, with one published process and open runs.
+#![cfg(feature = "targets")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
