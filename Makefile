@@ -1,9 +1,9 @@
 # `make` lists the targets.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-.PHONY: help setup dev test lint bench bench-crowd bench-isolation bench-listeners bench-pages bench-restart faults faults-long \
+.PHONY: help setup dev test lint bench bench-crowd bench-isolation bench-listeners bench-pages bench-refusals bench-restart faults faults-long \
   faults-proof upgrade-proof failover week sim fuzz openai-proof scenario-gaps package test-kubernetes backup-proof \
-  pages-proof sign-in-proof mail-proof
+  pages-proof sign-in-proof mail-proof install-proof
 
 # The durations of `make week` and `make test-kubernetes` in seconds, unless LIMIT_S is set.
 WEEK_S := $(or $(LIMIT_S),600)
@@ -16,23 +16,30 @@ RUNS ?= 3
 help: ## List the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
 
-setup: ## Install the tools for building and testing
+setup: ## Install the tools for building
 	@scripts/setup
 
 dev: setup ## Build and start a server at http://127.0.0.1:8080/mcp (ARGS="--nodes 3 --data DIR")
 	@. scripts/env && cargo run --locked --profile quick --bin quorate -- dev $(ARGS)
 
-test: setup ## Run all checks and tests
+test: ## Install the tools for testing, and run all checks and tests
+	@scripts/setup --tests
 	@scripts/test
 
-lint: ## Run the quick checks: format, forbidden code, clippy
-	@. scripts/env && cargo fmt --all --check && scripts/purity && cargo clippy --workspace --all-targets --locked -- -D warnings
+lint: ## Run the quick checks: format, forbidden code, linters, clippy
+	@. scripts/env && cargo fmt --all --check && scripts/purity && scripts/lint && \
+	  cargo clippy --workspace --all-targets --locked -- -D warnings
 
 scenario-gaps: ## List the scenarios of the specification without a test
 	@scripts/scenario-gaps
 
 package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=)
-	@VERSION=$(VERSION) OUT=$(OUT) BINARY=$(BINARY) IMAGE=$(IMAGE) deploy/package/build
+	@$(if $(BINARY),,scripts/setup --package)
+	@VERSION="$(VERSION)" OUT="$(OUT)" BINARY="$(BINARY)" IMAGE="$(IMAGE)" deploy/package/build
+
+install-proof: ## Install from the package and with cargo, and run the README's example (ONLY=package or cargo, BINARY=)
+	@scripts/setup --package
+	@BINARY="$(BINARY)" scripts/install-proof $(ONLY)
 
 bench: setup ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
@@ -54,6 +61,10 @@ bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an over
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
 	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" crowd --seconds $(LIMIT_S) $(ARGS)
 
+bench-refusals: setup ## Check that refused writes do not get slower (ARGS="--count 100000")
+	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
+	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" refusals $(ARGS)
+
 bench-pages: setup ## Measure how fast the pages open with many open runs (ARGS="--open 100000")
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
 	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" pages $(ARGS)
@@ -70,7 +81,7 @@ faults-long: setup ## The same with a cluster for half an hour
 faults-proof: setup ## Check that the fault tests detect the bugs in load/bugs
 	@scripts/faults-proof
 
-upgrade-proof: setup ## Upgrade a loaded cluster to a next release and back, and check that no call fails
+upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
 	@scripts/upgrade-proof
 
 failover: setup ## Measure how long writes stop when a leader is killed, and compare with etcd
@@ -101,5 +112,5 @@ pages-proof: setup ## Use the pages with a real browser, as three people do (SCR
 sign-in-proof: setup ## Check access tokens and sign-in with a real OpenID provider, oidc-provider
 	@. scripts/env && cargo build --locked --bin quorate && clients/sign_in/run
 
-fuzz: ## Fuzz the parsers and the API (LIMIT_S=60; needs a nightly compiler and cargo-fuzz)
+fuzz: setup ## Fuzz the parsers and the API (LIMIT_S=60; needs a nightly compiler and cargo-fuzz)
 	@. scripts/env && scripts/fuzz $(LIMIT_S)

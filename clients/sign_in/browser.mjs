@@ -8,6 +8,8 @@ import { signInAtProvider } from "./provider_sign_in.mjs";
 
 const [executablePath, pages, screenshots] = process.argv.slice(2);
 const args = ["--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-sync"];
+// The provider's pages ask for fonts on the internet. The test stays on this machine.
+args.push("--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1");
 const browser = await chromium.launch({ executablePath, args });
 
 try {

@@ -106,14 +106,14 @@ fn find_documents(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The Python that `scripts/setup` installs with a YAML parser. The test is skipped without it, but fails in CI.
+/// The Python that `scripts/setup --tests` installs with a YAML parser. The test is skipped without it, but fails in CI.
 fn python() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let cache = set("QUORATE_CACHE")
         .or_else(|| Some(set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")))?.join("quorate")));
     let python = cache.unwrap_or_default().join("content-hash/bin/python");
     let ready = Command::new(&python).args(["-c", "import ruamel.yaml"]).output().is_ok_and(|out| out.status.success());
-    let problem = format!("{} does not exist or has no ruamel.yaml; run scripts/setup", python.display());
+    let problem = format!("{} does not exist or has no ruamel.yaml; run scripts/setup --tests", python.display());
     assert!(ready || std::env::var_os("CI").is_none(), "{problem}");
     if !ready {
         eprintln!("skipped: {problem}");

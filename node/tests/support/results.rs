@@ -27,9 +27,14 @@ pub fn ours() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../schemas")
 }
 
-/// The folder of the protocol's schemas. Prints a message if it does not exist.
+fn upstream_folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/upstream/schemas/core-2")
+}
+
+/// The folder of the protocol's schemas. If it does not exist, the calling test counts as skipped.
+#[allow(dead_code, reason = "shared with other tests")]
 pub fn upstream() -> Option<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/upstream/schemas/core-2");
+    let folder = upstream_folder();
     if folder.is_dir() {
         return Some(folder);
     }
@@ -61,7 +66,9 @@ fn load() -> Validators {
         let name = file.file_name().unwrap().to_string_lossy().into_owned();
         if let Some(tool) = name.strip_suffix(".result.json") {
             let mut all = vec![("our schema", validator(&read(&file)))];
-            if let Some(folder) = upstream() {
+            // No skip without the protocol's schemas: the test still checks its scenario, and our schema.
+            let folder = upstream_folder();
+            if folder.is_dir() {
                 let theirs = read(&folder.join("tools").join(&name));
                 all.push(("the protocol's schema", jsonschema::validator_for(&theirs).unwrap()));
             }

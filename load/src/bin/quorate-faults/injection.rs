@@ -26,7 +26,7 @@ pub(super) async fn run(options: &Options, nodes: usize, data: &Path) -> Result<
         testbed = Testbed::new(&options.binary, data, nodes);
         report.unavailable = faults::unavailable(&testbed);
         for (fault, why) in &report.unavailable {
-            println!("fault not available: {fault}: {why}");
+            println!("skipped: fault not available: {fault}: {why}");
         }
         faults.extend(Fault::ALL.into_iter().filter(|fault| !report.unavailable.contains_key(fault.name())));
         faults.retain(|fault| options.only.is_empty() || options.only.iter().any(|name| name == fault.name()));

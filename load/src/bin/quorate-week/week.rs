@@ -48,7 +48,7 @@ impl Week {
     pub(crate) async fn start(options: &Options, data: &Path) -> Result<Self, Error> {
         let (mut report, disks) = (Report::default(), Disks::new(data, NODES).map_err(|e| e.to_string()));
         if let Err(why) = &disks {
-            println!("fault not available: fill_a_disk: {why}");
+            println!("skipped: fault not available: fill_a_disk: {why}");
             report.unavailable.insert("fill_a_disk", why.clone());
         }
         let testbed = Testbed { disks, ..Testbed::shared() };

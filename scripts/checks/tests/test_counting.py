@@ -1,0 +1,87 @@
+"""Runs small tables of real commands through the runner of scripts/test."""
+
+import os
+import shlex
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+CHECKS = Path(__file__).resolve().parent.parent
+RUNNER = [sys.executable, CHECKS / "runner.py"]
+RUST_TESTS = """
+#[test] fn passes() { println!("nothing is skipped: all is here"); }
+#[test] fn skips() { eprintln!("skipped: no root"); eprintln!("skipped: no /proc"); }
+#[test] fn skips_in_a_thread() { std::thread::spawn(|| println!("skipped: no root")).join().unwrap(); }
+#[test] fn skips_and_fails() { eprintln!("skipped: no disk"); panic!(); }
+#[test] fn exits() { std::process::exit(3); }
+#[test] #[ignore] fn is_ignored() {}
+"""
+
+
+def run(table, *names):
+    return subprocess.run([*RUNNER, *names], input=table, capture_output=True, text=True, timeout=120, check=False)
+
+
+class Counting(unittest.TestCase):
+    def expect(self, table, counts, *names):
+        result = run(table, *names)
+        line = "{} passed, {} failed, {} skipped".format(*counts)
+        self.assertEqual(result.stdout.splitlines()[-1], line, result)
+        self.assertEqual(result.returncode, 1 if counts[1] else 0)
+        return result.stdout
+
+    def test_counts_of_one_check(self):
+        cargo = "echo 'test result: ok. {} passed; 0 failed; {} ignored; 0 measured'".format
+        for command, counts in {
+            "printf 'no newline \\377'": (1, 0, 0),
+            "false | cat": (0, 1, 0),
+            "false; true": (0, 1, 0),
+            "./no-such-program": (0, 1, 0),
+            "kill -KILL $$": (0, 1, 0),
+            "echo skipped: a >&2; echo skipped: b": (0, 0, 1),
+            "echo skipped: a; false": (0, 1, 0),
+            "echo clients: 6 passed, 0 failed": (6, 0, 0),
+            "echo clients: 6 passed, 0 failed; false": (6, 1, 0),
+            "echo clients: 4 passed, 2 failed; false": (4, 2, 0),
+            "echo clients: 4 passed, 2 failed": (4, 2, 0),
+            "echo skipped: a; echo clients: 6 passed, 0 failed": (5, 0, 1),
+            "echo skipped: a; echo tests: 5 passed, 0 failed, 1 skipped": (5, 0, 1),
+            f"{cargo(2, 1)}; {cargo(3, 0)}": (5, 0, 1),
+            cargo(0, 0): (0, 1, 0),
+        }.items():
+            with self.subTest(command):
+                self.expect(f"one 60 {command}", counts)
+
+    def test_checks_run_after_a_failure(self):
+        output = self.expect("a 60 false\nb 60 true\nc 60 echo skipped: no root", (1, 1, 1))
+        self.assertRegex(output, r"== b took \d+\.\d s")
+        self.assertIn("skipped in c: no root\nTo repeat the failed checks: scripts/test a\n", output)
+
+    def test_only_named_checks_run(self):
+        self.expect("a 60 true\nb 60 false\nc 60 true", (2, 0, 0), "a", "c")
+        unknown = run("a 60 true", "a", "b")
+        self.assertEqual((unknown.returncode, unknown.stdout), (2, ""))
+        self.assertIn("unknown check b; choose from a", unknown.stderr)
+
+    def test_a_time_out_fails_even_if_the_check_then_exits_with_0(self):
+        output = self.expect("a 1 trap 'wait; exit 0' TERM; sleep 200 & wait\nb 60 true", (1, 1, 0))
+        self.assertIn("stopped at its limit of 1 s", output)
+
+    def test_stopping_the_runner_ends_the_processes_of_the_check(self):
+        with subprocess.Popen(RUNNER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as runner:
+            runner.stdin.write("a 60 trap wait TERM; sh -c 'echo $$; exec sleep 200' & wait")
+            runner.stdin.close()
+            child = int(next(line for line in runner.stdout if line.strip().isdigit()))
+            runner.terminate()
+            self.assertNotEqual(runner.wait(60), 0)
+        self.assertRaises(ProcessLookupError, os.kill, child, 0)
+
+    def test_rust_tests(self):
+        for source, counts in {RUST_TESTS: (1, 2, 3), "does not compile": (0, 1, 0)}.items():
+            with self.subTest(source), tempfile.TemporaryDirectory() as folder:
+                Path(folder, "Cargo.toml").write_text('[package]\nname = "sample"\n[lib]\npath = "lib.rs"\n[workspace]')
+                Path(folder, "lib.rs").write_text(source)
+                nextest = shlex.join([sys.executable, str(CHECKS / "nextest.py")])
+                self.expect(f"rust 100 cd {shlex.quote(folder)}; CARGO_TARGET_DIR=target {nextest}", counts)
