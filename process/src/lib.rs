@@ -7,6 +7,7 @@ pub mod model;
 pub mod time;
 
 mod capabilities;
+mod deprecated;
 mod fields;
 mod issue_list;
 mod issues;
@@ -18,6 +19,8 @@ mod validate;
 mod yaml;
 
 pub use capabilities::ServerCapabilities;
+#[allow(deprecated, reason = "released names")]
+pub use deprecated::{CHECK, Offer, PARALLEL, person_valid, shown};
 pub use issue_list::{ISSUES_BYTES_MAX, ISSUES_MAX, IssueList, truncate_for_issue};
 pub use lookup::{CHECK_PROFILE, PARALLEL_PROFILE};
 pub use model::*;

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::model::{Assignee, EvidenceKind, Next, Process, Route, Step, StepIndex, StepKind, Target, Work};
+use crate::model::{
+    Assignee, Branch, DataPath, EvidenceKind, Next, Process, Route, Step, StepIndex, StepKind, Target, Work,
+};
+use crate::time::Span;
 
 /// The profile that a process with a `parallel:` step needs.
 pub const PARALLEL_PROFILE: &str = "parallel-1";
@@ -63,6 +66,19 @@ impl Process {
     pub fn find_route(&self, next: &Next, name: &str) -> Option<Target> {
         next.routes().iter().map(|route| route.to).find(|to| self.target_name(*to) == name)
     }
+
+    /// The steps of a parallel branch, in file order.
+    pub fn branch_steps(&self, branch: Branch) -> impl Iterator<Item = StepIndex> {
+        (0..self.steps.len()).filter(move |&index| self.steps[index].branch == Some(branch))
+    }
+
+    /// The path as it is written in a file, such as `inputs.owner`.
+    pub fn path_name(&self, path: &DataPath) -> String {
+        match path {
+            DataPath::Input(field) => format!("inputs.{field}"),
+            DataPath::Output { step, field } => format!("steps.{}.output.{field}", self.steps[*step].id),
+        }
+    }
 }
 
 impl Step {
@@ -99,6 +115,11 @@ impl Step {
         }
     }
 
+    /// The step is overdue when this time has passed since it became ready.
+    pub fn due(&self) -> Option<Span> {
+        if let StepKind::Approve { due, .. } = self.kind { due } else { self.work()?.due }
+    }
+
     /// Whether the step starts parallel branches.
     pub fn is_parallel(&self) -> bool {
         matches!(self.kind, StepKind::Parallel { .. })
@@ -125,6 +146,11 @@ impl Step {
 }
 
 impl Next {
+    /// The only target. `None` if the agent or person chooses a route.
+    pub fn single(&self) -> Option<Target> {
+        if let Self::One(target) = self { Some(*target) } else { None }
+    }
+
     /// The routes to choose from. Empty if there is a single target.
     pub fn routes(&self) -> &[Route] {
         if let Self::Choice(routes) = self { routes } else { &[] }

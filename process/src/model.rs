@@ -5,6 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
+#[allow(deprecated, reason = "released names")]
+pub use crate::deprecated::Shape;
 use crate::json::{Number, Object, Value};
 use crate::time::Span;
 
@@ -65,6 +67,7 @@ pub struct Fields {
     /// The declared fields in file order.
     pub declared: Vec<Field>,
     /// The declaration as written in the file, or `None` if the file has no such key (REQ-NULL).
+    #[doc(alias = "written")]
     pub source: Option<Object>,
 }
 
@@ -74,6 +77,7 @@ pub struct Field {
     /// The key under which callers send the value.
     pub name: String,
     /// Decides which values are valid.
+    #[doc(alias = "shape")]
     pub schema: ValueSchema,
 }
 

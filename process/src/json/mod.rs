@@ -12,6 +12,8 @@ mod text_size;
 mod value;
 mod write;
 
+#[allow(deprecated, reason = "released names")]
+pub use crate::deprecated::{Size, size};
 pub use number::Number;
 pub use object::Object;
 pub use parse::{DEPTH_MAX, ParseError, parse};

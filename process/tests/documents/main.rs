@@ -6,6 +6,7 @@ mod check;
 mod fixtures;
 mod hash;
 mod parallel;
+mod released_names;
 mod robustness;
 mod split;
 mod steps;
