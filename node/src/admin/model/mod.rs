@@ -45,6 +45,7 @@ pub struct TokenErrorBody {
 }
 
 #[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct ImportQuery {
     /// Name of the file's folder. It must be the name of the process. Omit it for a file without a folder.
@@ -52,6 +53,7 @@ pub struct ImportQuery {
 }
 
 #[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct PageQuery {
     /// The `next` value of the previous page.
@@ -264,6 +266,7 @@ pub struct LimitStatus {
 }
 
 #[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct AuditQuery {
     /// The first entries have this time or a later one (RFC 3339).

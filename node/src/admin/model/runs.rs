@@ -8,6 +8,7 @@ use super::ErrorDetails;
 
 /// Selects runs that match all given parameters. An empty parameter counts as omitted.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields, default)]
 pub struct RunQuery {
     /// Words of the inputs, such as `northwind 1049`. The last one may be incomplete.

@@ -55,6 +55,10 @@ async fn the_document_describes_every_route() {
             assert!(operation["summary"].is_string(), "{method} {path} has no summary");
             assert!(operation["responses"]["403"].is_object(), "{method} {path} does not document 403");
             let parameters = operation["parameters"].as_array().map_or(&[][..], Vec::as_slice);
+            for parameter in parameters {
+                let is_in_path = path.contains(&format!("{{{}}}", parameter["name"].as_str().unwrap()));
+                assert_eq!(parameter["in"] == "path", is_in_path, "{method} {path}: {parameter}");
+            }
             let takes_key = parameters.iter().any(|parameter| parameter["name"] == "Idempotency-Key");
             assert_eq!(takes_key, method != "get" && path != "/admin/v1/test/clock", "{method} {path}");
         }
