@@ -22,6 +22,8 @@ pub mod engine;
 #[cfg(feature = "http")]
 pub mod evaluator;
 pub(crate) mod fair_semaphore;
+#[cfg(all(feature = "http", feature = "rocks"))]
+mod format1;
 pub mod groups;
 #[cfg(feature = "http")]
 pub mod http;

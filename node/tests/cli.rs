@@ -10,6 +10,8 @@ mod auth;
 mod binary;
 #[path = "cli/debug.rs"]
 mod debug;
+#[path = "cli/examples.rs"]
+mod examples;
 #[path = "cli/limits.rs"]
 mod limits;
 #[path = "cli/login.rs"]
@@ -18,6 +20,8 @@ mod login;
 mod pages;
 #[path = "cli/people.rs"]
 mod people;
+#[path = "cli/released_names.rs"]
+mod released_names;
 #[path = "cli/reload.rs"]
 mod reload;
 #[path = "cli/serve.rs"]
@@ -171,8 +175,9 @@ fn data_folders_of_dev_are_private_and_keep_their_nodes() {
         assert!(status == 1 && error.contains("start with --nodes 3, or choose another folder"), "{error}");
     }
     mode(0o755);
-    let (status, _, error) = dev("3");
-    assert!(status == 1 && error.contains(&format!("chmod 700 {}", data.display())), "{error}");
+    let server = start(&data, &["--nodes", "3", "--test-clock"]);
+    assert!(server.log().contains("changed its mode from 755 to 700"), "{}", server.log());
+    assert_eq!(std::fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o700);
 }
 
 #[tokio::test(flavor = "multi_thread")]

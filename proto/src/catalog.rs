@@ -210,6 +210,7 @@ pub struct ImportDraft {
     pub org: String,
     /// The file as imported.
     pub source: String,
+    #[serde(with = "crate::stored_process")]
     pub process: Process,
     /// The body exactly as written.
     pub body: String,

@@ -3,8 +3,10 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The format that this build writes, and the only one it reads.
-const FORMAT: u8 = 2;
+/// The format that this build writes.
+pub const FORMAT: u8 = 2;
+/// The format of release 2b474ee. A node migrates its rows when it starts.
+pub const FORMAT_1: u8 = 1;
 
 /// Initial capacity of an encoded value, in bytes. Most rows and messages fit.
 const INITIAL_CAPACITY: usize = 256;
@@ -44,7 +46,16 @@ pub fn encoded_len<T: Serialize>(value: &T) -> usize {
 
 /// Decodes a value. Fails for another format and for trailing bytes.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    match decode_start(bytes)? {
+    decode_all(FORMAT, bytes)
+}
+
+/// Like [`decode`], for a value of format 1.
+pub fn decode_format_1<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+    decode_all(FORMAT_1, bytes)
+}
+
+fn decode_all<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Result<T, DecodeError> {
+    match decode_start(format, bytes)? {
         (value, []) => Ok(value),
         (_, left) => Err(DecodeError(format!("{} trailing bytes", left.len()))),
     }
@@ -52,13 +63,15 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
 
 /// Decodes only the first field of a struct, which releases with another definition of the struct can read, too.
 pub fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    decode_start(bytes).map(|(value, _)| value)
+    decode_start(FORMAT, bytes).map(|(value, _)| value)
 }
 
 /// Decodes a value, and returns the bytes after it.
-fn decode_start<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
+fn decode_start<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
     match bytes.split_first() {
-        Some((&FORMAT, rest)) => postcard::take_from_bytes(rest).map_err(|e| DecodeError(e.to_string())),
+        Some((first, rest)) if *first == format => {
+            postcard::take_from_bytes(rest).map_err(|e| DecodeError(e.to_string()))
+        }
         Some((other, _)) => Err(DecodeError(format!("this build cannot read format {other}"))),
         None => Err(DecodeError("no bytes".to_owned())),
     }

@@ -1,5 +1,7 @@
 //! Log entries.
 
+use std::ops::Range;
+
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +42,19 @@ pub enum Command {
     Shard(ShardCommand),
     /// For any group. Changes nothing: each replica computes a digest of its state as of this entry, to compare them.
     ComputeDigest,
+    /// For any group. Afterwards, `rows` are the only rows in `keys`. Only the migration from format 1 writes it.
+    ReplaceRows {
+        keys: Range<Vec<u8>>,
+        rows: Vec<StateRow>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateRow {
+    #[serde(with = "serde_bytes")]
+    pub key: Vec<u8>,
+    #[serde(with = "serde_bytes")]
+    pub value: Vec<u8>,
 }
 
 /// Names a Raft group.

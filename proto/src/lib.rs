@@ -15,6 +15,7 @@ pub mod refusal;
 pub mod reply;
 pub mod request;
 pub mod shard;
+pub mod stored_process;
 pub mod usage;
 
 pub use caller::*;

@@ -78,8 +78,17 @@ pub struct Claim {
     pub number: u64,
     /// Identity id of the holder.
     pub holder: String,
-    /// Number of the key that signs the token.
+    /// Number of the key that signs the token, and the bit [`Self::FORMAT_1`].
     pub key: u32,
     /// When the lease ends.
     pub expires: Timestamp,
+}
+
+impl Claim {
+    /// Marks a claim whose original token has format 1.
+    pub const FORMAT_1: u32 = 1 << 31;
+
+    pub fn signing_key(&self) -> u32 {
+        self.key & !Self::FORMAT_1
+    }
 }

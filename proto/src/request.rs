@@ -1,5 +1,5 @@
 //! Messages that ensure that at most one call takes effect with a request id, whichever shard executes it
-//! ([ADR 0012](../../docs/adr/0012-request-ids-over-all-shards.md)).
+//! (`docs/adr/request-ids.md`).
 
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,11 @@ pub struct Attempt {
     pub home: u16,
     /// The number that the home gave it.
     pub number: u64,
+}
+
+impl Attempt {
+    /// The number of all reservations from format 1, whose journals lack the real numbers. A home shard starts with 1.
+    pub const MIGRATED: u64 = 0;
 }
 
 /// A reserved request id: only this attempt can take effect, and only in the shard `target`.

@@ -91,6 +91,7 @@ pub struct InstallVersion {
     pub escalations: String,
     /// The organization's operator group. It is notified of overdue steps (DUE-NOTIFY).
     pub operators: String,
+    #[serde(with = "crate::stored_process")]
     pub process: Process,
     /// The document's body exactly as written.
     pub body: String,
@@ -270,6 +271,7 @@ pub struct Submission {
 /// One item of evidence, with the result of the proposer's check (FILE-VERIFY).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
+    #[serde(with = "crate::stored_process")]
     pub kind: EvidenceKind,
     /// File id, URL or document number, as sent.
     pub reference: String,

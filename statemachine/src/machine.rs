@@ -1,13 +1,15 @@
 //! The state machine that all groups of a node share.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_proto::{Command, Entry, FeatureLevels, Outcome, Reply};
+use quorate_proto::{Command, Entry, FeatureLevels, Outcome, Reply, StateRow};
 
 use crate::catalog;
 use crate::shard;
 use crate::shard::Definitions;
-use crate::store::{Fatal, Store};
+use crate::store::{Fatal, ShardCache, Store};
 
 /// Applies entries. Its fields influence no outcome.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +37,24 @@ impl Machine {
             }
             // The replica computes the digest itself, after this entry.
             Command::ComputeDigest => Ok(Ok(Reply::Done)),
+            Command::ReplaceRows { keys, rows } => replace_rows(store, keys, rows).map(|()| Ok(Reply::Done)),
         }
     }
+}
+
+/// Writes only the rows that differ.
+fn replace_rows(store: &mut dyn Store, keys: &Range<Vec<u8>>, rows: &[StateRow]) -> Result<(), Fatal> {
+    let mut before: BTreeMap<_, _> = store.scan(keys.clone(), false, usize::MAX)?.into_iter().collect();
+    for StateRow { key, value } in rows {
+        if before.remove(key).as_ref() != Some(value) {
+            store.put(key.clone(), value.clone());
+        }
+    }
+    for key in before.into_keys() {
+        store.delete(key);
+    }
+    if let Some(cache) = store.cache() {
+        *cache = ShardCache::default();
+    }
+    Ok(())
 }

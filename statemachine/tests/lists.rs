@@ -258,7 +258,9 @@ fn a_run_keeps_its_version() {
     // The content of an installed version never changes.
     let ShardCommand::InstallVersion(mut changed) = (match w.log[0].command.clone() {
         quorate_proto::Command::Shard(command) => command,
-        quorate_proto::Command::Catalog(_) | quorate_proto::Command::ComputeDigest => panic!(),
+        quorate_proto::Command::Catalog(_)
+        | quorate_proto::Command::ComputeDigest
+        | quorate_proto::Command::ReplaceRows { .. } => panic!(),
     }) else {
         panic!()
     };

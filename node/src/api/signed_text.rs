@@ -13,8 +13,11 @@ use crate::groups::Groups;
 
 /// Signs `payload` and `context`. The context is not part of the text, and must be the same for [`Api::verify`].
 pub(crate) fn sign<T: Serialize>(key: &Key, usage: KeyUse, context: &[u8], payload: &T) -> String {
-    let mut bytes = key.id.to_be_bytes().to_vec();
-    bytes.extend(codec::encode(payload));
+    sign_encoded(key, usage, context, &codec::encode(payload))
+}
+
+pub(super) fn sign_encoded(key: &Key, usage: KeyUse, context: &[u8], payload: &[u8]) -> String {
+    let bytes = [&key.id.to_be_bytes(), payload].concat();
     let mac = key.sign(usage, &[context, &bytes]);
     format!("v1.{}.{}", URL_SAFE_NO_PAD.encode(bytes), URL_SAFE_NO_PAD.encode(mac))
 }
@@ -48,7 +51,8 @@ impl SignedText {
 
     /// The payload without verifying the signature. Anyone can have made it.
     pub(crate) fn unverified<T: DeserializeOwned>(&self) -> Option<T> {
-        codec::decode(self.bytes.get(4..)?).ok()
+        let payload = self.bytes.get(4..)?;
+        codec::decode(payload).or_else(|_| codec::decode_format_1(payload)).ok()
     }
 }
 

@@ -2,7 +2,7 @@
 //! returns the same token.
 
 use quorate_proto::shard::Token;
-use quorate_proto::{Caller, CallerKind, Claim, Refusal, RunId};
+use quorate_proto::{Caller, CallerKind, Claim, Refusal, RunId, codec};
 
 use super::call::Call;
 use super::envelope::invalid;
@@ -12,7 +12,11 @@ use crate::groups::Groups;
 
 pub(crate) fn create(key: &Key, org: &str, claim: &Claim) -> String {
     let token = Token { run: claim.run, step: claim.step, number: claim.number, holder: claim.holder.clone() };
-    signed_text::sign(key, KeyUse::TOKEN, org.as_bytes(), &token)
+    let mut payload = codec::encode(&token);
+    if claim.key & Claim::FORMAT_1 != 0 {
+        payload[0] = codec::FORMAT_1;
+    }
+    signed_text::sign_encoded(key, KeyUse::TOKEN, org.as_bytes(), &payload)
 }
 
 /// Only the caller who made the claim may use its token (TOKEN-OTHER).

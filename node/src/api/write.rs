@@ -131,8 +131,8 @@ impl<G: Groups> Api<G> {
     }
 
     async fn token(&self, org: &str, claim: &Claim) -> Result<String, Refusal> {
-        let key = self.find_key(claim.key).await?;
-        self.check_withdrawn(claim.key, KeyUse::TOKEN)?;
+        let key = self.find_key(claim.signing_key()).await?;
+        self.check_withdrawn(claim.signing_key(), KeyUse::TOKEN)?;
         let key = key.ok_or_else(|| retry("this node does not know the token's key yet"))?;
         Ok(token::create(&key, org, claim))
     }

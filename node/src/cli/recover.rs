@@ -36,7 +36,7 @@ pub(super) struct Recover {
     #[arg(long, value_name = "DIR")]
     from: Vec<PathBuf>,
     /// Create the new cluster. Never start another node of the old cluster again
-    #[arg(long)]
+    #[arg(long, alias = "yes-lose-what-only-others-had")]
     accept_data_loss: bool,
 }
 
@@ -107,6 +107,11 @@ impl DataFolder {
             EngineError::Closed | EngineError::Failed(_) => error.into(),
         });
         let engine: Arc<dyn Engine> = Arc::new(engine?);
+        ensure!(
+            !crate::format1::needs_migration(engine.as_ref())?,
+            "{} has data format 1; start a node on it once, so that it is migrated, and stop it again",
+            data.display()
+        );
         let identity = bootstrap::load_identity(engine.as_ref())?;
         let identity =
             identity.with_context(|| format!("{} does not belong to a node of a cluster", data.display()))?;
@@ -119,7 +124,7 @@ fn stored_groups(folders: &[DataFolder]) -> anyhow::Result<BTreeMap<GroupId, Sto
     for group in folders.iter().flat_map(|folder| folder.replicas.keys().copied()) {
         let replicas = folders.iter().filter_map(|folder| Some((folder, folder.replicas.get(&group)?.as_ref()?)));
         // Of equal replicas, the last one wins. The one in the first folder needs no copy.
-        let best = replicas.rev().max_by_key(|(_, replica)| replica.last);
+        let best = replicas.rev().max_by_key(|(_, replica)| (replica.last.0, replica.last_leader, replica.last.1));
         let voters = best.map(|(_, replica)| replica.voters.clone()).unwrap_or_default();
         groups.insert(group, StoredGroup { voters, best });
     }

@@ -13,6 +13,8 @@
 //! | meta | group, `a` | last applied log id, membership, generation |
 //! | meta | group, `c` | why the state differs from the majority's ([`crate::raft`]) |
 //! | meta | group, `d` | end of the log of a replica that moved to another node, after its rows were deleted |
+//! | meta | group, `1` | the unapplied log of a replica that waits for its migration from format 1 |
+//! | meta | group, `m` | rank of the log before that migration |
 //!
 //! All numbers are big-endian. A group has two bytes: 0 for the catalog, k + 1 for shard k. An index has eight bytes, a
 //! generation four. A snapshot is written as a new generation, which then replaces the old one in one batch.
@@ -45,6 +47,9 @@ pub enum MetaKey {
     Corrupt(GroupId),
     /// The replica moved to another node, and its rows were deleted.
     DeletedLog(GroupId),
+    PendingMigration(GroupId),
+    /// A candidate whose log ends before this id gets no vote.
+    MigratedLog(GroupId),
 }
 
 impl MetaKey {
@@ -59,6 +64,8 @@ impl MetaKey {
             Self::Applied(group) => (group_bytes(group), b'a'),
             Self::Corrupt(group) => (group_bytes(group), b'c'),
             Self::DeletedLog(group) => (group_bytes(group), b'd'),
+            Self::PendingMigration(group) => (group_bytes(group), b'1'),
+            Self::MigratedLog(group) => (group_bytes(group), b'm'),
         };
         vec![group[0], group[1], tag]
     }

@@ -65,6 +65,8 @@ pub(super) struct Group {
     pub(super) incoming_snapshot: IncomingSnapshot,
     /// Last log id of the log that was deleted with an earlier replica on this node.
     pub(super) deleted_log: Mutex<Option<LogId>>,
+    /// The same for the log that the migration from format 1 has replaced.
+    pub(super) migrated_log: Option<LogId>,
     pub(super) purge_policy: PurgePolicy,
     pub(super) last_purge: Mutex<LastPurge>,
     /// Held while this replica transfers its leadership.

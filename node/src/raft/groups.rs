@@ -286,7 +286,7 @@ fn prepare_for_low_space(command: &mut Command) -> bool {
             write.set_capacity(Capacity::LowSpace);
             true
         }
-        Command::Shard(_) | Command::Catalog(_) | Command::ComputeDigest => true,
+        Command::Shard(_) | Command::Catalog(_) | Command::ComputeDigest | Command::ReplaceRows { .. } => true,
     }
 }
 

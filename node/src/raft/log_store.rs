@@ -1,7 +1,4 @@
 //! The log of a group for openraft: entries and the vote in the engine.
-//!
-//! The value of an entry starts with a CRC-32C of its key and content (four bytes, little-endian). It includes the key,
-//! so that it detects an entry under a wrong index, too.
 
 use std::fmt::Debug;
 use std::io;
@@ -16,6 +13,7 @@ use openraft::{LogState, OptionalSend, RaftLogReader};
 use quorate_proto::{GroupId, codec};
 
 use super::log_cache::LogCache;
+use super::stored;
 use super::type_config::{LogEntry, LogId, TypeConfig, Vote, name};
 use crate::engine::keys::{self, MetaKey};
 use crate::engine::{Batch, Engine, Row, Table, flush};
@@ -82,26 +80,13 @@ fn invalid_data(message: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
-pub(super) fn encode_entry(group: GroupId, entry: &LogEntry) -> Row {
-    let key = keys::log(group, entry.index());
-    let content = codec::encode(entry);
-    let mut value = checksum(&key, &content).to_vec();
-    value.extend(content);
-    (key, value)
-}
-
-fn decode_entry(group: GroupId, (key, value): &Row) -> io::Result<LogEntry> {
-    let index = keys::log_index(key).map_or_else(|| "?".to_owned(), |index| index.to_string());
-    let damaged = |why: &str| invalid_data(format!("log entry {index} of {} is damaged: {why}", name(group)));
-    let (sum, content) = value.split_at_checked(4).ok_or_else(|| damaged("it has no checksum"))?;
-    if sum != checksum(key, content) {
-        return Err(damaged("its checksum does not match"));
-    }
-    codec::decode(content).map_err(|e| damaged(&e.0))
-}
-
-fn checksum(key: &[u8], content: &[u8]) -> [u8; 4] {
-    crc32c::crc32c_append(crc32c::crc32c(key), content).to_le_bytes()
+fn decode_entry(group: GroupId, row: &Row) -> io::Result<LogEntry> {
+    let damaged = |why: &str| {
+        let index = keys::log_index(&row.0).map_or_else(|| "?".to_owned(), |index| index.to_string());
+        invalid_data(format!("log entry {index} of {} is damaged: {why}", name(group)))
+    };
+    let content = stored::entry_content(row).map_err(damaged)?;
+    codec::decode::<stored::LogEntry>(content).map(Into::into).map_err(|e| damaged(&e.0))
 }
 
 /// The first index of a range, and the one after the last.
@@ -174,7 +159,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        self.meta(MetaKey::Vote(self.group))
+        Ok(self.meta::<stored::Vote>(MetaKey::Vote(self.group))?.map(Into::into))
     }
 }
 
@@ -182,7 +167,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
-        let last_purged_log_id: Option<LogId> = self.meta(MetaKey::Purged(self.group))?;
+        let last_purged_log_id = self.meta::<stored::LogId>(MetaKey::Purged(self.group))?.map(LogId::from);
         let last_log_id = self.last_entry()?.max(last_purged_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
     }
@@ -193,7 +178,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let mut batch = Batch::default();
-        batch.put(Table::Meta, MetaKey::Vote(self.group).encode(), codec::encode(vote));
+        batch.put(Table::Meta, MetaKey::Vote(self.group).encode(), codec::encode(&stored::Vote::from(*vote)));
         self.engine.write(batch)?;
         Ok(flush(self.engine.as_ref()).await?)
     }
@@ -205,7 +190,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let (mut batch, mut appended) = (Batch::default(), Vec::new());
         for entry in entries {
-            let (key, value) = encode_entry(self.group, &entry);
+            let (key, value) = stored::LogEntry::from(&entry).to_row(self.group);
             appended.push((value.len(), entry));
             batch.put(Table::Log, key, value);
         }
@@ -237,7 +222,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             end = needed;
         }
         let mut batch = Batch::default();
-        batch.put(Table::Meta, MetaKey::Purged(self.group).encode(), codec::encode(&log_id));
+        batch.put(Table::Meta, MetaKey::Purged(self.group).encode(), codec::encode(&stored::LogId::from(log_id)));
         batch.delete_range(Table::Log, keys::log_range(self.group, 0, Some(end)));
         self.cache().purge(log_id.index());
         Ok(self.engine.write(batch)?)

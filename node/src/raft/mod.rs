@@ -20,6 +20,7 @@
 //! |---|---|
 //! | `open`, `groups`, `group` | Start; all groups of a node; one of them |
 //! | `type_config` | openraft's type configuration |
+//! | `stored` | The stored forms of openraft's types |
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
 //! | `state_machine`, `state_rows` | `RaftStateMachine` |
 //! | `snapshot`, `snapshot_sender` | Receiving and sending snapshots |
@@ -55,6 +56,7 @@ mod snapshot_sender;
 mod state_machine;
 mod state_rows;
 mod status;
+pub(crate) mod stored;
 #[cfg(all(test, not(madsim)))]
 mod tests;
 mod transport;
@@ -70,3 +72,8 @@ pub use recovery::{StoredReplica, copy_replica, force_single_voter, known_nodes,
 pub use restore::{GroupRestore, Restored, stored_state};
 pub use status::{NodeStats, Problems, ReplicaStats};
 pub use transport::{NoPeers, PeerCallError, Transport};
+#[cfg(all(feature = "http", feature = "rocks"))]
+pub(crate) use {
+    state_rows::StateRows,
+    type_config::{EncodedEntry, name as group_name},
+};

@@ -19,7 +19,7 @@ use super::groups::RaftGroups;
 use super::log_store::LogStore;
 use super::lost_entries::SenderMetrics;
 use super::network::NetworkFactory;
-use super::replica_cleanup::read_deleted_log;
+use super::replica_cleanup::read_log_end;
 use super::shared_read_index::SharedReadIndex;
 use super::snapshot::IncomingSnapshot;
 use super::state_machine::{GroupShared, StateMachineStore};
@@ -60,6 +60,8 @@ pub struct Options {
     pub purge_policy: PurgePolicy,
     /// The feature levels that this node supports.
     pub levels: FeatureLevels,
+    /// `false`: this node asks for no votes before [`RaftGroups::set_electable`].
+    pub electable: bool,
 }
 
 impl Options {
@@ -78,6 +80,7 @@ impl Options {
             snapshot_entries: SNAPSHOT_ENTRIES,
             purge_policy: PURGE_POLICY,
             levels: FeatureLevels::SUPPORTED,
+            electable: true,
         }
     }
 }
@@ -136,7 +139,7 @@ impl RaftGroups {
             config,
             purge_policy: options.purge_policy,
         };
-        let groups = try_join_all(ids.map(|id| open_group(&context, id))).await?;
+        let groups = try_join_all(ids.map(|id| open_group(&context, id, options.electable))).await?;
         try_join_all(groups.iter().map(|group| create_group(&options, store, group))).await?;
         let created = groups
             .iter()
@@ -194,7 +197,8 @@ impl RaftGroups {
         let total = catalog::shards(&state).map_err(|e| damaged(e.0))?.unwrap_or(0);
         for shard in self.shards().total..total {
             let initial_voters = catalog::initial_voters(&state, shard).map_err(|e| damaged(e.0))?.unwrap_or_default();
-            let group = open_group(&self.context, GroupId::Shard(shard)).await?;
+            let electable = self.group(GroupId::Catalog).is_ok_and(|catalog| catalog.is_electable());
+            let group = open_group(&self.context, GroupId::Shard(shard), electable).await?;
             if initial_voters.contains(&self.context.node) && !is_initialized(&group).await? {
                 let created = group.raft().initialize(initial_voters).await;
                 created.map_err(|e| damaged(format!("{} cannot be created: {e}", name(group.id))))?;
@@ -313,12 +317,13 @@ pub(super) async fn open_replica(
     Ok(Replica { raft, state_machine })
 }
 
-async fn open_group(context: &GroupContext, id: GroupId) -> Result<Group, OpenError> {
+async fn open_group(context: &GroupContext, id: GroupId, electable: bool) -> Result<Group, OpenError> {
     let bad = |why: String| OpenError::Damaged(format!("{} cannot start: {why}", name(id)));
     if let Some(why) = corruption(context.engine.as_ref(), id)? {
         return Err(bad(format!("{why}; {REPLACE}")));
     }
     let shared = Arc::new(GroupShared::default());
+    shared.unelectable.store(!electable, Ordering::Relaxed);
     let replica = open_replica(context, id, &shared).await.map_err(bad)?;
     let last_purge = LastPurge { at: Instant::now(), index: replica.applied_index() };
     let group = Group {
@@ -326,7 +331,8 @@ async fn open_group(context: &GroupContext, id: GroupId) -> Result<Group, OpenEr
         replica: RwLock::new(replica),
         shared,
         incoming_snapshot: IncomingSnapshot::default(),
-        deleted_log: Mutex::new(read_deleted_log(context.engine.as_ref(), id)?),
+        deleted_log: Mutex::new(read_log_end(context.engine.as_ref(), MetaKey::DeletedLog(id))?),
+        migrated_log: read_log_end(context.engine.as_ref(), MetaKey::MigratedLog(id))?,
         purge_policy: context.purge_policy,
         last_purge: Mutex::new(last_purge),
         transfer: tokio::sync::Mutex::default(),

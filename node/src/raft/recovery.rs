@@ -10,17 +10,18 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use openraft::storage::RaftLogStorage as _;
-use openraft::vote::RaftLeaderId as _;
 use openraft::{EntryPayload, RaftLogReader as _};
 use quorate_proto::{FeatureLevels, GroupId, codec};
 use quorate_statemachine::catalog::read::{NodeRow, nodes, placement, shards};
 use quorate_statemachine::store::Fatal;
 
 use super::consistency_check::corruption;
-use super::log_store::{LogStore, encode_entry};
+use super::log_store::LogStore;
 use super::open::{OpenError, StoreInfo};
+use super::replica_cleanup::read_log_end;
 use super::state_rows::{AppliedState, StateRows};
-use super::type_config::{LogEntry, LogId, TypeConfig, Vote, name};
+use super::stored::{self, LogEntry, Members, Payload, Vote};
+use super::type_config::{LogId, name};
 use crate::engine::keys::{self, MetaKey};
 use crate::engine::{Batch, Engine, EngineError, Table};
 
@@ -34,6 +35,8 @@ pub struct StoredReplica {
     pub voters: BTreeSet<u64>,
     /// Term and index of its last log entry.
     pub last: (u64, u64),
+    /// The leader of this entry. Within a term, it counts before the index.
+    pub last_leader: u64,
 }
 
 /// Reads the replicas of a stopped node. Includes the cluster's other groups, without a replica.
@@ -49,8 +52,16 @@ pub async fn stored_replicas(engine: &Arc<dyn Engine>) -> Result<BTreeMap<GroupI
         }
         let replica = match last_log_id(engine, group).await.map_err(damaged)? {
             Some(last) => {
-                let last = (last.committed_leader_id().term, last.index());
-                Some(StoredReplica { voters: voters(engine, group).await.map_err(damaged)?, last })
+                let stored::LogId { term, leader: last_leader, index } = last.into();
+                if term == 0 && read_log_end(engine.as_ref(), MetaKey::MigratedLog(group))?.is_some() {
+                    let why = "the node has only a part of the leader's migrated rows; use a copy of the folder from before the upgrade";
+                    return Err(damaged(why.to_owned()));
+                }
+                Some(StoredReplica {
+                    voters: voters(engine, group).await.map_err(damaged)?,
+                    last: (term, index),
+                    last_leader,
+                })
             }
             None => None,
         };
@@ -68,6 +79,7 @@ pub fn copy_replica(from: &dyn Engine, to: &dyn Engine, group: GroupId) -> Resul
         MetaKey::Applied(group),
         MetaKey::Corrupt(group),
         MetaKey::DeletedLog(group),
+        MetaKey::MigratedLog(group),
     ];
     let (log, state) = (keys::log_range(group, 0, None), keys::generations(group, 0, None));
     let mut deletions = Batch::default();
@@ -149,13 +161,15 @@ pub async fn force_single_voter(
         let vote = LogStore::new(Arc::clone(engine), group).read_vote().await.map_err(|e| damaged(e.to_string()))?;
         let last_term = last.as_ref().map_or(0, |last| last.committed_leader_id().term);
         let term = vote.map_or(0, |vote| vote.leader_id.term).max(last_term) + 1;
-        let leader: openraft::alias::LeaderIdOf<TypeConfig> = openraft::vote::RaftLeaderId::new(term, node);
-        let members = openraft::Membership::new_with_defaults(vec![BTreeSet::from([node])], []);
-        let log_id = LogId::new(leader.to_committed(), last.map_or(0, |last| last.index() + 1));
-        let entry = LogEntry { log_id, payload: EntryPayload::Membership(members) };
-        let (key, value) = encode_entry(group, &entry);
+        let members = Members { voters: vec![[node].into()], nodes: [node].into() };
+        let log_id = stored::LogId { term, leader: node, index: last.map_or(0, |last| last.index() + 1) };
+        let (key, value) = LogEntry { log_id, payload: Payload::Membership(members) }.to_row(group);
         batch.put(Table::Log, key, value);
-        batch.put(Table::Meta, MetaKey::Vote(group).encode(), codec::encode(&Vote::new(term, node)));
+        batch.put(
+            Table::Meta,
+            MetaKey::Vote(group).encode(),
+            codec::encode(&Vote { term, leader: node, committed: false }),
+        );
         batch.delete(Table::Meta, MetaKey::DeletedLog(group).encode());
     }
     Ok(())

@@ -27,6 +27,7 @@ use super::membership::ConfirmedMembers;
 use super::message::{LeaderRequest, LeaderResponse};
 use super::open::open_replica;
 use super::state_rows::AppliedState;
+use super::stored;
 use super::type_config::{LogId, TypeConfig, name};
 use crate::engine::keys::{self, MetaKey};
 use crate::engine::{Batch, Engine, EngineError, Table, flush};
@@ -83,8 +84,12 @@ impl RaftGroups {
         let last = log.get_log_state().await.map_err(|e| e.to_string())?.last_log_id;
         let deleted_log = last.max(applied).max(group.deleted_log());
         let mut batch = Batch::default();
-        batch.put(Table::Meta, MetaKey::Vote(group.id).encode(), codec::encode(&vote));
-        batch.put(Table::Meta, MetaKey::DeletedLog(group.id).encode(), codec::encode(&deleted_log));
+        batch.put(Table::Meta, MetaKey::Vote(group.id).encode(), codec::encode(&stored::Vote::from(vote)));
+        batch.put(
+            Table::Meta,
+            MetaKey::DeletedLog(group.id).encode(),
+            codec::encode(&deleted_log.map(stored::LogId::from)),
+        );
         batch.delete(Table::Meta, MetaKey::Purged(group.id).encode());
         batch.delete(Table::Meta, MetaKey::Applied(group.id).encode());
         batch.delete_range(Table::Log, keys::log_range(group.id, 0, None));
@@ -138,7 +143,7 @@ impl Group {
     /// Whether a candidate has all entries of the deleted log. Otherwise it gets no vote: this replica may have
     /// acknowledged the missing entries.
     pub(super) fn covers_deleted_log(&self, candidate: &VoteRequest<TypeConfig>) -> bool {
-        candidate.last_log_id >= self.deleted_log()
+        candidate.last_log_id >= self.deleted_log().max(self.migrated_log)
     }
 
     fn deleted_log(&self) -> Option<LogId> {
@@ -146,9 +151,10 @@ impl Group {
     }
 }
 
-/// The last log id of the log that was deleted with an earlier replica on this node.
-pub(super) fn read_deleted_log(engine: &dyn Engine, group: GroupId) -> Result<Option<LogId>, EngineError> {
-    let Some(bytes) = engine.get(Table::Meta, &MetaKey::DeletedLog(group).encode())? else { return Ok(None) };
-    codec::decode(&bytes)
-        .map_err(|e| EngineError::Failed(format!("the last deleted log id of {} is damaged: {e}", name(group))))
+/// Reads [`MetaKey::DeletedLog`] or [`MetaKey::MigratedLog`].
+pub(super) fn read_log_end(engine: &dyn Engine, key: MetaKey) -> Result<Option<LogId>, EngineError> {
+    let Some(bytes) = engine.get(Table::Meta, &key.encode())? else { return Ok(None) };
+    let end: Option<stored::LogId> =
+        codec::decode(&bytes).map_err(|e| EngineError::Failed(format!("the row {key:?} is damaged: {e}")))?;
+    Ok(end.map(Into::into))
 }

@@ -1,10 +1,9 @@
 //! Restores a group in an empty data folder: a state, and then the log entries after it
-//! ([ADR 0047](../../../docs/adr/0047-backups-are-states-and-logs.md)).
+//! (`docs/adr/backup-and-recovery.md`).
 
 use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
-use openraft::vote::RaftLeaderId as _;
 use quorate_proto::{Command, Entry, GroupId, codec};
 use quorate_statemachine::Machine;
 use quorate_statemachine::store::{Fatal, Overlay, ShardCache};
@@ -12,7 +11,8 @@ use quorate_statemachine::store::{Fatal, Overlay, ShardCache};
 use super::archive::ArchivedEntry;
 use super::snapshot::SnapshotWriter;
 use super::state_rows::{AppliedState, StateRows};
-use super::type_config::{LogId, Membership, TypeConfig};
+use super::stored;
+use super::type_config::Membership;
 use crate::engine::keys::MetaKey;
 use crate::engine::{Batch, Engine, EngineRead, Table};
 use crate::groups::GroupState;
@@ -127,10 +127,9 @@ impl Restored {
 
     /// Completes the group, with an empty log after its last entry. Call [`force_single_voter`](super::force_single_voter) next.
     pub fn finish(self) -> Result<(), Fatal> {
-        let leader: openraft::alias::LeaderIdOf<TypeConfig> = openraft::vote::RaftLeaderId::new(self.term, 0);
-        let last = LogId::new(leader.to_committed(), self.index);
+        let last = stored::LogId { term: self.term, leader: 0, index: self.index };
         let applied =
-            AppliedState { last_log_id: Some(last), membership: Membership::default(), generation: GENERATION };
+            AppliedState { last_log_id: Some(last.into()), membership: Membership::default(), generation: GENERATION };
         let mut batch = Batch::default();
         applied.write(&mut batch, self.group);
         batch.put(Table::Meta, MetaKey::Purged(self.group).encode(), codec::encode(&last));

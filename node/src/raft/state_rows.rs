@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use quorate_proto::{GroupId, codec};
 use quorate_statemachine::store::{Fatal, Read, Row};
-use serde::{Deserialize, Serialize};
 
+use super::stored;
 use super::type_config::{LogId, Membership, name};
 use crate::engine::keys::{self, MetaKey};
 use crate::engine::{Batch, EngineError, EngineRead, Table};
 
 /// Describes the current state. Each batch that changes the state contains it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AppliedState {
     pub(super) last_log_id: Option<LogId>,
     pub(super) membership: Membership,
@@ -22,11 +22,12 @@ pub(super) struct AppliedState {
 
 impl AppliedState {
     pub(super) fn read(engine: &dyn EngineRead, group: GroupId) -> Result<Self, Fatal> {
-        match engine.get(Table::Meta, &MetaKey::Applied(group).encode())? {
-            Some(bytes) => codec::decode(&bytes)
-                .map_err(|e| Fatal(format!("the last applied log id of {} is damaged: {e}", name(group)))),
-            None => Ok(Self::default()),
-        }
+        let Some(bytes) = engine.get(Table::Meta, &MetaKey::Applied(group).encode())? else {
+            return Ok(Self::default());
+        };
+        let stored::AppliedState { last_log_id, membership, generation } = codec::decode(&bytes)
+            .map_err(|e| Fatal(format!("the last applied log id of {} is damaged: {e}", name(group))))?;
+        Ok(Self { last_log_id: last_log_id.map(Into::into), membership: membership.into(), generation })
     }
 
     /// The index of the last applied entry.
@@ -35,7 +36,9 @@ impl AppliedState {
     }
 
     pub(super) fn write(&self, batch: &mut Batch, group: GroupId) {
-        batch.put(Table::Meta, MetaKey::Applied(group).encode(), codec::encode(self));
+        let (last_log_id, membership) = (self.last_log_id.map(Into::into), (&self.membership).into());
+        let row = stored::AppliedState { last_log_id, membership, generation: self.generation };
+        batch.put(Table::Meta, MetaKey::Applied(group).encode(), codec::encode(&row));
     }
 }
 
@@ -47,7 +50,7 @@ pub(crate) struct StateRows {
 }
 
 impl StateRows {
-    pub(super) fn new(engine: Arc<dyn EngineRead>, group: GroupId, generation: u32) -> Self {
+    pub(crate) fn new(engine: Arc<dyn EngineRead>, group: GroupId, generation: u32) -> Self {
         Self { engine, prefix: keys::state_prefix(group, generation) }
     }
 
@@ -62,7 +65,7 @@ impl StateRows {
     }
 
     /// Adds writes of the state machine to a batch. `None` deletes a key.
-    pub(super) fn write(&self, batch: &mut Batch, writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
+    pub(crate) fn write(&self, batch: &mut Batch, writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
         for (key, value) in writes {
             match value {
                 Some(value) => batch.put(Table::State, self.key(&key), value),

@@ -30,7 +30,7 @@ pub(crate) struct EncodedEntry {
 }
 
 impl EncodedEntry {
-    pub(super) fn new(entry: Entry) -> Self {
+    pub(crate) fn new(entry: Entry) -> Self {
         Self { bytes: codec::encode(&entry).into(), entry: Arc::new(entry) }
     }
 
@@ -69,7 +69,7 @@ pub(super) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, super::snapsh
 pub(super) type Raft = openraft::Raft<TypeConfig, super::state_machine::StateMachineStore>;
 
 /// The name of a group in messages.
-pub(super) fn name(group: GroupId) -> String {
+pub(crate) fn name(group: GroupId) -> String {
     match group {
         GroupId::Catalog => "the catalog group".to_owned(),
         GroupId::Shard(number) => format!("shard {number}"),

@@ -7,13 +7,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow};
 use tokio::sync::watch;
 
 use crate::cluster::control::free_bytes;
 use crate::config::HealthLimits;
 use crate::engine::rocks::Rocks;
 use crate::engine::{Engine, EngineError};
+use crate::format1;
 use crate::raft::OpenError;
 
 /// The store's folder in the data folder.
@@ -36,7 +37,29 @@ pub(super) async fn open(
     // After a crash, this can take long.
     let opened = tokio::task::spawn_blocking(move || Rocks::open(&store)).await;
     let opened = opened.context("the data folder: opening the store failed")?;
-    Ok(Arc::new(opened.map_err(explain)?))
+    let engine: Arc<dyn Engine> = Arc::new(opened.map_err(explain)?);
+    let (old, waiting_for) = (Arc::clone(&engine), waiting_for.clone());
+    let migration = tokio::task::spawn_blocking(move || {
+        format1::migrate(&old, &|progress| {
+            tracing::info!("{progress}");
+            waiting_for.send_replace(progress);
+        })
+    });
+    let mut interruption = CloseOnDrop(Some(Arc::clone(&engine)));
+    migration
+        .await?
+        .with_context(|| format!("cannot migrate {} from data format 1; the next start continues", data.display()))?;
+    interruption.0 = None;
+    Ok(engine)
+}
+
+/// Ends a migration if the node is told to stop.
+struct CloseOnDrop(Option<Arc<dyn Engine>>);
+
+impl Drop for CloseOnDrop {
+    fn drop(&mut self) {
+        drop(self.0.take().map(|engine| engine.close()));
+    }
 }
 
 /// Deletes the store in the data folder. A crash leaves all of it, or nothing that a later start would use.
@@ -55,28 +78,40 @@ fn remove_folder(folder: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Creates a data folder that other users of the machine cannot read. Makes an existing folder private if it has no `content`
-/// yet, and otherwise refuses one that others can open.
+/// Creates a data folder that other users of the machine cannot read, or makes an existing one private. `content` is the file or
+/// folder in it that shows that it is in use.
 pub(crate) fn private_folder(folder: &Path, content: &str) -> anyhow::Result<()> {
     let error = || format!("cannot create the data folder {}", folder.display());
     DirBuilder::new().recursive(true).mode(0o700).create(folder).with_context(error)?;
-    let metadata = std::fs::metadata(folder).with_context(error)?;
-    let mode = metadata.mode() & 0o777;
-    if mode | 0o700 == 0o700 {
-        return Ok(());
-    }
-    match std::fs::metadata(folder.join(content)) {
-        Err(_) => match std::fs::set_permissions(folder, Permissions::from_mode(0o700)) {
-            // A mounted volume can belong to another user. Then the store in it is private.
-            Err(e) if e.kind() != ErrorKind::PermissionDenied => Err(e).with_context(error),
-            Ok(()) | Err(_) => Ok(()),
-        },
-        Ok(content) if content.uid() != metadata.uid() => Ok(()),
-        Ok(_) => bail!(
-            "other users of this machine can open the data folder {0} (its mode is {mode:o}); run: chmod 700 {0}",
+    let content = folder.join(content);
+    let is_used = content.exists();
+    let result = match make_private(folder, is_used) {
+        // A mounted volume can belong to another user. Then its content is private.
+        Err(e) if e.kind() == ErrorKind::PermissionDenied && is_used => make_private(&content, is_used),
+        Err(e) if e.kind() == ErrorKind::PermissionDenied => Ok(()),
+        result => result,
+    };
+    result.with_context(|| {
+        format!(
+            "other users of this machine can open the data folder {0}; as its owner, run: chmod 700 {0}",
             folder.display()
-        ),
+        )
+    })
+}
+
+fn make_private(path: &Path, is_used: bool) -> std::io::Result<()> {
+    let mode = std::fs::metadata(path)?.mode() & 0o777;
+    let private = mode & 0o700;
+    if mode != private {
+        std::fs::set_permissions(path, Permissions::from_mode(private))?;
+        if is_used {
+            tracing::warn!(
+                "other users of this machine could open {}; changed its mode from {mode:o} to {private:o}",
+                path.display()
+            );
+        }
     }
+    Ok(())
 }
 
 /// Adds instructions for the operator to an error of the data folder.
@@ -132,10 +167,8 @@ mod tests {
         assert_eq!(std::fs::metadata(data.join(STORE)).unwrap().mode() & 0o777, 0o700);
         for loose in [0o755, 0o750, 0o701] {
             set_mode(loose);
-            let error = private_folder(&data, STORE).unwrap_err().to_string();
-            assert!(error.contains(&format!("run: chmod 700 {}", data.display())), "{error}");
+            private_folder(&data, STORE).unwrap();
+            assert_eq!(mode(), 0o700);
         }
-        set_mode(0o700);
-        private_folder(&data, STORE).unwrap();
     }
 }

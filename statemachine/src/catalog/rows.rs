@@ -56,6 +56,7 @@ pub struct VersionRow {
     pub number: u32,
     /// Content hash in lower-case hex.
     pub hash: String,
+    #[serde(with = "quorate_proto::stored_process")]
     pub process: Process,
     /// The document's body exactly as written.
     pub body: String,

@@ -24,7 +24,7 @@ use crate::store::{Fatal, Read, Row};
 const PART_BYTES: u64 = 1 << 20;
 
 /// Adds an entry for a journal row to the audit log.
-pub(super) fn add_to_log(
+pub fn add_to_log(
     store: &dyn Read,
     org: &str,
     at: Timestamp,

@@ -17,7 +17,7 @@ pub const INCOMPLETE_FILE_TTL: Span = Span(3_600_000);
 pub const CHUNKS_DELETED_PER_ENTRY_MAX: u32 = 64;
 
 /// Stores a chunk. A complete file never changes.
-pub(super) fn store_chunk(
+pub fn store_chunk(
     store: &mut dyn Store,
     (file, index): (FileId, u32),
     bytes: &[u8],

@@ -195,6 +195,7 @@ pub struct WorkRecord {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvidenceRecord {
+    #[serde(with = "quorate_proto::stored_process")]
     pub kind: EvidenceKind,
     /// File id, URL or document number.
     pub reference: String,

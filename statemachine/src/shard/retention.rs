@@ -1,5 +1,5 @@
 //! Deletes ended runs and unused files, a little with each entry
-//! ([ADR 0046](../../../docs/adr/0046-deleted-runs.md)).
+//! (`docs/adr/audit-and-retention.md`).
 //!
 //! A run is deleted in three steps. The node that leads the shard proposes them, and continues after a failure:
 //!
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::{Notification, ReservedRequest};
-use quorate_proto::{FileId, RunId, Usage, codec};
+use quorate_proto::{Attempt, FileId, RunId, Usage, codec};
 
 use super::audit::{cited_files, submitted_work};
 use super::event::JournalRow;
@@ -97,7 +97,8 @@ fn delete_index_rows(store: &mut dyn Store, run: RunId, org: &str, row: &Journal
 pub(super) fn release_requests(store: &mut dyn Store, requests: &[ReservedRequest]) -> Result<(), Fatal> {
     for ReservedRequest { org, request, attempt } in requests {
         let row = read::request(store, org, request)?;
-        if matches!(row, Some(RequestRow::Reserved { reservation, .. }) if reservation.attempt == *attempt) {
+        let is_same = |reserved: Attempt| reserved == *attempt || reserved.number == Attempt::MIGRATED;
+        if matches!(row, Some(RequestRow::Reserved { reservation, .. }) if is_same(reservation.attempt)) {
             store.delete(Key::Request { org: org.clone(), id: request.clone() }.encode());
             request::refuse_attempts_up_to(store, *attempt)?;
         }

@@ -25,6 +25,7 @@ pub struct InstalledVersion {
 /// The content of an installed version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Definition {
+    #[serde(with = "quorate_proto::stored_process")]
     pub process: Process,
     /// The document's body exactly as written.
     pub body: String,

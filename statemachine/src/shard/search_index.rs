@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::{Caller, RunId, RunsKey};
+use quorate_proto::{RunId, RunsKey};
 
 use super::change::WriteBatch;
 use super::data;
@@ -87,25 +87,21 @@ pub fn word_rows(org: &str, place: RunsKey, inputs: &Object) -> impl Iterator<It
     })
 }
 
-/// A person as the search knows them: by e-mail address, or by identity id if the address is not known.
-fn name(caller: &Caller) -> String {
-    caller.person.as_deref().unwrap_or(&caller.id).to_ascii_lowercase()
-}
-
-/// Adds the rows for a person who acts on a run. Only the first people are found.
-pub(super) fn add_person(
+/// Adds the rows for a person who acts on a run. `person` is the e-mail address, or the identity id if the address is not known.
+/// Only the first people are found.
+pub fn add_person(
     store: &dyn Read,
-    caller: &Caller,
+    (org, person): (&str, &str),
     place: RunsKey,
     writes: &mut WriteBatch,
 ) -> Result<(), Fatal> {
-    let (run, person) = (place.run, name(caller));
+    let (run, person) = (place.run, person.to_ascii_lowercase());
     let key = Key::Participant { run, person: person.clone() };
     if store.get(&key.encode())?.is_none()
         && store.scan(participants(run), false, PEOPLE_PER_RUN_MAX)?.len() < PEOPLE_PER_RUN_MAX
     {
         writes.put(&key, Vec::new());
-        writes.put(&Key::RunList { org: caller.org.clone(), facet: Facet::Person(person), place }, Vec::new());
+        writes.put(&Key::RunList { org: org.to_owned(), facet: Facet::Person(person), place }, Vec::new());
     }
     Ok(())
 }

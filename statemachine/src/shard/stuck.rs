@@ -109,7 +109,7 @@ fn failure(event: &Event, position: u32) -> Option<Failures> {
 const REFUSED: Failures = Failures { leases_ended: 0, refused: 1 };
 
 /// Counts a refused submission of an agent.
-pub(super) fn count_refusal(store: &mut dyn Store, head: &Head, step: (u32, &StepHead)) -> Result<(), Fatal> {
+pub fn count_refusal(store: &mut dyn Store, head: &Head, step: (u32, &StepHead)) -> Result<(), Fatal> {
     if step.1.claim.is_some() {
         let key = failures_key(head, step);
         let counted = read::row::<Failures>(store, &key)?.unwrap_or_default();

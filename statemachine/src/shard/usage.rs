@@ -30,7 +30,7 @@ pub fn all(store: &dyn Read) -> Result<Vec<(String, Usage)>, Fatal> {
 }
 
 /// Counts a change: something that used `before` now uses `after`. Call it once for each batch.
-pub(super) fn update(
+pub fn update(
     store: &dyn Read,
     writes: &mut WriteBatch,
     org: &str,

@@ -338,7 +338,8 @@ impl Driver {
             quorate_proto::Command::Shard(ShardCommand::InstallVersion(install)) => Some(install),
             quorate_proto::Command::Shard(_)
             | quorate_proto::Command::Catalog(_)
-            | quorate_proto::Command::ComputeDigest => None,
+            | quorate_proto::Command::ComputeDigest
+            | quorate_proto::Command::ReplaceRows { .. } => None,
         });
         let mut install = installed.take(3).nth(process % 3).unwrap().clone();
         if changed {

@@ -129,7 +129,8 @@ impl<'a> Call<'a> {
         change.write = Some(WriteInfo { request: request.clone(), reserved: self.reserved, client, snapshot });
         let mut writes = change.finish(&caller.id)?;
         if caller.kind == CallerKind::Human {
-            search_index::add_person(self.store, caller, place, &mut writes)?;
+            let person = caller.person.as_ref().unwrap_or(&caller.id);
+            search_index::add_person(self.store, (&caller.org, person), place, &mut writes)?;
         }
         if caller.kind == CallerKind::Human || matches!(action, Action::StartRun { .. }) {
             audit::add_to_log(self.store, &caller.org, self.at, (run, revision), &mut writes)?;

@@ -1,0 +1,138 @@
+//! Guards the types that are stored or sent between nodes.
+//!
+//! postcard writes no names: the positions of fields and variants are the format. So this test describes each struct and each
+//! variant in one line, and compares the lines with those of the releases.
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test that reads the sources")]
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use quote::ToTokens;
+use syn::{Attribute, Fields, Item};
+
+/// All types in these places count if they derive `Deserialize`, or have numbers for use in keys.
+const SOURCES: [&str; 11] = [
+    "process/src/time.rs",
+    "proto/src",
+    "statemachine/src",
+    "node/src/api",
+    "node/src/auth/sign_in.rs",
+    "node/src/backup",
+    "node/src/cluster/bootstrap",
+    "node/src/format1",
+    "node/src/groups.rs",
+    "node/src/raft",
+    "node/src/web/sign_in.rs",
+];
+const UNRELEASED: &str = "proto/tests/unreleased_types.txt";
+
+fn in_repository(path: &str) -> PathBuf {
+    Path::new("..").join(path)
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> {
+    folder.read_dir().unwrap().map(|entry| entry.unwrap().path())
+}
+
+fn read(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
+}
+
+fn text(tokens: &impl ToTokens) -> String {
+    tokens.to_token_stream().to_string().replace(' ', "")
+}
+
+/// The attributes that change the bytes. A type keeps its description in `stored_process`.
+fn serde_attributes(attributes: &[Attribute]) -> String {
+    attributes.iter().map(text).filter(|text| text.starts_with("#[serde") && !text.contains("stored_process")).collect()
+}
+
+fn is_decoded(attributes: &[Attribute]) -> bool {
+    attributes.iter().any(|attribute| attribute.path().is_ident("derive") && text(attribute).contains("Deserialize"))
+}
+
+fn describe_fields(fields: &Fields, attributes: &[Attribute]) -> String {
+    let fields = fields.iter().map(|field| {
+        let name = field.ident.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
+        format!("{}{name}{}", serde_attributes(&field.attrs), text(&field.ty))
+    });
+    format!("({}){}", fields.collect::<Vec<_>>().join(", "), serde_attributes(attributes))
+}
+
+fn describe(source: &str) -> BTreeSet<String> {
+    let mut lines = BTreeSet::new();
+    for item in syn::parse_file(source).unwrap().items {
+        if let Item::Struct(item) = &item
+            && is_decoded(&item.attrs)
+        {
+            lines.insert(format!("{}{}", item.ident, describe_fields(&item.fields, &item.attrs)));
+        } else if let Item::Enum(item) = &item
+            && (is_decoded(&item.attrs) || item.variants.iter().any(|variant| variant.discriminant.is_some()))
+        {
+            for (position, variant) in item.variants.iter().enumerate() {
+                let fields = describe_fields(&variant.fields, &[item.attrs.as_slice(), &variant.attrs].concat());
+                let number = variant.discriminant.as_ref().map(|(_, number)| format!(" = {}", text(number)));
+                lines.insert(format!(
+                    "{} {position:02} {}{fields}{}",
+                    item.ident,
+                    variant.ident,
+                    number.unwrap_or_default()
+                ));
+            }
+        }
+    }
+    lines
+}
+
+fn describe_all(path: &Path) -> BTreeSet<String> {
+    if path.is_dir() {
+        entries(path).flat_map(|path| describe_all(&path)).collect()
+    } else if path.extension().is_some_and(|extension| extension == "rs") {
+        describe(&read(path))
+    } else {
+        BTreeSet::new()
+    }
+}
+
+fn lines(path: &Path) -> BTreeSet<String> {
+    read(path).lines().map(str::to_owned).collect()
+}
+
+fn only_in(lines: &BTreeSet<String>, others: &BTreeSet<String>) -> String {
+    lines.difference(others).cloned().collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn stored_types_only_get_new_variants() {
+    let current: BTreeSet<_> = SOURCES.iter().flat_map(|path| describe_all(&in_repository(path))).collect();
+    let releases = in_repository("released");
+    let lists = entries(&releases).map(|release| release.join("types/types.txt")).filter(|list| list.exists());
+    let known: BTreeSet<_> = lists.chain([in_repository(UNRELEASED)]).flat_map(|list| lines(&list)).collect();
+    let (changed, new) = (only_in(&known, &current), only_in(&current, &known));
+    assert!(
+        changed.is_empty(),
+        "these stored types have changed. Restore them, and add a variant at the end of an enum instead \
+         (docs/compatibility.md):\n{changed}"
+    );
+    assert!(new.is_empty(), "these stored types are new. Add their lines to {UNRELEASED}:\n{new}");
+}
+
+#[test]
+fn each_change_of_the_bytes_changes_a_line() {
+    let keeps = |variants: &str| {
+        let lines = |variants| describe(&format!("#[derive(Deserialize)] enum E {{ {variants} }}"));
+        lines("A, B { x: u8, y: u8 }").is_subset(&lines(variants))
+    };
+    assert!(keeps("/** A comment. */ A, B { x: u8, y: u8 }, C"));
+    for changed in [
+        "B { x: u8, y: u8 }, A",
+        "A, C, B { x: u8, y: u8 }",
+        "A, B { y: u8, x: u8 }",
+        "A, B { x: u8, y: i8 }",
+        "A, B { x: u8, y: u8, z: u8 }",
+        "A, B { x: u8, #[serde(skip)] y: u8 }",
+        "A = 7, B { x: u8, y: u8 }",
+    ] {
+        assert!(!keeps(changed), "{changed}");
+    }
+}
