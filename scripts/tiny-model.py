@@ -13,7 +13,7 @@ import numpy
 
 WIDTH = 32
 # The tokens of possible answers, with their scores.
-ANSWERS = {"yes": 6.0, "no": 5.0, **{c: 4.0 - n / 10 for n, c in enumerate("AB012")}}
+ANSWERS = {"yes": 20.0, "no": 19.0, **{c: 4.0 - n / 10 for n, c in enumerate("AB012")}}
 
 
 def vocabulary():

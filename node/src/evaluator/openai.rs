@@ -1,7 +1,8 @@
 //! An evaluator for chat endpoints that are compatible with `OpenAI`'s.
 //!
 //! Each question is a request of its own, since a model must not see its other answers. The model answers with one label.
-//! Confidence comes from the log-probabilities of the labels. A server that returns none is asked for JSON instead.
+//! Confidence is the probability of that label. Without log-probabilities, or if the model does not start with a label, it is
+//! asked for JSON instead. Anything unclear is an error, never an answer.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,6 +22,11 @@ const SYSTEM: &str = "You check work that somebody submitted for a step of a bus
 const TOP_LOGPROBS: u64 = 20;
 /// Enough for the short JSON object of an answer.
 const JSON_TOKENS_MAX: u64 = 100;
+/// The first token is an answer only if all labels together are this probable. Otherwise the model starts something else, such
+/// as `<think>` or `**`.
+const LABELS_PROBABILITY_MIN: f64 = 0.75;
+/// The labels of choices. Without `I`, which starts refusals such as "I cannot say".
+const LETTERS: &str = "ABCDEFGHJKLMNOPQRSTUVWXYZ";
 
 pub struct OpenAi {
     client: JsonClient,
@@ -47,15 +53,15 @@ impl OpenAi {
     async fn answer(&self, material: &str, question: &Question) -> Result<Chosen, EvaluatorError> {
         let labels = labels(&question.kind);
         let mut tokens = 0;
-        // Other labels than single letters and digits are several tokens.
-        if !self.lacks_logprobs.load(Ordering::Relaxed) {
+        // The first token of `12` can be `1`.
+        let are_single_tokens = !labels.iter().any(|label| label == "10");
+        if are_single_tokens && !self.lacks_logprobs.load(Ordering::Relaxed) {
             let prompt = format!("{}\n\nAnswer with the label only.", describe(question, &labels));
             let mut request = self.request(material, &prompt, 1);
             request.set("logprobs", true).set("top_logprobs", TOP_LOGPROBS);
             let response = self.client.post(&request).await?;
             tokens = total_tokens(&response);
-            if let Some((label, probability)) = most_probable(&response, &labels) {
-                let answer = to_answer(&question.kind, label, probability);
+            if let Some(answer) = first_token_answer(&response, &question.kind, &labels) {
                 return Ok(Chosen { answer, model: model(&response), tokens });
             }
             if !has_logprobs(&response) {
@@ -65,8 +71,9 @@ impl OpenAi {
         let form = r#"{"answer": "LABEL", "confidence": NUMBER FROM 0 TO 1}"#;
         let prompt = format!("{}\n\nAnswer with this JSON object only: {form}", describe(question, &labels));
         let response = self.client.post(&self.request(material, &prompt, JSON_TOKENS_MAX)).await?;
-        let (label, confidence) = parse_json(&response, &labels).ok_or_else(|| unexpected("no valid answer"))?;
-        let answer = to_answer(&question.kind, label, confidence);
+        let answer = json_answer(&response, &question.kind, &labels);
+        let answer =
+            answer.ok_or_else(|| unexpected("no clear answer; use a model that answers without reasoning first"))?;
         Ok(Chosen { answer, model: model(&response), tokens: tokens + total_tokens(&response) })
     }
 
@@ -102,8 +109,8 @@ impl Endpoint for OpenAi {
 fn labels(question: &QuestionKind) -> Vec<String> {
     match question {
         QuestionKind::YesNo { .. } => vec!["yes".to_owned(), "no".to_owned()],
-        QuestionKind::Choice { one_of, .. } if one_of.len() <= 26 => {
-            ('A'..='Z').take(one_of.len()).map(String::from).collect()
+        QuestionKind::Choice { one_of, .. } if one_of.len() <= LETTERS.len() => {
+            LETTERS.chars().take(one_of.len()).map(String::from).collect()
         }
         QuestionKind::Choice { one_of, .. } => (1..=one_of.len()).map(|number| number.to_string()).collect(),
         QuestionKind::Rubric { levels, .. } => (0..levels.len()).map(|level| level.to_string()).collect(),
@@ -134,8 +141,8 @@ fn to_answer(question: &QuestionKind, label: usize, confidence: f64) -> Answer {
     }
 }
 
-/// The most probable label at the first token, and its share of the probability of all labels.
-fn most_probable(response: &Object, labels: &[String]) -> Option<(usize, f64)> {
+/// The answer in the first token. Probabilities are never scaled up: other tokens count for no label.
+fn first_token_answer(response: &Object, question: &QuestionKind, labels: &[String]) -> Option<Answer> {
     let mut probabilities = vec![0.0; labels.len()];
     for alternative in first_token(response)?.get("top_logprobs")?.as_array()? {
         let alternative = alternative.as_object()?;
@@ -146,8 +153,14 @@ fn most_probable(response: &Object, labels: &[String]) -> Option<(usize, f64)> {
         }
     }
     let sum: f64 = probabilities.iter().sum();
-    let (label, best) = probabilities.into_iter().enumerate().max_by(|a, b| a.1.total_cmp(&b.1))?;
-    (sum > 0.0).then_some((label, best / sum))
+    let mut probabilities = probabilities.into_iter().enumerate();
+    let (label, probability) = match question {
+        QuestionKind::YesNo { .. } => probabilities.next()?,
+        QuestionKind::Choice { .. } | QuestionKind::Rubric { .. } => {
+            probabilities.max_by(|a, b| a.1.total_cmp(&b.1))?
+        }
+    };
+    (sum >= LABELS_PROBABILITY_MIN).then(|| to_answer(question, label, probability / sum.max(1.0)))
 }
 
 fn has_logprobs(response: &Object) -> bool {
@@ -163,14 +176,25 @@ fn first_choice(response: &Object) -> Option<&Object> {
     response.get("choices")?.as_array()?.first()?.as_object()
 }
 
-/// The label and confidence in a JSON answer. Some models write text or code fences around it.
-fn parse_json(response: &Object, labels: &[String]) -> Option<(usize, f64)> {
-    let text = first_choice(response)?.get("message")?.as_object()?.get("content")?.as_str()?;
+/// The text after the model's reasoning. `None` if the model has not finished.
+fn final_text(response: &Object) -> Option<&str> {
+    let choice = first_choice(response)?;
+    let is_cut_off = matches!(choice.get("finish_reason").and_then(Value::as_str), Some("length" | "content_filter"));
+    let text = choice.get("message")?.as_object()?.get("content")?.as_str()?.rsplit("</think>").next()?;
+    (!is_cut_off && !text.contains("<think>")).then_some(text)
+}
+
+/// The answer in a JSON object. Some models write text or code fences around it.
+fn json_answer(response: &Object, question: &QuestionKind, labels: &[String]) -> Option<Answer> {
+    let text = final_text(response)?;
     let text = text.get(text.find('{')?..=text.rfind('}')?)?;
     let Ok(Value::Object(answer)) = json::parse(text.as_bytes(), 5) else { return None };
     let label = answer.get("answer")?.as_str()?.trim();
     let label = labels.iter().position(|known| known.eq_ignore_ascii_case(label))?;
-    Some((label, probability(answer.get("confidence")?)?.as_str().parse().ok()?))
+    let confidence: f64 = probability(answer.get("confidence")?)?.as_str().parse().ok()?;
+    // Its complement would make "yes" the probable answer.
+    let is_doubtful_no = labels[label] == "no" && confidence <= 0.5;
+    (!is_doubtful_no).then(|| to_answer(question, label, confidence))
 }
 
 fn model(response: &Object) -> Option<String> {

@@ -1,6 +1,8 @@
 //! Tests with a local HTTP server that answers as the test says.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod unclear;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -216,9 +218,12 @@ fn said(text: &str) -> Reply {
 }
 
 async fn ask_openai(server: &Server, kind: usize) -> Option<Answer> {
+    ask_question(server, questions().swap_remove(kind)).await
+}
+
+async fn ask_question(server: &Server, question: Question) -> Option<Answer> {
     let client = client(Duration::from_secs(10)).unwrap();
     let endpoint = OpenAi::new(client, &format!("{}/v1/", server.url), "tiny".to_owned(), None);
-    let question = questions().swap_remove(kind);
     let request = EvaluatorRequest { questions: vec![question], ..request("Done.") };
     let evaluated = evaluator(endpoint, 2000).evaluate(&caller("demo"), &request).await?;
     assert_eq!(evaluated.model, "tiny-1");
@@ -228,10 +233,12 @@ async fn ask_openai(server: &Server, kind: usize) -> Option<Answer> {
 #[tokio::test]
 async fn log_probabilities_become_confidences() {
     let answers = [
-        (0, vec![(" Yes", 0.5), ("yes", 0.1), ("no", 0.2), ("maybe", 0.2)], Answer::YesNo(number("0.75"))),
+        (0, vec![(" Yes", 0.5), ("yes", 0.1), ("no", 0.2), ("maybe", 0.2)], Answer::YesNo(number("0.6"))),
         (0, vec![("No", 0.9), ("yes", 0.1)], Answer::YesNo(number("0.1"))),
-        (1, vec![("B", 0.6), ("A", 0.2)], Answer::Choice { name: "hedges".to_owned(), confidence: number("0.75") }),
-        (2, vec![("1", 0.8)], Answer::Rubric { level: 1, confidence: number("1") }),
+        (1, vec![("B", 0.6), ("A", 0.2)], Answer::Choice { name: "hedges".to_owned(), confidence: number("0.6") }),
+        (2, vec![("1", 0.8)], Answer::Rubric { level: 1, confidence: number("0.8") }),
+        (0, vec![("no", 0.8), ("**", 0.2)], Answer::YesNo(number("0"))),
+        (0, vec![("no", 1.0), ("yes", 1.0)], Answer::YesNo(number("0.5"))),
     ];
     for (kind, alternatives, expected) in answers {
         let server = Server::start(vec![completion(&alternatives)]).await;
@@ -286,15 +293,16 @@ async fn the_script_answers_as_the_summary_says() {
     assert_eq!(answers[2], [yes_no("0"), choice("states", "0"), level(1, "0")]);
 }
 
-/// The model of `scripts/openai-proof` prefers `yes` to `no`, `A` to `B`, and `0` to `1`.
+/// The model of `scripts/openai-proof` answers `yes` or `no` to everything, and prefers `yes`.
 #[tokio::test]
 #[ignore = "make openai-proof starts the server"]
 async fn a_real_server_answers_with_log_probabilities() {
     let url = std::env::var("QUORATE_OPENAI_URL").unwrap();
     let openai = OpenAi::new(client(Duration::from_secs(10)).unwrap(), &url, "tiny".to_owned(), None);
-    let evaluated = ask(&evaluator(openai, 20_000)).await.unwrap();
-    let choice = Answer::Choice { name: "states".to_owned(), confidence: number("0.525") };
-    let expected = [Answer::YesNo(number("0.7311")), choice, Answer::Rubric { level: 0, confidence: number("0.525") }];
-    assert_eq!((evaluated.model.as_str(), evaluated.answers.as_slice()), ("tiny", &expected[..]));
+    let evaluator = evaluator(openai, 20_000);
+    let yes_no = EvaluatorRequest { questions: questions()[..1].to_vec(), ..request("Done.") };
+    let evaluated = evaluator.evaluate(&caller("demo"), &yes_no).await.unwrap();
+    assert_eq!((evaluated.model.as_str(), evaluated.answers), ("tiny", vec![Answer::YesNo(number("0.7311"))]));
     assert!(evaluated.tokens > 0);
+    assert_eq!(ask(&evaluator).await, None, "yes is no answer to a choice or a rubric");
 }
