@@ -91,6 +91,8 @@ struct Decided {
     what: String,
     when: String,
     then: String,
+    /// The note of the decision.
+    note: String,
     /// What the person wrote who came too late.
     unused_note: Option<String>,
     next: Option<String>,
@@ -123,6 +125,7 @@ pub(super) async fn page(
         what: format!("{} for {}", title(closed.text("step")), run.name()),
         when: at.map(|at| visitor.clock.moment(at).text).unwrap_or_default(),
         then: if closed.text("what") == "withdrawn" { String::new() } else { then },
+        note: closed.text("note").to_owned(),
         unused_note: unused_note.map(str::to_owned),
         next: web.next_item(&visitor.caller, item).await,
     };

@@ -237,12 +237,16 @@ fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
     .collect()
 }
 
+/// The step and the record of the last rejection.
+fn last_rejection(steps: &Object) -> Option<(&str, &Object)> {
+    let records = steps.iter().filter_map(|(id, step)| Some((id, step.as_object()?)));
+    records.filter(|(_, step)| text(step, "decision") == Some("rejected")).max_by_key(|(_, step)| text(step, "at"))
+}
+
 /// The last rejection that led back here, and what changed since.
 fn rejection(reader: &Reader) -> Option<(Note, Vec<StepChanges>)> {
     let steps = reader.run.steps();
-    let rejected = steps.iter().filter_map(|(_, step)| step.as_object());
-    let rejected =
-        rejected.filter(|step| text(step, "decision") == Some("rejected")).max_by_key(|step| text(step, "at"))?;
+    let (_, rejected) = last_rejection(&steps)?;
     let field = |name| text(rejected, name).unwrap_or_default().to_owned();
     let at = reader.moment(&field("at"));
     let note = Note { heading: "Since it was sent back", text: field("note"), by: field("by"), at };
@@ -252,9 +256,11 @@ fn rejection(reader: &Reader) -> Option<(Note, Vec<StepChanges>)> {
 /// Newest first. The work that a check was unsure about comes before all others.
 fn records(reader: &Reader, item: &Item) -> (Vec<Record>, bool) {
     let (steps, run) = (reader.run.steps(), reader.run);
+    // It has its own part of the page.
+    let rejected = last_rejection(&steps).map(|(id, _)| id);
     let completed = run.process.steps.iter().filter_map(|step| {
         let data = steps.get(&step.id)?.as_object()?;
-        let is_shown = text(data, "decision") != Some("rejected") && (step.work().is_some() || step.person().is_some());
+        let is_shown = rejected != Some(step.id.as_str()) && (step.work().is_some() || step.person().is_some());
         Some((text(data, "at").filter(|_| is_shown)?.to_owned(), reader.record(step, data)))
     });
     let mut completed: Vec<_> = completed.collect();

@@ -26,7 +26,7 @@ pub(super) struct Record {
     pub(super) by: String,
     pub(super) is_agent: bool,
     pub(super) at: Option<Moment>,
-    /// In their own words.
+    /// In their own words: the summary of work, or the note of a decision.
     pub(super) summary: String,
     /// `approved`, `rejected` or `failed`.
     pub(super) decision: String,
@@ -36,6 +36,13 @@ pub(super) struct Record {
     pub(super) data: Vec<Datum>,
     pub(super) evidence: Vec<Evidence>,
     pub(super) check: Option<Check>,
+}
+
+impl Record {
+    /// Whether this is a decision with a note. A note can limit an approval, so pages never collapse it.
+    pub(super) fn has_note(&self) -> bool {
+        !self.decision.is_empty() && !self.summary.is_empty()
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -95,7 +102,7 @@ impl Reader<'_> {
             // People have an address, unless their identity provider does not tell it.
             is_agent: matches!(step.kind, StepKind::Agent(_)) && !by.contains('@'),
             at: self.moment(&field("at")),
-            summary: field("summary"),
+            summary: field(if text(record, "note").is_some() { "note" } else { "summary" }),
             decision: field("decision"),
             next: title(&field("next")),
             reason: field("reason"),
