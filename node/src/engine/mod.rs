@@ -12,6 +12,8 @@ use std::time::Duration;
 
 #[cfg(feature = "rocks")]
 mod column_families;
+#[cfg(feature = "rocks")]
+mod gaps;
 pub mod keys;
 pub mod memory;
 #[cfg(feature = "rocks")]
@@ -20,6 +22,10 @@ pub mod rocks;
 mod rocks_options;
 #[cfg(all(test, feature = "rocks"))]
 mod rocks_tests;
+#[cfg(feature = "rocks")]
+mod scan;
+#[cfg(all(test, feature = "rocks"))]
+mod scan_tests;
 #[cfg(feature = "rocks")]
 mod store_health;
 #[cfg(test)]

@@ -14,7 +14,9 @@ use rocksdb::{DB, ReadOptions, Snapshot, WriteBatch};
 use self_cell::self_cell;
 
 use super::column_families::{ColumnFamily, move_queues};
+use super::gaps::Gaps;
 use super::rocks_options::set_flush_trigger;
+use super::scan::Scanner;
 use super::store_health::StoreHealthTracker;
 use super::wal_recovery::{self, FlushCounter, failed};
 use super::{Batch, Change, Engine, EngineError, EngineRead, FlushCallback, Result, Row, StoreHealth, Table};
@@ -35,6 +37,7 @@ pub struct Rocks {
     flush_requests: Sender<FlushCallback>,
     condition: Arc<StoreHealthTracker>,
     counter: Arc<FlushCounter>,
+    gaps: Arc<Gaps>,
 }
 
 impl Rocks {
@@ -55,7 +58,7 @@ impl Rocks {
             .name("flush".to_owned())
             .spawn(move || flusher.flush_all(&requests))
             .map_err(|e| EngineError::Failed(format!("cannot start the flush thread: {e}")))?;
-        Ok(Self { database, flush_requests, condition, counter })
+        Ok(Self { database, flush_requests, condition, counter, gaps: Arc::default() })
     }
 
     fn with<T>(&self, work: impl FnOnce(&Arc<DB>) -> Result<T>) -> Result<T> {
@@ -102,69 +105,13 @@ fn get(database: &DB, options: &ReadOptions, table: Table, key: &[u8]) -> Result
     database.get_cf_opt(ColumnFamily::of(table, key).handle(database)?, key, options).map_err(failed)
 }
 
-fn scan(
-    database: &DB,
-    options: impl Fn() -> ReadOptions,
-    table: Table,
-    range: &Range<Vec<u8>>,
-    reverse: bool,
-    limit: usize,
-) -> Result<Vec<Row>> {
-    if range.start >= range.end {
-        return Ok(Vec::new());
-    }
-    let scan = |family: &ColumnFamily| scan_family(database, options(), *family, range.clone(), reverse, limit);
-    let column_families = ColumnFamily::all_of(table, range);
-    if let [family] = column_families {
-        return scan(family);
-    }
-    // Rare: a snapshot reads the whole state.
-    let mut rows: Vec<Row> =
-        column_families.iter().map(scan).collect::<Result<Vec<_>>>()?.into_iter().flatten().collect();
-    rows.sort_unstable();
-    if reverse {
-        rows.reverse();
-    }
-    rows.truncate(limit);
-    Ok(rows)
-}
-
-fn scan_family(
-    database: &DB,
-    mut options: ReadOptions,
-    family: ColumnFamily,
-    range: Range<Vec<u8>>,
-    reverse: bool,
-    limit: usize,
-) -> Result<Vec<Row>> {
-    options.set_iterate_range(range);
-    let mut at = database.raw_iterator_cf_opt(family.handle(database)?, options);
-    if reverse {
-        at.seek_to_last();
-    } else {
-        at.seek_to_first();
-    }
-    let mut rows = Vec::new();
-    while rows.len() < limit {
-        let Some((key, value)) = at.item() else { break };
-        rows.push((key.to_vec(), value.to_vec()));
-        if reverse {
-            at.prev();
-        } else {
-            at.next();
-        }
-    }
-    at.status().map_err(failed)?;
-    Ok(rows)
-}
-
 impl EngineRead for Rocks {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.with(|database| get(database, &ReadOptions::default(), table, key))
     }
 
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
-        self.with(|database| scan(database, ReadOptions::default, table, &range, reverse, limit))
+        self.view()?.scan(table, range, reverse, limit)
     }
 }
 
@@ -172,6 +119,10 @@ impl Engine for Rocks {
     fn write(&self, batch: Batch) -> Result<()> {
         self.condition.check()?;
         self.condition.record(self.with(|database| {
+            let _writing = self.gaps.before_write(batch.0.iter().filter_map(|change| {
+                let Change::Put(table, key, _) = change else { return None };
+                (ColumnFamily::of(*table, key) == ColumnFamily::State).then_some(key.as_slice())
+            }));
             let mut writes = WriteBatch::default();
             for change in batch.0 {
                 match change {
@@ -206,7 +157,9 @@ impl Engine for Rocks {
 
     fn view(&self) -> Result<Arc<dyn EngineRead>> {
         self.with(|database| {
-            Ok(Arc::new(RocksView(OwnedSnapshot::new(Arc::clone(database), |database| database.snapshot()))) as _)
+            let sequence = database.latest_sequence_number();
+            let snapshot = OwnedSnapshot::new(Arc::clone(database), |database| database.snapshot());
+            Ok(Arc::new(RocksView { snapshot, sequence, gaps: Arc::clone(&self.gaps) }) as _)
         })
     }
 
@@ -252,26 +205,26 @@ self_cell!(
     }
 );
 
-struct RocksView(OwnedSnapshot);
-
-impl RocksView {
-    fn with<T>(&self, work: impl FnOnce(&DB, &dyn Fn() -> ReadOptions) -> T) -> T {
-        self.0.with_dependent(|database, snapshot| {
-            work(database, &|| {
-                let mut options = ReadOptions::default();
-                options.set_snapshot(snapshot);
-                options
-            })
-        })
-    }
+struct RocksView {
+    snapshot: OwnedSnapshot,
+    /// The last sequence number before the snapshot was taken.
+    sequence: u64,
+    gaps: Arc<Gaps>,
 }
 
 impl EngineRead for RocksView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.with(|database, options| get(database, &options(), table, key))
+        self.snapshot.with_dependent(|database, snapshot| {
+            let mut options = ReadOptions::default();
+            options.set_snapshot(snapshot);
+            get(database, &options, table, key)
+        })
     }
 
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
-        self.with(|database, options| scan(database, options, table, &range, reverse, limit))
+        self.snapshot.with_dependent(|database, snapshot| {
+            Scanner { database, gaps: &self.gaps, snapshot, sequence: self.sequence }
+                .scan(table, &range, reverse, limit)
+        })
     }
 }
