@@ -16,7 +16,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::bootstrap::{BootstrapSettings, BootstrapStage, Identity};
 use super::decide::{Action, Observed, decide};
-use super::fitness::{Candidacy, DiskHealth, Unfit, UnfitReason, candidacy, judge_clock};
+use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, Unfit, UnfitReason, candidacy, judge_clock};
 use super::placement::{self, Move, NodeSet, PlannerStep};
 use super::removal::node_to_remove;
 use super::topology::Topology;
@@ -26,7 +26,7 @@ use crate::groups::Groups as _;
 use crate::peers::{Connector, Peers};
 use crate::raft::{NodeHealth, RaftGroups, ReplicaStats};
 
-/// Shorter than the shortest election time-out, so that no node leads before it has compared its clock.
+/// Shorter than the shortest election time-out, so that comparing the clocks hardly delays an election.
 const LOOP_INTERVAL: Duration = Duration::from_millis(100);
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the planner runs at least.
@@ -71,6 +71,7 @@ pub struct Control {
 /// What the loop keeps between iterations.
 #[derive(Default)]
 struct LoopState {
+    clock: ClockConfirmation,
     disk: DiskHealth,
     disk_unfit: Unfit,
     disk_free_bytes: Option<u64>,
@@ -91,6 +92,7 @@ impl Control {
         let (mut actions, mut search) = (None, None);
         loop {
             let observed = control.observe(&mut state).await;
+            control.groups.set_electable(candidacy(&observed.unfit) != Candidacy::Never);
             for group in observed.groups.iter().map(|group| group.group) {
                 control.groups.set_candidate(group, observed.is_candidate(group));
             }
@@ -177,7 +179,7 @@ impl Control {
         state.disk_unfit = state.disk.check(state.disk_free_bytes, &self.groups.store_health(), &self.health_limits);
     }
 
-    fn unfit(&self, state: &LoopState, groups: &[ReplicaStats]) -> Unfit {
+    fn unfit(&self, state: &mut LoopState, groups: &[ReplicaStats]) -> Unfit {
         let (node, mut unfit) = (self.groups.node(), state.disk_unfit.clone());
         let mut add = |reason, why: Option<String>| unfit.extend(why.map(|why| (reason, why)));
         add(UnfitReason::Drained, state.topology.why_drained(node));
@@ -188,13 +190,20 @@ impl Control {
             _ => state.topology.is_removed(node).then_some(LEAVING),
         };
         add(UnfitReason::Removed, removed.map(str::to_owned));
-        add(UnfitReason::Clock, peers.and_then(|peers| self.clock_fault(peers, groups)));
+        add(UnfitReason::Clock, peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock)));
         unfit
     }
 
     /// The difference between this node's system clock and the majority's, if it is too large.
-    fn clock_fault(&self, peers: &Peers, groups: &[ReplicaStats]) -> Option<String> {
-        let fault = judge_clock(peers.clock_ahead_ms(groups), self.health_limits.clock_skew_ms_max);
+    fn clock_fault(
+        &self,
+        peers: &Peers,
+        groups: &[ReplicaStats],
+        confirmation: &mut ClockConfirmation,
+    ) -> Option<String> {
+        let skew_ms_max = self.health_limits.clock_skew_ms_max;
+        let fault = judge_clock(peers.clock_ahead_ms(groups), skew_ms_max)
+            .or_else(|| confirmation.check(peers.clock_is_confirmed(groups, skew_ms_max)?, Instant::now()));
         let set_by = self.clock.set_by_ms();
         if set_by != 0 && fault.is_none() {
             tracing::warn!(

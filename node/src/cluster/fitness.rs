@@ -1,7 +1,7 @@
 //! Why a node should not lead, and whether it stands for election anyway.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::config::HealthLimits;
 use crate::engine::StoreHealth;
@@ -127,6 +127,25 @@ pub fn judge_clock(ahead_ms: Option<i64>, skew_ms_max: u64) -> Option<String> {
     }
 }
 
+/// How long a node waits for more clocks after its start. Then its groups go on without them.
+const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
+
+/// [`judge_clock`] accepts a clock that may be right, such as each of two that differ. After a start that is not enough: the third
+/// clock is usually a moment away.
+#[derive(Debug, Default)]
+pub(super) struct ClockConfirmation {
+    is_done: bool,
+    waits_since: Option<Instant>,
+}
+
+impl ClockConfirmation {
+    /// Why the node still waits. `is_confirmed`: whether a majority certainly agrees with its clock.
+    pub(super) fn check(&mut self, is_confirmed: bool, now: Instant) -> Option<String> {
+        self.is_done |= is_confirmed || now >= *self.waits_since.get_or_insert(now) + CONFIRMATION_WAIT;
+        (!self.is_done).then(|| "a majority of the voters has not confirmed its clock yet".to_owned())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -159,6 +178,17 @@ mod tests {
         assert_eq!(why, ["its store failed: no flush", "its disk has 12 MiB left, less than the required 1024 MiB"]);
         assert_eq!(candidacy(&unfit), Candidacy::Never);
         assert!(DiskHealth::default().check(None, &StoreHealth::default(), &limits).is_empty());
+    }
+
+    #[test]
+    fn a_node_waits_for_the_confirmation_of_its_clock_once_and_not_forever() {
+        let now = Instant::now();
+        for (is_confirmed, later) in [(true, now), (false, now + CONFIRMATION_WAIT)] {
+            let mut confirmation = ClockConfirmation::default();
+            assert!(confirmation.check(false, now).is_some());
+            assert_eq!(confirmation.check(is_confirmed, later), None);
+            assert_eq!(confirmation.check(false, later), None);
+        }
     }
 
     #[test]

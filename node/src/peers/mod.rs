@@ -115,6 +115,12 @@ impl Peers {
         skew::ahead_of_voters(self.local.number, &clocks, groups.iter().map(|group| &group.voters))
     }
 
+    /// Whether the clocks of a majority of some group's voters are certainly within `skew_ms_max` of this node's. `None` if there are
+    /// no other voters.
+    pub fn clock_is_confirmed(&self, groups: &[ReplicaStats], skew_ms_max: u64) -> Option<bool> {
+        skew::is_confirmed(self.local.number, &self.skews(), groups.iter().map(|group| &group.voters), skew_ms_max)
+    }
+
     /// Whether the node is this one or in the address book.
     pub fn knows(&self, node: u64) -> bool {
         node == self.local.number || lock(&self.address_book).contains_key(&node)

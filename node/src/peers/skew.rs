@@ -54,6 +54,19 @@ pub(super) fn ahead_of_voters<'a>(
     })
 }
 
+/// See [`super::Peers::clock_is_confirmed`].
+pub(super) fn is_confirmed<'a>(
+    node: u64,
+    peers: &BTreeMap<u64, Skew>,
+    groups: impl Iterator<Item = &'a BTreeSet<u64>>,
+    skew_ms_max: u64,
+) -> Option<bool> {
+    let is_near = |skew: &Skew| skew.ahead_ms.unsigned_abs() + skew.round_trip_ms.unsigned_abs() / 2 <= skew_ms_max;
+    let agrees = |voter: &&u64| **voter == node || peers.get(voter).is_some_and(is_near);
+    let shared = groups.filter(|voters| voters.iter().any(|voter| *voter != node));
+    shared.map(|voters| 2 * voters.iter().filter(agrees).count() > voters.len()).max()
+}
+
 /// How far this node's clock is ahead of the median clock, in milliseconds. `peers`: how far the known clocks of the peers are ahead of
 /// this node's. Returns `None` if fewer than a majority of the `nodes` are known.
 fn ahead_of_majority(peers: impl Iterator<Item = i64>, nodes: usize) -> Option<i64> {
@@ -185,6 +198,19 @@ mod tests {
         assert_eq!(ahead(&[1, 2], 6), None);
         let minimum = |ahead_ms, round_trip_ms| Skew { ahead_ms, round_trip_ms }.minimum_ahead_ms();
         assert_eq!([minimum(900, 100), minimum(-900, 100), minimum(40, 100)], [850, -850, 0]);
+    }
+
+    #[test]
+    fn only_a_near_clock_with_a_fast_round_trip_confirms() {
+        let confirmed = |voters: &[u64], ahead_ms, round_trip_ms| {
+            let voters: BTreeSet<u64> = voters.iter().copied().collect();
+            is_confirmed(1, &[(2, Skew { ahead_ms, round_trip_ms })].into(), [&voters].into_iter(), 500)
+        };
+        assert_eq!(confirmed(&[1, 2, 3], -400, 200), Some(true));
+        assert_eq!(confirmed(&[1, 2, 3], -400, 1000), Some(false));
+        assert_eq!(confirmed(&[1, 2, 3], 900, 0), Some(false));
+        assert_eq!(confirmed(&[1, 2, 3, 4], 0, 0), Some(false));
+        assert_eq!(confirmed(&[1], 900, 0), None);
     }
 
     #[test]

@@ -73,6 +73,14 @@ impl RaftGroups {
         leaderless
     }
 
+    /// Sets whether this node asks others for their votes. Unlike [`Self::set_candidate`], this also stops elections that have begun,
+    /// such as the one that openraft starts in each new group.
+    pub fn set_electable(&self, electable: bool) {
+        for group in self.all() {
+            group.shared.unelectable.store(!electable, Ordering::Relaxed);
+        }
+    }
+
     /// Sets whether this node may start elections in a group.
     pub fn set_candidate(&self, group: GroupId, candidate: bool) {
         if let Ok(group) = self.group(group) {
@@ -140,11 +148,15 @@ impl RaftGroups {
     }
 
     pub(super) fn accepts_leadership(&self, group: &Group) -> bool {
-        !self.is_stopping() && self.health().unfit.is_none() && group.running().is_ok()
+        !self.is_stopping() && self.health().unfit.is_none() && group.is_electable() && group.running().is_ok()
     }
 }
 
 impl Group {
+    pub(super) fn is_electable(&self) -> bool {
+        !self.shared.unelectable.load(Ordering::Relaxed)
+    }
+
     /// The other members that answer heartbeats and have almost the whole log. Empty if this replica does not lead.
     pub(super) fn in_sync(&self) -> BTreeSet<u64> {
         let metrics = self.raft().metrics();

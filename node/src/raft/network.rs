@@ -9,6 +9,7 @@
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, select};
@@ -87,6 +88,14 @@ impl PeerClient {
                 Err(_) => Err(Timeout { action, id, target, timeout }.into()),
             }
         }
+    }
+
+    async fn ask_for_vote(&self, request: &Request, timeout: Duration) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        if self.shared.unelectable.load(Ordering::Relaxed) {
+            return Err(Unreachable::from_string("this node does not stand for election now").into());
+        }
+        let response = self.call(RPCTypes::Vote, request, timeout).await?;
+        if let Response::Vote(response) = response { Ok(response) } else { Err(unexpected_response(response)) }
     }
 
     /// Sends all appends of `input`, and returns their results in the same order. The stream ends after the first
@@ -178,8 +187,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let response = self.call(RPCTypes::Vote, &Request::Vote(rpc), option.soft_ttl()).await?;
-        if let Response::Vote(response) = response { Ok(response) } else { Err(unexpected_response(response)) }
+        self.ask_for_vote(&Request::Vote(rpc), option.soft_ttl()).await
     }
 
     async fn pre_vote(
@@ -187,8 +195,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let response = self.call(RPCTypes::Vote, &Request::PreVote(rpc), option.soft_ttl()).await?;
-        if let Response::Vote(response) = response { Ok(response) } else { Err(unexpected_response(response)) }
+        self.ask_for_vote(&Request::PreVote(rpc), option.soft_ttl()).await
     }
 
     async fn full_snapshot(

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use futures_util::{Stream, StreamExt};
@@ -45,6 +45,8 @@ pub(super) struct GroupShared {
     /// The next timer that this task knows, in milliseconds: it needs to know earlier ones only. 0: notify it of each
     /// batch.
     pub(super) known_timer: AtomicI64,
+    /// See [`super::RaftGroups::set_electable`].
+    pub(super) unelectable: AtomicBool,
     /// Why the replica has stopped.
     pub(super) fatal: OnceLock<String>,
     /// The state as of the last `Command::ComputeDigest`, and the index of this entry.

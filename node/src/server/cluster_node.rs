@@ -55,6 +55,8 @@ impl ClusterNode {
             default_initial_voters: BTreeSet::new(),
             initial_voters: initial_voters.clone(),
             levels: settings.levels,
+            // Until the control loop has compared the clocks.
+            electable: false,
             ..raft::Options::alone(identity.shards, Arc::clone(&clock), engine)
         };
         let store = StoreInfo::open(&options).map_err(explain)?;

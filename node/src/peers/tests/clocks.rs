@@ -31,6 +31,12 @@ struct TestCluster {
 
 impl TestCluster {
     async fn start(ahead_ms: [i64; 3]) -> Self {
+        let cluster = Self::start_unconnected(ahead_ms).await;
+        connect_all(&cluster.nodes);
+        cluster
+    }
+
+    async fn start_unconnected(ahead_ms: [i64; 3]) -> Self {
         let mut cluster = Self { nodes: Vec::new(), clocks: Vec::new(), ahead_ms: Vec::new(), controls: Vec::new() };
         for (number, ahead_ms) in (1..).zip(ahead_ms) {
             let ahead_ms = Arc::new(AtomicI64::new(ahead_ms));
@@ -61,7 +67,6 @@ impl TestCluster {
             cluster.clocks.push(clock);
             cluster.ahead_ms.push(ahead_ms);
         }
-        connect_all(&cluster.nodes);
         cluster
     }
 
@@ -167,4 +172,35 @@ async fn a_node_uses_its_system_clock_again_once_it_is_right() {
     let ahead = cluster.clocks[1].now().0 - cluster.clocks[0].now().0;
     assert!(ahead.unsigned_abs() < SKEW_MS_MAX, "{ahead}");
     cluster.stop().await;
+}
+
+/// Longer than an election takes.
+const ELECTION_TIME: Duration = Duration::from_secs(2);
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_starting_nodes_with_different_clocks_wait_for_the_third() {
+    let cluster = TestCluster::start_unconnected([0, 0, 900]).await;
+    connect_all(&cluster.nodes[1..]);
+    tokio::time::sleep(ELECTION_TIME).await;
+    assert!(cluster.nodes[2].groups.health().unfit.is_some(), "the node with the wrong clock stands for election");
+    connect_all(&cluster.nodes);
+    cluster.wait_until_others_lead(2).await;
+    cluster.stop().await;
+}
+
+/// Raft starts before the control loop.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_node_is_elected_before_its_clock_was_checked() {
+    let mut nodes = Vec::new();
+    for number in 1..=3 {
+        nodes.push(
+            RaftNode::start_with(number, Arc::default(), Arc::new(Clock::system()), FeatureLevels::SUPPORTED).await,
+        );
+    }
+    connect_all(&nodes);
+    tokio::time::sleep(ELECTION_TIME).await;
+    for node in nodes {
+        assert!(!GROUPS.into_iter().any(|group| node.groups.leads(group)));
+        node.kill().await;
+    }
 }

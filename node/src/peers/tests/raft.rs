@@ -26,9 +26,12 @@ pub(super) struct RaftNode {
 
 impl RaftNode {
     async fn start(number: u64, engine: Arc<Memory>) -> Self {
-        Self::start_with(number, engine, Arc::new(Clock::system()), FeatureLevels::SUPPORTED).await
+        let node = Self::start_with(number, engine, Arc::new(Clock::system()), FeatureLevels::SUPPORTED).await;
+        node.groups.set_electable(true);
+        node
     }
 
+    /// The node needs a control loop to be elected.
     pub(super) async fn start_with(number: u64, engine: Arc<Memory>, clock: Arc<Clock>, levels: FeatureLevels) -> Self {
         let (listener, address) = bind().await;
         let options = Options {
@@ -36,6 +39,7 @@ impl RaftNode {
             default_initial_voters: BTreeSet::from([1, 2, 3]),
             snapshot_entries: 64,
             levels,
+            electable: false,
             ..Options::alone(2, Arc::clone(&clock), Arc::clone(&engine) as _)
         };
         let StoreInfo { release, feature_level, .. } = StoreInfo::open(&options).unwrap();
