@@ -2,21 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use lettre::message::header::{HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MultiPart};
-use lettre::transport::smtp::AsyncSmtpTransportBuilder;
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use lettre::{Address, Message};
 use quorate_statemachine::shard::data::hex;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::letter::{Item, Letter};
+use super::smtp::SmtpServer;
 use crate::outbox::{Webhook, WebhookError};
 
-const MAIL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The prefix of the URL of a channel that takes Slack's messages.
 const SLACK: &str = "slack+";
 /// The prefix of the names of channels.
@@ -33,7 +30,7 @@ pub struct Delivery {
 
 #[derive(Clone, Debug)]
 pub struct Mail {
-    transport: AsyncSmtpTransport<Tokio1Executor>,
+    server: SmtpServer,
     from: Mailbox,
     /// People in these domains get mail even if they have never signed in.
     domains: Vec<String>,
@@ -88,18 +85,7 @@ impl Mail {
         (from, domains): (Mailbox, Vec<String>),
         host: String,
     ) -> Result<Self, lettre::transport::smtp::Error> {
-        crate::http::client::install_tls();
-        let server = url.host_str().unwrap_or_default();
-        let builder = match url.scheme() {
-            _ if is_plain => AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(server),
-            "smtps" => AsyncSmtpTransport::<Tokio1Executor>::relay(server)?,
-            _ => AsyncSmtpTransport::<Tokio1Executor>::starttls_relay(server)?,
-        };
-        let builder = url.port().into_iter().fold(builder, AsyncSmtpTransportBuilder::port);
-        let login = login.map(|(user, password)| Credentials::new(user, password));
-        let builder = login.into_iter().fold(builder, AsyncSmtpTransportBuilder::credentials);
-        let transport = builder.timeout(Some(MAIL_TIMEOUT)).build();
-        Ok(Self { transport, from, domains, host })
+        Ok(Self { server: SmtpServer::new(url, is_plain, login)?, from, domains, host })
     }
 
     pub(super) fn is_for_domain(&self, domain: &str) -> bool {
@@ -158,8 +144,7 @@ impl Delivery {
         }
         let mail = self.mail.as_ref();
         let mail = mail.ok_or_else(|| DeliveryError::Failed("the settings have no mail server".to_owned()))?;
-        mail.transport.send(mail.message(address, id, letter, public_url)?).await?;
-        Ok(())
+        mail.server.send(&mail.message(address, id, letter, public_url)?).await
     }
 }
 

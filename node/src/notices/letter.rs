@@ -18,6 +18,8 @@ use crate::groups::GroupState;
 /// Further items of a message are only counted.
 const ITEMS_MAX: usize = 50;
 const FACTS_MAX: usize = 8;
+/// Of earlier steps. Further notes are only counted.
+const NOTES_MAX: usize = 8;
 /// In characters.
 const TEXT_MAX: usize = 300;
 const SUBJECT_MAX: usize = 150;
@@ -170,23 +172,26 @@ fn facts(view: &Value) -> Vec<(String, String)> {
     facts.take(FACTS_MAX).map(|(name, value)| (cut(name, TEXT_MAX), cut(&shown(value), TEXT_MAX))).collect()
 }
 
-/// The latest result of another step, why the item was escalated or returned, and who reminds.
+/// The notes of earlier decisions, the latest summary of work, why the item was escalated or returned, and who reminds.
 fn notes(view: &Value, item: &Value, reminded_by: Option<&str>) -> Vec<String> {
     let steps = at(view, &["data", "steps"]).and_then(Value::as_object);
-    let results = steps.into_iter().flat_map(Object::iter).filter_map(|(step, record)| {
-        let said = text(record, &["summary"]).or_else(|| text(record, &["note"]))?;
-        Some((text(record, &["at"])?, format!("{} ({step}): {said}", text(record, &["by"])?)))
-    });
-    let latest = results.max().map(|(_, said)| said);
+    let said = |field: &'static str| {
+        steps.into_iter().flat_map(Object::iter).filter_map(move |(step, record)| {
+            Some((text(record, &["at"])?, format!("{} ({step}): {}", text(record, &["by"])?, text(record, &[field])?)))
+        })
+    };
+    let earlier: BTreeSet<_> = said("note").chain(said("summary").max()).collect();
+    let left_out = earlier.len().saturating_sub(NOTES_MAX);
+    let more = (left_out > 0).then(|| format!("Earlier notes on the page: {left_out}."));
     let signed = |path: &[&str]| {
         let note = at(item, path)?;
         Some(format!("{}: {}", text(note, &["by"])?, text(note, &["note"])?))
     };
     let returned = signed(&["handoff", "returned"]);
     let reminder = reminded_by.map(|by| format!("{by} reminds you."));
-    [latest, returned, signed(&["escalation"]), reminder]
-        .into_iter()
-        .flatten()
+    more.into_iter()
+        .chain(earlier.into_iter().skip(left_out).map(|(_, said)| said))
+        .chain([returned, signed(&["escalation"]), reminder].into_iter().flatten())
         .map(|note| cut(&note, TEXT_MAX))
         .collect()
 }

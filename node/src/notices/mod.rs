@@ -10,6 +10,8 @@ mod directory;
 mod letter;
 mod metrics;
 mod plan;
+mod sending;
+mod smtp;
 #[cfg(test)]
 mod tests;
 
@@ -18,29 +20,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentprocess::time::{Span, Timestamp};
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use agentprocess::time::Timestamp;
 use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification, ShardCommand};
 use quorate_proto::{Command, GroupId};
 use quorate_statemachine::catalog::read::people;
-use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::{Definitions, read};
-use sha2::{Digest as _, Sha256};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 pub use delivery::{Delivery, Mail, parse_channel};
-pub use metrics::NoticeMetrics;
+pub use metrics::{NoticeMetrics, unsent_since};
 
 use crate::config::Organization;
 use crate::groups::{GroupState, Groups, for_each_shard};
 use crate::live::Live;
 use crate::outbox::Backoff;
-use delivery::{DeliveryError, is_channel};
 use directory::{Directory, KnownPeople};
-use letter::Letter;
 use plan::{Audience, Changes, plan};
+use sending::Outcome;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// For a receiver that does not accept a message, and for the mail server.
@@ -49,11 +47,6 @@ const BACKOFF: Backoff = Backoff { initial: Duration::from_secs(1), max: Duratio
 /// the inboxes anyway.
 const NOTICES_MAX: usize = 10_000;
 const READ_ROWS_MAX: usize = 1000;
-/// How many messages are sent before their outcomes are stored, and how many of them at the same time.
-const MESSAGES_MAX: usize = 50;
-const CONCURRENT_MAX: usize = 8;
-/// An address that the mail server refuses is given up after this time. It may be a mistake in the settings.
-const GIVE_UP_AFTER: Span = Span(3_600_000);
 /// How long the list of known people is cached.
 const PEOPLE_TTL: Duration = Duration::from_secs(5);
 
@@ -100,17 +93,11 @@ struct Notices<'a, G> {
     retries: BTreeMap<NoticeReceiver, (Instant, Duration)>,
     /// The same for the mail server as a whole.
     mail_retry: (Instant, Duration),
+    /// The attempts that are running. Dropping them closes their connections.
+    attempts: JoinSet<(NoticeReceiver, LastMessage, Outcome)>,
+    /// The receivers of these attempts.
+    in_flight: BTreeSet<NoticeReceiver>,
     people: KnownPeople,
-}
-
-/// The outcome of one message.
-type Outcome = Result<Sent, DeliveryError>;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sent {
-    Accepted,
-    /// All of its work was done meanwhile.
-    Needless,
 }
 
 impl<'a, G: Groups> Notices<'a, G> {
@@ -126,6 +113,8 @@ impl<'a, G: Groups> Notices<'a, G> {
             sent: BTreeSet::new(),
             retries: BTreeMap::new(),
             mail_retry: (Instant::now(), Duration::ZERO),
+            attempts: JoinSet::new(),
+            in_flight: BTreeSet::new(),
             people: BTreeMap::new(),
         }
     }
@@ -135,7 +124,6 @@ impl<'a, G: Groups> Notices<'a, G> {
         loop {
             if !leads(GroupId::Shard(self.shard)) {
                 *self = Self::new(self.groups, self.shard, self.context, self.definitions);
-                self.context.metrics.remove(self.shard);
                 delay = Duration::ZERO;
             } else if let Err(error) = self.poll().await {
                 // The outcome of the last command is unknown, so read all rows again.
@@ -152,28 +140,10 @@ impl<'a, G: Groups> Notices<'a, G> {
     /// Reads new notices, decides who is told now, and sends some of the messages.
     async fn poll(&mut self) -> Result<(), String> {
         let state = self.read_new().await?;
+        self.record_finished(state.at)?;
         let audiences = self.audiences(state.at).await?;
         self.store_changes(&audiences, state.at).await?;
-        let due = self.due_messages(&audiences);
-        self.report(state.at);
-        if due.is_empty() {
-            return Ok(());
-        }
-        // Right before sending, so that nobody is asked for something that was decided.
-        let state = self.groups.state(GroupId::Shard(self.shard)).await.map_err(|e| e.0)?;
-        let this = &*self;
-        let sending = due.into_iter().map(|(receiver, message, notices)| {
-            let state = &state;
-            async move {
-                let outcome = this.send(state, &receiver, message, &notices).await;
-                (receiver, message, outcome)
-            }
-        });
-        let outcomes: Vec<_> = stream::iter(sending).buffer_unordered(CONCURRENT_MAX).collect().await;
-        for (receiver, message, outcome) in outcomes {
-            self.record(receiver, message, outcome, state.at);
-        }
-        Ok(())
+        self.send_due(&audiences).await
     }
 
     async fn read_new(&mut self) -> Result<GroupState, String> {
@@ -285,101 +255,4 @@ impl<'a, G: Groups> Notices<'a, G> {
         }
         Ok(())
     }
-
-    /// Messages to send now, each with its notices.
-    fn due_messages(&self, audiences: &[Audience]) -> Vec<(NoticeReceiver, LastMessage, Vec<Notification>)> {
-        let (now, messages) = (Instant::now(), self.last_messages.iter().flatten());
-        let (mail_at, mail_delay) = self.mail_retry;
-        let is_due = |receiver: &NoticeReceiver| self.retries.get(receiver).is_none_or(|(at, _)| *at <= now);
-        let unsent = messages.filter(|(receiver, message)| !message.is_sent && is_due(receiver));
-        let (mails, channels): (Vec<_>, Vec<_>) = unsent.partition(|(receiver, _)| !is_channel(&receiver.address));
-        // An unavailable mail server gets one message per pause.
-        let mails_max = match (mail_at <= now, mail_delay.is_zero()) {
-            (true, true) => MESSAGES_MAX,
-            (true, false) => 1,
-            (false, _) => 0,
-        };
-        let due = mails.into_iter().take(mails_max).chain(channels).take(MESSAGES_MAX);
-        due.map(|(receiver, message)| {
-            let mine = audiences.iter().filter(|audience| audience.receivers.contains(receiver));
-            let sequences =
-                mine.flat_map(|audience| &audience.notices).filter(|n| (message.from..message.until).contains(n));
-            let notices =
-                sequences.collect::<BTreeSet<_>>().into_iter().filter_map(|n| self.waiting.get(n)).cloned().collect();
-            (receiver.clone(), *message, notices)
-        })
-        .collect()
-    }
-
-    async fn send(
-        &self,
-        state: &GroupState,
-        receiver: &NoticeReceiver,
-        message: LastMessage,
-        notices: &[Notification],
-    ) -> Outcome {
-        let people = self.people.get(&receiver.org).map_or(&[][..], |(_, people)| people);
-        let person = people.iter().find(|(_, person)| directory::is_address_of(person, &receiver.address));
-        let zone = person.and_then(|(_, person)| person.choices.zone.as_deref());
-        let public_url = &self.context.public_url;
-        let letter = Letter::write(state, self.definitions, notices, (public_url, zone));
-        let Some(letter) = letter.map_err(|e| DeliveryError::Failed(e.0))? else { return Ok(Sent::Needless) };
-        let id = message_id(self.shard, receiver, message);
-        let delivery = self.context.delivery.get();
-        delivery.send(&receiver.address, &id, &letter, public_url).await.map(|()| Sent::Accepted)
-    }
-
-    fn record(&mut self, receiver: NoticeReceiver, message: LastMessage, outcome: Outcome, now: Timestamp) {
-        let (metrics, is_mail) = (&self.context.metrics, !is_channel(&receiver.address));
-        let is_done = match outcome {
-            Ok(sent) => {
-                if sent == Sent::Accepted {
-                    metrics.sent.inc();
-                }
-                true
-            }
-            Err(error) => {
-                metrics.failed.inc();
-                let gives_up = error.is_refusal() && message.at.plus(GIVE_UP_AFTER) <= now;
-                let address = if is_mail { &receiver.address } else { "a channel" };
-                tracing::warn!(self.shard, address, %error, gives_up, "cannot send a notice");
-                let (_, delay) = self.retries.get(&receiver).copied().unwrap_or((Instant::now(), Duration::ZERO));
-                let delay = if error.is_refusal() { BACKOFF.max } else { BACKOFF.next(delay) };
-                self.retries.insert(receiver.clone(), (Instant::now() + delay, delay));
-                if error.is_server_unavailable() && is_mail {
-                    let delay = BACKOFF.next(self.mail_retry.1);
-                    self.mail_retry = (Instant::now() + delay, delay);
-                    return;
-                }
-                gives_up
-            }
-        };
-        if is_mail {
-            self.mail_retry.1 = Duration::ZERO;
-        }
-        if is_done {
-            self.retries.remove(&receiver);
-            if let Some(message) = self.last_messages.get_or_insert_default().get_mut(&receiver) {
-                message.is_sent = true;
-            }
-            self.sent.insert(receiver);
-        }
-    }
-
-    fn report(&self, now: Timestamp) {
-        let unsent = self
-            .last_messages
-            .iter()
-            .flatten()
-            .filter(|(_, message)| !message.is_sent)
-            .map(|(_, message)| now.0 - message.at.0);
-        self.context.metrics.set(self.shard, self.waiting.len(), unsent.max().unwrap_or(0).max(0) / 1000);
-    }
-}
-
-/// The same for each attempt, so that receivers can ignore duplicates. Contains the time, since a restored shard can use a sequence
-/// number again.
-fn message_id(shard: u16, NoticeReceiver { org, address }: &NoticeReceiver, message: LastMessage) -> String {
-    let receiver = hex(&Sha256::digest(format!("{org}\n{address}"))[..8]);
-    format!("{shard}.{}.{:x}.{receiver}", message.until, message.at.0)
 }

@@ -2,12 +2,14 @@
 
 #[cfg(feature = "rocks")]
 mod cluster;
+mod silence;
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use agentprocess::Document;
 use agentprocess::json::Object;
+use agentprocess::time::Span;
 use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -17,6 +19,7 @@ use quorate_proto::shard::{Action, Decide, Decision, InstallVersion, Write, Writ
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, ClientInfo, Reply, RequestIdStatus, RunId, ShardedId};
 use reqwest::Url;
 
+use super::letter::Letter;
 use super::*;
 use crate::clock::Clock;
 use crate::memory::MemoryGroups;
@@ -58,9 +61,13 @@ fn fin() -> Caller {
 
 impl World {
     async fn new() -> Self {
+        Self::with_process(PROCESS).await
+    }
+
+    async fn with_process(text: &str) -> Self {
         let clock = Arc::new(Clock::test(Timestamp(1_800_000_000_000)));
         let world = Self { groups: MemoryGroups::new(1, Arc::clone(&clock)), clock, requests: 0 };
-        let Document { process, body, hash, .. } = Document::read(PROCESS.as_bytes()).unwrap();
+        let Document { process, body, hash, .. } = Document::read(text.as_bytes()).unwrap();
         let install = InstallVersion {
             org: "demo".to_owned(),
             version: 1,
@@ -104,12 +111,16 @@ impl World {
     }
 
     async fn approve(&mut self, run: RunId) {
+        self.approve_with(run, None).await;
+    }
+
+    async fn approve_with(&mut self, run: RunId, note: Option<&str>) {
         let state = self.groups.state(SHARD).await.unwrap();
         let view = read::get_run(&state, &Definitions::new(), "demo", run, state.at).unwrap().unwrap();
         let item = &view.as_object().unwrap().get("workItems").unwrap().as_array().unwrap()[0];
         let text = |name| item.as_object().unwrap().get(name).unwrap().as_str().unwrap().to_owned();
         let (work_item, snapshot) = (text("id"), text("snapshot"));
-        let decision = Decision::Approved { note: None };
+        let decision = Decision::Approved { note: note.map(str::to_owned) };
         self.write(Action::Decide(Box::new(Decide { run, work_item, snapshot, decision }))).await;
     }
 
@@ -128,9 +139,23 @@ impl World {
     }
 }
 
+impl Notices<'_, MemoryGroups> {
+    /// Also waits for the outcomes of all messages.
+    async fn poll_and_wait(&mut self) {
+        self.poll().await.unwrap();
+        let now = self.groups.state(SHARD).await.unwrap().at;
+        while self.record_next(now).await.unwrap() {}
+    }
+}
+
 fn mail() -> Mail {
+    mail_at(1)
+}
+
+fn mail_at(port: u16) -> Mail {
     let from = ("Quorate <quorate@example.com>".parse().unwrap(), vec!["example.com".to_owned()]);
-    Mail::new(&Url::parse("smtp://127.0.0.1:1").unwrap(), true, None, from, "q.example.com".to_owned()).unwrap()
+    Mail::new(&Url::parse(&format!("smtp://127.0.0.1:{port}")).unwrap(), true, None, from, "q.example.com".to_owned())
+        .unwrap()
 }
 
 fn context(members: &[(&str, &str)], mail: Option<Mail>) -> Context {
@@ -193,6 +218,22 @@ async fn a_letter_says_what_to_decide_until_when_and_what_happens_then() {
     world.approve(run).await;
     let letter = world.letter().await.unwrap();
     assert!(letter.subject.starts_with("Overdue since Sun 17 Jan"), "{}", letter.subject);
+}
+
+#[tokio::test]
+async fn a_letter_has_the_notes_of_all_approvals() {
+    let steps =
+        "approve: 'Now?', person: finance, next: transfer }\n  - { id: transfer, task: 'Pay it', person: finance";
+    let mut world = World::with_process(&PROCESS.replace("agent: 'Pay it'", steps)).await;
+    let run = world.start("Acme").await;
+    for note in ["Only 450 EUR", "In May"] {
+        world.clock.advance(Span(1000));
+        world.approve_with(run, Some(note)).await;
+    }
+    let Letter { text, html, .. } = world.letter().await.unwrap();
+    for note in ["u_fin (check): Only 450 EUR", "u_fin (pay): In May"] {
+        assert!(text.matches(note).count() == 1 && html.contains(note), "{note:?} is not in {text}");
+    }
 }
 
 #[tokio::test]
@@ -268,9 +309,9 @@ async fn a_new_leader_sends_the_same_message() {
         (World::new().await, context(&[("g_finance", &url)], None), Definitions::new());
     let (run, other) = (world.start("Acme").await, world.start("Beta").await);
     let mut old = Notices::new(&world.groups, 0, &context, &definitions);
-    old.poll().await.unwrap();
+    old.poll_and_wait().await;
     let mut new = Notices::new(&world.groups, 0, &context, &definitions);
-    new.poll().await.unwrap();
+    new.poll_and_wait().await;
     let sent = || std::mem::take(&mut *requests.lock().unwrap());
     let [(first, body), (second, _)] = &sent()[..] else { panic!("not two requests") };
     assert_eq!(first, second, "receivers can ignore the duplicate");
@@ -280,8 +321,8 @@ async fn a_new_leader_sends_the_same_message() {
     drop((old, new));
     let third = world.start("Gamma").await;
     let mut notices = Notices::new(&world.groups, 0, &context, &definitions);
-    notices.poll().await.unwrap();
-    notices.poll().await.unwrap();
+    notices.poll_and_wait().await;
+    notices.poll_and_wait().await;
     assert_eq!(sent().len(), 1, "the acceptance was not stored yet");
     drop(notices);
     for run in [run, other] {
@@ -290,11 +331,11 @@ async fn a_new_leader_sends_the_same_message() {
     world.start("Delta").await;
     world.clock.advance(plan::QUIET_TIME);
     let mut notices = Notices::new(&world.groups, 0, &context, &definitions);
-    notices.poll().await.unwrap();
+    notices.poll_and_wait().await;
     let [(id, body)] = &sent()[..] else { panic!("not one request") };
     assert!(id != first && body["items"].as_array().unwrap().len() == 2, "{body}");
     assert!(body["items"][0]["url"].as_str().unwrap().contains(&third.to_string()), "{body}");
-    notices.poll().await.unwrap();
+    notices.poll_and_wait().await;
     assert!(read::notices(&world.groups.store(SHARD), 0, 9).unwrap().is_empty(), "all know everything");
 }
 
@@ -302,7 +343,7 @@ async fn a_new_leader_sends_the_same_message() {
 async fn without_receivers_notices_are_only_logged() {
     let (mut world, context, definitions) = (World::new().await, context(&[], None), Definitions::new());
     world.start("Acme").await;
-    Notices::new(&world.groups, 0, &context, &definitions).poll().await.unwrap();
+    Notices::new(&world.groups, 0, &context, &definitions).poll_and_wait().await;
     assert!(read::notices(&world.groups.store(SHARD), 0, 9).unwrap().is_empty());
 }
 

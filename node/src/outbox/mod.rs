@@ -100,7 +100,6 @@ impl<'a, G: Groups> Outbox<'a, G> {
                 }
             } else {
                 self.queue = Queue::new(self.backoff);
-                self.metrics.remove(self.shard);
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -120,12 +119,10 @@ impl<'a, G: Groups> Outbox<'a, G> {
     async fn read_new_rows(&mut self) -> Result<bool, String> {
         let from = self.queue.next_unread();
         let state = self.state().await?;
-        let (rows, now) = (read::outbox(&state, from, READ_ROWS_MAX).map_err(|e| e.to_string())?, state.at);
-        for (sequence, notification) in &rows {
-            self.queue.insert(*sequence, notification.at, Instant::now());
+        let rows = read::outbox(&state, from, READ_ROWS_MAX).map_err(|e| e.to_string())?;
+        for (sequence, _) in &rows {
+            self.queue.insert(*sequence, Instant::now());
         }
-        let oldest_age_s = self.queue.oldest().map_or(0, |oldest| (now.0 - oldest.0).max(0) / 1000);
-        self.metrics.set_waiting(self.shard, self.queue.len(), oldest_age_s);
         Ok(rows.len() == READ_ROWS_MAX)
     }
 

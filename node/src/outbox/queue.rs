@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use agentprocess::time::Timestamp;
 use tokio::time::Instant;
 
 /// Exponential backoff: each delay is twice the one before, up to `max`.
@@ -29,7 +28,6 @@ pub(super) struct Queue {
 }
 
 struct Row {
-    written_at: Timestamp,
     due: Instant,
     /// The delay after the last failure. Zero before the first.
     retry_delay: Duration,
@@ -45,8 +43,8 @@ impl Queue {
         self.next_unread
     }
 
-    pub(super) fn insert(&mut self, sequence: u64, written_at: Timestamp, now: Instant) {
-        self.rows.insert(sequence, Row { written_at, due: now, retry_delay: Duration::ZERO });
+    pub(super) fn insert(&mut self, sequence: u64, now: Instant) {
+        self.rows.insert(sequence, Row { due: now, retry_delay: Duration::ZERO });
         self.next_unread = self.next_unread.max(sequence + 1);
     }
 
@@ -77,10 +75,5 @@ impl Queue {
 
     pub(super) fn len(&self) -> usize {
         self.rows.len()
-    }
-
-    /// When the oldest row was written.
-    pub(super) fn oldest(&self) -> Option<Timestamp> {
-        self.rows.values().next().map(|row| row.written_at)
     }
 }

@@ -148,12 +148,10 @@ async fn refused_notifications_do_not_block_others() {
     let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, MINUTE);
     run_until(&groups, &mut outbox, 60).await;
     assert_eq!(requests.lock().unwrap().len(), 61, "one attempt each: the retries are not due yet");
-    outbox.read_new_rows().await.unwrap();
     let text = encode(&metrics);
-    for line in ["outbox_rows{group=\"0\"} 60", "notifications_sent_total 1", "notifications_failed_total 60"] {
+    for line in ["notifications_sent_total 1", "notifications_failed_total 60"] {
         assert!(text.contains(line), "{line} is not in {text}");
     }
-    assert!(!text.contains("outbox_oldest_age_seconds{group=\"0\"} 0\n"), "{text}");
 }
 
 #[tokio::test]
@@ -191,12 +189,11 @@ async fn a_full_outbox_drops_the_oldest_notifications() {
 }
 
 #[tokio::test]
-async fn a_former_leader_clears_its_queue_and_metrics() {
+async fn a_former_leader_clears_its_queue() {
     let (groups, destination, metrics) = (groups(2), webhook("http://127.0.0.1:9/"), OutboxMetrics::default());
     let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, SHORT);
     outbox.poll().await.unwrap();
-    assert!(encode(&metrics).contains("outbox_rows{group=\"0\"} 2"), "{}", encode(&metrics));
+    assert_eq!(outbox.queue.len(), 2);
     drop(tokio::time::timeout(Duration::from_millis(50), outbox.run(&|_| false)).await);
     assert_eq!((outbox.queue.len(), outbox.queue.next_unread()), (0, 0));
-    assert!(!encode(&metrics).contains("group=\"0\""), "{}", encode(&metrics));
 }

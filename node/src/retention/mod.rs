@@ -30,7 +30,6 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const RUNS_MAX: usize = 100;
 /// How many request ids or files one command contains.
 const ITEMS_MAX: usize = 500;
-const HOLDS_MAX: usize = 10_000;
 
 pub struct Retention<G> {
     pub api: Arc<Api<G>>,
@@ -59,8 +58,6 @@ impl<G: Groups> Retention<G> {
                         Ok(false) => {}
                         Err(error) => tracing::warn!(shard, error, "cannot delete old runs; trying again"),
                     }
-                } else {
-                    self.metrics.remove(shard);
                 }
                 tokio::time::sleep(INTERVAL).await;
             }
@@ -73,9 +70,6 @@ impl<G: Groups> Retention<G> {
         self.finish_deletions(shard).await?;
         let state = self.state(shard).await?;
         let processes = rows::processes_with_ended_runs(&state).map_err(text)?;
-        let oldest = processes.iter().map(|(.., at)| *at).min();
-        let holds = rows::legal_holds(&state, HOLDS_MAX).map_err(text)?;
-        self.metrics.set(shard, oldest.map_or(0, |at| (state.at.0 - at.0).max(0) / 1000), holds);
         let mut more = false;
         for (org, process, first_end) in processes {
             let Some(ended_for) = self.rules.ended_runs(&org, &process) else { continue };

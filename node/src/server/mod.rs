@@ -1,5 +1,6 @@
 //! Starts and stops a node.
 
+mod backlog_metrics;
 mod backup;
 mod cluster_node;
 mod file_limit;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::backlog_metrics::BacklogMetrics;
 use super::backup::NodeBackup;
 use super::cluster_node::ClusterNode;
 use super::key_ring;
@@ -30,6 +31,7 @@ pub(super) fn start_tasks(
     pages: (&str, String),
     stop: &CancellationToken,
 ) -> [AbortOnDropHandle<()>; 5] {
+    metrics.register(Box::new(BacklogMetrics(Arc::clone(api))));
     let leader = Arc::clone(api.groups());
     let leads = move |group| leader.leads(group);
     let (destination, outbox_metrics) = (live.map(|live| Arc::clone(&live.destination)), OutboxMetrics::default());

@@ -274,3 +274,27 @@ async fn nothing_is_forgotten_and_nobody_is_flooded() {
     println!("{approvals} approvals, {} messages, {lost} lost, at most {most} about one item", mails.len());
     std::fs::remove_dir_all(&folder).unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metrics_show_the_age_of_a_message_to_a_silent_server() {
+    let folder = crate::engine::tests::Folder::new();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let cluster = Cluster::start(folder.path(), listener.local_addr().unwrap().port()).await;
+    cluster.publish().await;
+    cluster.start_run(&cluster.token(DevIdentity::Agent("a1".to_owned()), false), 0).await;
+    let _silent = tokio::time::timeout(Duration::from_mins(1), listener.accept()).await.unwrap();
+    cluster.clock.advance(Span(HOUR));
+    // Only the leader reports it, and leadership can move.
+    let mut is_reported = false;
+    for node in cluster.nodes.iter().cycle().take(100) {
+        let text = cluster.http.get(format!("{}/metrics", node.admin_url)).send().await.unwrap().text().await.unwrap();
+        let has = |name: &str, value: &str| text.lines().any(|line| line.starts_with(name) && line.ends_with(value));
+        is_reported = has("quorate_notices_unsent_age_seconds{", " 3600") && has("quorate_notices_waiting{", " 1");
+        if is_reported {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    join_all(cluster.nodes.into_iter().map(Server::stop)).await;
+    assert!(is_reported);
+}
