@@ -1,10 +1,14 @@
-//! Publishes the embedded example processes for `quorate dev`.
+//! The embedded examples: `quorate dev` publishes the processes, and `quorate examples` writes all files to a folder.
 
 use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use agentprocess::Document;
 use anyhow::{Context, anyhow, bail};
+use clap::Args;
 use include_dir::{Dir, include_dir};
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
 use quorate_proto::{Command, GroupId};
@@ -16,6 +20,56 @@ use crate::groups::{Groups, Unavailable};
 static EXAMPLES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../examples");
 /// Time limit for the catalog group to elect a leader after a start.
 const LEADER_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Write the example processes and scripts to a folder
+///
+/// Keeps files that already exist. The script walk completes one run on a running quorate dev, with curl and jq.
+///
+///   quorate examples
+///   examples/walk
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Examples {
+    /// Folder for the examples
+    #[arg(value_name = "DIR", default_value = "examples")]
+    folder: PathBuf,
+}
+
+impl Examples {
+    pub(super) fn run(&self) -> anyhow::Result<()> {
+        extract(&EXAMPLES, &self.folder)?;
+        println!("The examples are in {}.", self.folder.display());
+        println!("Next, while quorate dev runs in the current folder: {}", self.folder.join("walk").display());
+        Ok(())
+    }
+}
+
+fn extract(embedded: &Dir<'_>, root: &Path) -> anyhow::Result<()> {
+    let error = |path: &Path| format!("cannot write {} (for another folder: quorate examples DIR)", path.display());
+    let folder = root.join(embedded.path());
+    std::fs::create_dir_all(&folder).with_context(|| error(&folder))?;
+    for file in embedded.files() {
+        let path = root.join(file.path());
+        write_new(&path, file.contents()).with_context(|| error(&path))?;
+    }
+    embedded.dirs().try_for_each(|child| extract(child, root))
+}
+
+fn write_new(path: &Path, contents: &[u8]) -> io::Result<()> {
+    // Embedded files have no mode.
+    let mode = if contents.starts_with(b"#!") { 0o755 } else { 0o644 };
+    match std::fs::File::options().write(true).create_new(true).mode(mode).open(path) {
+        // The next attempt would keep a partly written file.
+        Ok(mut file) => file.write_all(contents).inspect_err(|_| drop(std::fs::remove_file(path))),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            if std::fs::read(path)? != contents {
+                println!("Kept {}, which differs from the example.", path.display());
+            }
+            Ok(())
+        }
+        Err(error) => Err(error),
+    }
+}
 
 /// Skips examples whose name is taken, so that the user's own changes stay.
 pub(super) async fn publish(groups: &impl Groups, org: &str) -> anyhow::Result<()> {

@@ -29,6 +29,8 @@ mod process;
 mod process_file;
 mod ready;
 mod recover;
+#[cfg(test)]
+mod reference;
 mod reload;
 mod restore;
 mod run_view;
@@ -70,6 +72,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Command {
     Dev(dev::Dev),
+    Examples(examples::Examples),
     Serve(serve::Serve),
     Ready(ready::Ready),
     Token(token::Token),
@@ -110,6 +113,7 @@ pub fn main() -> ExitCode {
 async fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Dev(dev) => dev.run().await,
+        Command::Examples(examples) => examples.run(),
         Command::Serve(serve) => Box::pin(serve.run()).await,
         Command::Ready(ready) => ready.run().await,
         Command::Token(token) => token.run(),
