@@ -47,6 +47,12 @@ enum ProcessCommand {
         /// One column for all performers, for phones and documents
         #[arg(long)]
         narrow: bool,
+        /// With this option, `map NAME` is the former name of `bind NAME`
+        #[arg(long, value_name = "N", hide = true, requires = "roles", conflicts_with = "narrow")]
+        version: Option<u32>,
+        #[arg(long = "role", value_name = "ROLE=GROUP", value_parser = parse_role)]
+        #[arg(hide = true, requires = "version", conflicts_with = "narrow")]
+        roles: Vec<(String, String)>,
     },
     /// Import a process as a draft
     Import {
@@ -116,7 +122,10 @@ impl Process {
         let client = || self.connection.open();
         match self.command {
             ProcessCommand::Check { path } => ProcessFile::read(&path)?.check(self.connection.json),
-            ProcessCommand::Map { path, narrow } => {
+            ProcessCommand::Map { path: name, version: Some(version), roles, .. } => {
+                bind(&client()?, &name.to_string_lossy(), version, roles).await
+            }
+            ProcessCommand::Map { path, narrow, .. } => {
                 let process = ProcessFile::read(&path)?.document(self.connection.json)?.process;
                 print!("{}", map::svg(&process, &MapOptions { narrow, standalone: true, run: None }));
                 Ok(())
@@ -149,11 +158,7 @@ impl Process {
                 let path = format!("/processes/{}?limit=100", encode(&name));
                 client()?.run(Method::GET, &path, "", print_versions).await
             }
-            ProcessCommand::Bind { name, version, roles } => {
-                let path = format!("/processes/{}/versions/{version}/roles", encode(&name));
-                let body = serde_json::to_string(&MapRequest { roles: role_map(roles)? })?;
-                client()?.run(Method::PUT, &path, body, print_version).await
-            }
+            ProcessCommand::Bind { name, version, roles } => bind(&client()?, &name, version, roles).await,
             ProcessCommand::Retire { name } => set_retired(&client()?, &name, "retire").await,
             ProcessCommand::Restore { name } => set_retired(&client()?, &name, "restore").await,
         }
@@ -165,6 +170,12 @@ async fn import(client: &Client, path: &Path) -> anyhow::Result<()> {
     let ProcessFile { bytes, folder } = ProcessFile::read(path)?;
     let query = folder.map_or_else(String::new, |folder| format!("?folder={}", encode(&folder)));
     client.run(Method::POST, &format!("/drafts{query}"), bytes, print_draft).await
+}
+
+async fn bind(client: &Client, name: &str, version: u32, roles: Vec<(String, String)>) -> anyhow::Result<()> {
+    let path = format!("/processes/{}/versions/{version}/roles", encode(name));
+    let body = serde_json::to_string(&MapRequest { roles: role_map(roles)? })?;
+    client.run(Method::PUT, &path, body, print_version).await
 }
 
 /// Prints the draft too, so that the operator sees what is published.

@@ -121,6 +121,7 @@ fn cluster_status(
     ClusterStatus {
         cluster,
         answered_by: this_node,
+        asked: Some(this_node),
         nodes,
         groups: groups.collect(),
         feature_level: None,
@@ -151,13 +152,15 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
         differs: stats.differs,
         stopped: stats.stopped.clone(),
     };
+    let planned_voters: Vec<_> = planned.map(|planned| planned.voters.iter().copied().collect()).unwrap_or_default();
     GroupStatus {
         group: group_name(group),
         leader: leader.map(|(node, _)| *node),
         term,
         voters: members(|stats| &stats.voters),
         learners: members(|stats| &stats.learners),
-        planned_voters: planned.map(|planned| planned.voters.iter().copied().collect()).unwrap_or_default(),
+        wanted: Some(planned_voters.clone()),
+        planned_voters,
         last,
         replicas: replicas.iter().map(replica).collect(),
     }
@@ -175,6 +178,7 @@ async fn cluster_plan(groups: Arc<RaftGroups>) -> Result<ClusterPlan, Unavailabl
     let shards = input.placement.iter().map(|(shard, planned)| ShardPlan {
         shard: *shard,
         planned: planned.iter().copied().collect(),
+        wanted: Some(planned.iter().copied().collect()),
         voters: input.voters.get(shard).map(|voters| voters.iter().copied().collect()),
     });
     let replicas = |node: u64| input.placement.values().filter(|replicas| replicas.contains(&node)).count();

@@ -1,4 +1,6 @@
 //! Bodies of the cluster API.
+//!
+//! A server always sends the deprecated fields. They are `None` only where a command reads an answer of release 896ce22.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -11,6 +13,10 @@ pub struct ClusterStatus {
     pub cluster: Option<String>,
     /// Number of the node that answers.
     pub answered_by: u64,
+    /// The former name of `answeredBy`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(deprecated, required, value_type = u64)]
+    pub asked: Option<u64>,
     pub nodes: Vec<NodeStatus>,
     pub groups: Vec<GroupStatus>,
     /// `null` while the catalog is unavailable.
@@ -78,6 +84,10 @@ pub struct GroupStatus {
     pub learners: Vec<u64>,
     /// The nodes that should vote, according to the planner. Empty for a single node.
     pub planned_voters: Vec<u64>,
+    /// The former name of `plannedVoters`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(deprecated, required, value_type = Vec<u64>)]
+    pub wanted: Option<Vec<u64>>,
     /// Index of the leader's last log entry. Without a leader, the highest known index.
     pub last: u64,
     /// The replicas on reachable nodes.
@@ -168,6 +178,10 @@ pub struct ShardPlan {
     pub shard: u16,
     /// The nodes that should have its replicas.
     pub planned: Vec<u64>,
+    /// The former name of `planned`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(deprecated, required, value_type = Vec<u64>)]
+    pub wanted: Option<Vec<u64>>,
     /// The nodes that vote now. `null` if the shard has no leader.
     pub voters: Option<Vec<u64>>,
 }

@@ -132,6 +132,7 @@ impl<G: Groups> TestServer<G> {
                 Box::pin(std::future::ready(crate::admin::ClusterStatus {
                     cluster: None,
                     answered_by: 1,
+                    asked: Some(1),
                     nodes: Vec::new(),
                     groups: Vec::new(),
                     feature_level: None,
