@@ -43,6 +43,7 @@ enum AuditCommand {
     },
     /// Check a record or an audit log without a server. Exits with status 1 if anything was changed
     Verify {
+        /// The output of `quorate audit export` or `quorate audit log`
         file: PathBuf,
         /// File with the public keys of the cluster, as `quorate audit key` prints them
         #[arg(long, value_name = "FILE")]
