@@ -1,0 +1,228 @@
+"""Operates a server or a cluster on three days, and kills it."""
+
+import json
+import socket
+import time
+from pathlib import Path
+
+import runs
+from client import CALLERS, Client, source
+from nodes import SHARDS, Json, Node, Release, free_address, request, wait_until
+from services import Relay, Services
+
+
+class Sample:
+    def __init__(self, release: Release, work: Path, size: int) -> None:
+        release.set_day(0)
+        self.release, self.work, self.out = release, work, work / "out"
+        self.is_current = not release.is_format_1
+        (work / "issuer").mkdir()
+        self.out.mkdir()
+        self.services = Services()
+        self.settings: Json = json.loads(release.run("token", "--auth", "--data", str(work / "issuer"))) | {
+            "shards": SHARDS,
+            "operator_group": "g_ops",
+            "notifications": {"webhook_url": f"{self.services.url}/notify", "secret_env": "SECRET"},
+            "watch": {"digest_every_s": 4, "flush_ms_max": 5000},
+        }
+        if self.is_current:
+            self.settings["notifications"]["private_addresses"] = True
+            self.settings["evaluator"] = {"url": f"{self.services.url}/evaluate", "private_addresses": True}
+            self.settings["organizations"] = {
+                "acme": {"members": {"g_finance": ["fin@example.com"], "g_ops": ["ops@example.com"]}},
+                "brief": {"retention": {"ended_runs": "1d"}},
+            }
+        self.cluster_record: list[Json] = []
+        self.relay: Relay | None = None
+        self.nodes = [Node(release, work, "node", "out/data")] if size == 1 else self.cluster(size)
+        self.guest = Node(release, work, "guest", "guest")
+        self.acme, self.other, self.brief, self.external, self.late, self.demo = (
+            Client(self.nodes[0], org) for org in ("acme", "other", "brief", "external", "late", "demo")
+        )
+
+    def cluster(self, size: int) -> list[Node]:
+        listen = [free_address() for _ in range(size)]
+        self.relay = Relay(listen[0])
+        join = [self.relay.address, *listen[1:]]
+        shared = {"bootstrap_expect": size, "join": join, "insecure": True, "operated_by": "demo"}
+        nodes = []
+        # A new cluster numbers its nodes in the order of their addresses.
+        for number, (address, own) in enumerate(sorted(zip(join, listen, strict=True)), start=1):
+            nodes.append(Node(self.release, self.work, f"node-{number}", f"out/data/node-{number}"))
+            nodes[-1].settings["cluster"] = shared | {"listen": own, "address": address}
+        return nodes
+
+    def create(self) -> None:
+        try:
+            if len(self.nodes) == 1:
+                self.start_as_dev()
+            self.first_day()
+            self.second_day()
+            # Refuses connections, so that notices stay in the shards.
+            with socket.socket() as mail_server:
+                mail_server.bind(("127.0.0.1", 0))
+                self.last_day(mail_server.getsockname()[1])
+        finally:
+            for node in [*self.nodes, self.guest]:
+                node.kill()
+        recording = {
+            "nodes": len(self.nodes),
+            "shards": SHARDS,
+            "callers": CALLERS,
+            "organizations": {client.org: client.recorded() for client in (self.acme, self.other, self.demo)},
+            "afterBackup": self.late.writes,
+            "deletedRuns": self.brief.runs,
+            "clusterRecord": self.cluster_record,
+            "notifications": list(self.services.refused.values()),
+            "digests": self.relay.digests() if self.relay and self.is_current else [],
+        }
+        (self.out / "recording.json").write_text(json.dumps(recording))
+
+    def restart(self, day: int) -> None:
+        print(f"{self.work.name}: day {day}", flush=True)
+        for node in self.nodes:
+            node.stop()
+        self.release.set_day(day)
+        for node in self.nodes:
+            node.serve(self.settings)
+        wait_until("the nodes", lambda: all(node.is_ready() for node in self.nodes))
+
+    def start_as_dev(self) -> None:
+        """Only `quorate dev` has a sign-in without an identity provider."""
+        node, dev_file = self.nodes[0], self.out / "data/dev.json"
+        node.start("dev", "--data", "out/data", "--listen", "127.0.0.1:0", "--shards", str(SHARDS))
+        wait_until("quorate dev", dev_file.exists)
+        if not self.is_current:
+            return
+        address = json.loads(dev_file.read_text())["web"][0].split("/")[2]
+        form = {"content-type": "application/x-www-form-urlencoded"}
+        for person, mail in (("mira", "all"), ("fin", "late"), ("ops", "nothing")):
+            response, _ = request(address, "POST", "/sign-in", form, f"person={person}%40example.com")
+            cookie = response.headers["set-cookie"].split(";")[0] + "; zone=Europe%2FBerlin"
+            response, text = request(address, "POST", "/me", form | {"cookie": cookie}, f"mail={mail}")
+            if response.getheader("location") != "/me?saved=yes":
+                raise RuntimeError(f"the choice of {person} was not saved: {text}")
+
+    def first_day(self) -> None:
+        self.restart(1)
+        runs.publish(self.acme)
+        runs.ended(self.acme)
+        runs.with_timers(self.acme, 1)
+        for client in (self.other, self.brief, self.external, self.late):
+            client.publish("simple")
+        # Only the people of this organization can sign in to the pages of `quorate dev`.
+        runs.publish(self.demo)
+        runs.escalated(self.demo, "escalated")
+        for steps_done in (1, 2, 4, 5):
+            runs.purchase(self.demo, "in an inbox", steps_done)
+        runs.with_file(self.other, "ended")
+        runs.escalated(self.other, "escalated")
+        if self.is_current:
+            runs.with_file(self.brief, "deleted")
+
+    def second_day(self) -> None:
+        if len(self.nodes) > 1:
+            for node in self.nodes:
+                node.settings["cluster"]["zone"] = f"zone-of-{node.name}"
+        self.restart(3)
+        wait_until("a notification", lambda: self.services.delivered)
+        if len(self.nodes) > 1:
+            self.add_and_remove_node()
+        self.acme.publish("purchase", source("purchase") + "Ask two shops.\n")
+        runs.waiting(self.acme)
+        self.acme.admin("PUT", "/processes/purchase/versions/1/roles", {"roles": {"finance": "g_treasury"}})
+        self.acme.start("purchase", runs.INPUTS | {"item": "earlier version"}, version=1)
+        if self.is_current:
+            wait_until("the deletion", lambda: not self.brief.view(self.brief.runs[0]))
+            # A folder in the place of its file stops the deletion of this run halfway.
+            (self.out / "uploads" / runs.with_file(self.brief, "partly deleted")).mkdir(parents=True)
+
+    def add_and_remove_node(self) -> None:
+        token = self.demo.admin("POST", "/cluster/join-tokens", {"ttl": "1h"})["token"]
+        (self.work / "join-token").write_text(token)
+        address = free_address()
+        own = {"listen": address, "address": address, "zone": "guest", "join_token_file": "join-token"}
+        self.guest.settings["cluster"] = self.nodes[0].settings["cluster"] | own
+        self.guest.serve(self.settings)
+        wait_until("the new node", lambda: self.guest.is_ready() and self.is_settled(4))
+        self.demo.admin("PUT", "/cluster/nodes/4/drain")
+        self.demo.admin("DELETE", "/cluster/nodes/4/drain")
+        self.demo.admin("DELETE", "/cluster/nodes/4")
+        wait_until("the removal", lambda: self.is_settled(3))
+        self.guest.kill()
+        if self.is_current:
+            self.demo.admin("POST", "/cluster/shards", {"add": 1})
+            wait_until("the new shard", lambda: self.is_settled(3))
+
+    def is_settled(self, size: int) -> bool:
+        status, plan = self.demo.admin("GET", "/cluster"), self.demo.admin("GET", "/cluster/plan")
+        planned = "plannedVoters" if self.is_current else "wanted"
+        is_placed = all(group["leader"] and group["voters"] == group[planned] for group in status["groups"])
+        return is_placed and len(status["nodes"]) == size and plan["next"]["kind"] == "nothing"
+
+    def last_day(self, mail_port: int) -> None:
+        self.services.accepts_notifications = False
+        if self.is_current:
+            (self.out / "backup").mkdir()
+            key = {"key_env": "SECRET"} if len(self.nodes) > 1 else {}
+            mail = {"server": f"smtp://127.0.0.1:{mail_port}", "insecure": True, "from": "quorate@example.com"}
+            self.settings["backup"] = {"url": (self.out / "backup").as_uri()} | key
+            self.settings["upload_store"] = (self.out / "uploads").as_uri()
+            self.settings["notices"] = {"email": mail}
+        self.restart(5)
+        wait_until("a notification", lambda: self.services.refused)
+        if self.is_current:
+            wait_until("the deletion", lambda: not self.brief.view(self.brief.runs[1]))
+            self.back_up()
+        if len(self.nodes) > 1:
+            # Long enough for a digest of each group.
+            time.sleep(6)
+            self.demo.admin("PUT", "/cluster/nodes/2/drain")
+            self.nodes[2].kill()
+            wait_until("node 1", lambda: all(g["leader"] == 1 for g in self.demo.admin("GET", "/cluster")["groups"]))
+        runs.with_timers(self.acme, 5)
+        if self.is_current:
+            self.operate()
+            self.export()
+            self.back_up()
+        for client in (self.acme, self.other):
+            runs.read_runs(client)
+            runs.read_administration(client)
+        # `quorate dev` adds its examples to this organization, so its processes do not stay the same.
+        runs.read_runs(self.demo)
+        self.cluster_record = self.demo.admin("GET", "/record")["items"]
+        # Only log entries are flushed at once. So the rows of the last of these are lost when the nodes are killed.
+        for number in range(6):
+            self.late.start("simple", {"item": f"late {number}"})
+
+    def operate(self) -> None:
+        acme = self.acme
+        if len(self.nodes) > 1:
+            for _ in range(2):
+                self.demo.admin("POST", "/keys")
+            self.demo.admin("DELETE", f"/keys/{self.demo.admin('POST', '/keys')['key'] - 1}")
+        runs.checked(acme)
+        runs.with_file(self.external, "a file in the upload store")
+        for run, act in ((acme.runs[2], "hold"), (acme.runs[3], "hold"), (acme.runs[3], "release")):
+            acme.admin("POST", f"/runs/{run}/{act}", {"reason": "A dispute."}, acme.request_id())
+        acme.admin("POST", "/runs/remind", {"runs": acme.runs})
+        cancel = {"runs": [runs.purchase(acme, "cancelled in bulk")], "reason": "Not needed."}
+        acme.admin("POST", "/runs/cancel", cancel, acme.request_id())
+        acme.admin("POST", "/processes/simple/publish", {"roles": {}}, acme.request_id())
+
+    def command(self, client: Client, *arguments: str) -> str:
+        token = self.work / "token"
+        token.write_text(client.tokens["ops"])
+        return self.release.run(*arguments, "--server", f"http://{client.node.admin}", "--token-file", str(token))
+
+    def back_up(self) -> None:
+        self.command(self.demo, "backup", "now")
+
+    def export(self) -> None:
+        for client in (self.acme, self.other, self.external):
+            folder = self.out / "audit" / client.org
+            folder.mkdir(parents=True)
+            (folder / "log.jsonl").write_text(self.command(client, "audit", "log"))
+            for run in client.runs:
+                (folder / f"{run}.jsonl").write_text(self.command(client, "audit", "export", run))
+        (self.out / "audit-keys.pem").write_text(self.command(self.acme, "audit", "key"))
