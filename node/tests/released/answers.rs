@@ -1,0 +1,159 @@
+//! This tree gives the answers that the release gave.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::hex;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use crate::client::{Client, name};
+use crate::eventually;
+use crate::sample::{list, text};
+
+/// What was lost or changed. New fields are no difference, nor are the address and the expiry of a file's URL.
+pub fn differences(path: &str, old: &Value, new: &Value) -> Vec<String> {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => {
+            let compare = |(key, old)| match new.get(key) {
+                Some(new) => differences(&format!("{path}/{key}"), old, new),
+                None => vec![format!("{path}/{key} is missing")],
+            };
+            old.iter().flat_map(compare).collect()
+        }
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            (0..old.len()).flat_map(|n| differences(&format!("{path}/{n}"), &old[n], &new[n])).collect()
+        }
+        // Warnings about a draft are computed, not stored. Those of 2b474ee did not start with their line.
+        (Value::String(old), Value::String(new)) if path.contains("/warnings/") && new.ends_with(old) => Vec::new(),
+        _ if old == new || file_url(old).zip(file_url(new)).is_some_and(|(old, new)| old.0 == new.0) => Vec::new(),
+        _ => vec![format!("{path} was {old}, and is {new}")],
+    }
+}
+
+/// The id of the file, and the query.
+fn file_url(value: &Value) -> Option<(&str, &str)> {
+    value.as_str()?.split_once("/files/")?.1.split_once('?')
+}
+
+fn file_urls(value: &Value) -> BTreeSet<(&str, &str)> {
+    match value {
+        Value::Object(fields) => fields.values().flat_map(file_urls).collect(),
+        Value::Array(items) => items.iter().flat_map(file_urls).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => file_url(value).into_iter().collect(),
+    }
+}
+
+/// Repeats recorded reads or writes.
+pub async fn are_the_same(client: &Client, calls: &Value) {
+    let mut found = Vec::new();
+    for call in list(calls) {
+        found.extend(differences(&name(call), &call["answer"], &whole_answer(client, call).await));
+    }
+    assert!(found.is_empty(), "answers for {} differ:\n{}", client.org, found.join("\n"));
+}
+
+/// Each recorded list fits on one page. A cursor means that a slow shard was left out.
+async fn whole_answer(client: &Client, call: &Value) -> Value {
+    eventually(async || {
+        let answer = client.send(call).await;
+        let has_more = answer["causes"].as_array().into_iter().flatten().any(|cause| cause["hasMore"] == true);
+        let is_whole = answer["data"]["nextCursor"].is_null() && answer["next"].is_null() && !has_more;
+        is_whole.then_some(answer).ok_or(format!("{} has a second page", name(call)))
+    })
+    .await
+}
+
+/// A used request id belongs to its call. That of a refused call is free.
+pub async fn request_ids_are_kept(client: &Client) {
+    let start = |id: &Value| json!({ "process": "simple", "inputs": { "item": "another call" }, "requestId": id });
+    for id in list(&client.recorded["writes"]).iter().filter_map(|call| call["arguments"].get("requestId")) {
+        let answer = client.tool("mira", "start_run", start(id)).await;
+        assert_eq!(answer["error"]["code"], "conflict", "{id}: {answer}");
+    }
+    are_the_same(client, &client.recorded["writes"]).await;
+    // None of these calls took effect.
+    are_the_same(client, &client.recorded["reads"]).await;
+    for id in list(&client.recorded["refused"]) {
+        client.ok("mira", "start_run", start(id)).await;
+    }
+}
+
+pub async fn file_urls_open(client: &Client) {
+    let urls = file_urls(&client.recorded["reads"]);
+    assert!(!urls.is_empty());
+    for (file, query) in urls {
+        let response = client.http.get(format!("{}/files/{file}?{query}", client.public_url)).send().await.unwrap();
+        let content = response.error_for_status().unwrap().bytes().await.unwrap();
+        assert_eq!(hex(&Sha256::digest(content)), client.recorded["files"][file], "{file}");
+    }
+}
+
+/// Also the runs of a release that had no search.
+pub async fn search_finds_runs(client: &Client) {
+    let mut expected: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
+    for view in client.reads("get_run").map(|call| &call["answer"]["data"]) {
+        let run = &view["run"];
+        let mut queries = BTreeSet::from([format!("q={}", text(&view["data"]["inputs"]["item"]))]);
+        queries.extend(run["outcome"].as_str().map(|outcome| format!("outcome={outcome}")));
+        let actors = view["data"]["steps"].as_object().unwrap().values().map(|record| &record["by"]);
+        let people = actors.chain([&run["startedBy"]]).filter_map(Value::as_str).filter(|id| id.contains('@'));
+        queries.extend(people.map(|person| format!("person={person}")));
+        for query in queries {
+            expected.entry(query).or_default().push(&run["id"]);
+        }
+    }
+    for (query, runs) in expected {
+        let found = whole_answer(client, &json!({ "method": "GET", "path": format!("/runs?limit=100&{query}") })).await;
+        for run in runs {
+            assert!(list(&found["items"]).iter().any(|item| item["id"] == *run), "{query} does not find {run}");
+        }
+    }
+}
+
+pub async fn inboxes_have_open_items(client: &Client) {
+    for person in ["mira", "fin", "ops"] {
+        let sign_in = (client.http.post(format!("{}/sign-in", client.public_url)))
+            .header("content-type", "application/x-www-form-urlencoded")
+            .body(format!("person={person}%40example.com"));
+        let signed_in = sign_in.send().await.unwrap();
+        let cookie = signed_in.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
+        let work = client.reads("get_work").find(|call| call["caller"] == person).unwrap();
+        let items = list(&work["answer"]["data"]["items"]);
+        assert!(!items.is_empty());
+        eventually(async || {
+            let response = client.http.get(&client.public_url).header("cookie", cookie).send().await.unwrap();
+            let page = response.text().await.unwrap();
+            let missing = items.iter().map(|item| text(&item["workItem"]["id"])).find(|id| !page.contains(id));
+            missing.map_or(Ok(()), |id| Err(format!("{id} is not in the inbox of {person}: {page}")))
+        })
+        .await;
+    }
+}
+
+/// What operators did is still in the record, before newer items.
+pub async fn record_has(client: &Client, old: &Value) {
+    let record = client.get("/record?limit=100").await;
+    let items = list(&record["items"]);
+    let found = differences("record", old, &json!(items[items.len().saturating_sub(list(old).len())..]));
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+pub async fn runs_are_deleted(client: &Client, runs: &Value) {
+    for run in list(runs) {
+        let answer = client.tool("ops", "get_run", json!({ "runId": run })).await;
+        assert_eq!(answer["error"]["code"], "not_found", "{answer}");
+    }
+}
+
+#[test]
+fn only_new_fields_and_new_urls_of_the_same_file_are_allowed() {
+    let old = json!({ "a": [{ "b": null }], "url": "http://a/files/f_1?exp=1" });
+    let count = |a: Value, file: &str| {
+        differences("", &old, &json!({ "a": a, "url": format!("http://b/files/{file}?exp=2") })).len()
+    };
+    assert_eq!(count(json!([{ "b": null, "new": 1 }]), "f_1"), 0);
+    assert_eq!(count(json!([{ "b": null }]), "f_2"), 1);
+    for changed in [json!([{}]), json!([{ "b": 1 }]), json!([]), json!([{ "b": null }, {}])] {
+        assert_eq!(count(changed, "f_1"), 1);
+    }
+}

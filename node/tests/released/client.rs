@@ -1,0 +1,106 @@
+//! Sends calls in the form in which they are recorded.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::eventually;
+use crate::sample::{Sample, list, text};
+use crate::support::binary::run;
+use crate::support::cluster::TIMEOUT;
+
+/// The callers of one organization.
+pub struct Client {
+    pub org: String,
+    /// The organization's part of the recording.
+    pub recorded: Value,
+    /// New access tokens, by the name of the caller.
+    pub tokens: BTreeMap<String, String>,
+    pub http: reqwest::Client,
+    pub public_url: String,
+    admin_url: String,
+}
+
+impl Client {
+    /// `issuer` is the folder with the key that signs access tokens.
+    pub fn new(sample: &Sample, issuer: &Path, org: &str, mcp_url: &str, admin_url: &str) -> Self {
+        let token = |(caller, who): (&String, &Value)| {
+            let mut arguments = vec!["token", "--data", issuer.to_str().unwrap(), "--org", org];
+            arguments.extend(list(who).iter().map(text));
+            let (status, token, error) = run(&arguments);
+            assert_eq!(status, 0, "{error}");
+            (caller.clone(), token.trim().to_owned())
+        };
+        Self {
+            org: org.to_owned(),
+            recorded: sample.recording["organizations"][org].clone(),
+            tokens: sample.recording["callers"].as_object().unwrap().iter().map(token).collect(),
+            http: quorate::http::client::client(TIMEOUT).unwrap(),
+            public_url: mcp_url.trim_end_matches("/mcp").to_owned(),
+            admin_url: admin_url.to_owned(),
+        }
+    }
+
+    /// Calls a tool or the administration API. Repeats the call while the server asks for that.
+    pub async fn send(&self, call: &Value) -> Value {
+        eventually(async || {
+            let response = self.request(call).send().await.unwrap();
+            let (status, body) = (response.status().as_u16(), response.text().await.unwrap());
+            let body = serde_json::from_str(&body).unwrap_or(Value::String(body));
+            let answer = body.pointer("/result/structuredContent").unwrap_or(&body);
+            if matches!(status, 429 | 503) || answer["error"]["code"] == "retry" {
+                return Err(format!("{}: {answer}", name(call)));
+            }
+            assert!(status < 300, "{}: {status} {answer}", name(call));
+            Ok(answer.clone())
+        })
+        .await
+    }
+
+    fn request(&self, call: &Value) -> reqwest::RequestBuilder {
+        if let Some(tool) = call.get("tool") {
+            let params = json!({ "name": tool, "arguments": call["arguments"] });
+            return (self.http.post(format!("{}/mcp", self.public_url)))
+                .bearer_auth(&self.tokens[text(&call["caller"])])
+                .header("accept", "application/json, text/event-stream")
+                .json(&json!({ "jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params }));
+        }
+        let url = format!("{}/admin/v1{}", self.admin_url, text(&call["path"]));
+        let mut request = self.http.request(text(&call["method"]).parse().unwrap(), url);
+        if let Some(key) = call["key"].as_str() {
+            request = request.header("idempotency-key", key);
+        }
+        let body = call["body"].as_str().unwrap_or_default().to_owned();
+        request.bearer_auth(&self.tokens["ops"]).header("content-type", "application/json").body(body)
+    }
+
+    /// Returns the envelope.
+    pub async fn tool(&self, caller: &str, tool: &str, arguments: Value) -> Value {
+        self.send(&json!({ "caller": caller, "tool": tool, "arguments": arguments })).await
+    }
+
+    /// Returns the data of a call that must succeed.
+    pub async fn ok(&self, caller: &str, tool: &str, arguments: Value) -> Value {
+        let mut answer = self.tool(caller, tool, arguments.clone()).await;
+        assert_eq!(answer["ok"], true, "{tool} {arguments}: {answer}");
+        answer["data"].take()
+    }
+
+    pub async fn get(&self, path: &str) -> Value {
+        self.send(&json!({ "method": "GET", "path": path })).await
+    }
+
+    /// The recorded reads with this tool.
+    pub fn reads(&self, tool: &str) -> impl Iterator<Item = &Value> {
+        list(&self.recorded["reads"]).iter().filter(move |call| call["tool"] == tool)
+    }
+}
+
+/// Names a call in messages.
+pub fn name(call: &Value) -> String {
+    match call["tool"].as_str() {
+        Some(tool) => format!("{tool} {:.300}", call["arguments"].to_string()),
+        None => text(&call["path"]).to_owned(),
+    }
+}

@@ -1,0 +1,189 @@
+//! What a release has stored works with this tree's binary. The data is in `released/`.
+#![cfg(all(feature = "http", feature = "rocks"))]
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod answers;
+mod audit;
+mod client;
+mod files;
+mod sample;
+mod services;
+mod work;
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use client::Client;
+use sample::{Sample, list};
+use services::Services;
+use support::binary::{Server, dev_json, run};
+use support::cluster::{Cluster, TIMEOUT};
+
+/// For each release: its module, its commit, and the tests that each of its samples passes.
+macro_rules! releases {
+    ($($module:ident $commit:literal: $($test:ident),+;)+) => {
+        const RELEASES: &[&str] = &[$($commit),+];
+        $(mod $module {$(
+            mod $test {
+                #[tokio::test(flavor = "multi_thread")]
+                async fn one_node() {
+                    crate::$test(crate::Sample::unpack($commit, "one-node")).await;
+                }
+
+                #[tokio::test(flavor = "multi_thread")]
+                async fn three_nodes() {
+                    crate::$test(crate::Sample::unpack($commit, "three-nodes")).await;
+                }
+            }
+        )+})+
+    };
+}
+
+releases! {
+    release_2b474ee "2b474ee": continues_where_it_stopped, continues_years_later;
+    release_896ce22 "896ce22": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+}
+
+/// The test clock starts at the time of the last entry. So no lease has ended, and all answers are still the same.
+async fn continues_where_it_stopped(sample: Sample) {
+    let (services, data) = (Services::start().await, sample.path("data"));
+    let (nodes, shards) = (sample.recording["nodes"].to_string(), sample.recording["shards"].to_string());
+    let (evaluator, webhook) = (services.evaluator_url(), services.webhook_url());
+    let arguments = [
+        "--test-clock",
+        "--nodes",
+        &nodes,
+        "--shards",
+        &shards,
+        "--evaluator-url",
+        &evaluator,
+        "--notify-url",
+        &webhook,
+    ];
+    let server = Server::dev(&data, &arguments);
+    let dev = dev_json(&data);
+    // The last node has missed writes.
+    let url = |name: &str| list(&dev[name]).last().unwrap().as_str().unwrap();
+    let client = |org: &str| Client::new(&sample, &data, org, url("mcp"), url("admin"));
+    let clients: Vec<_> = sample.organizations().map(client).collect();
+
+    for client in &clients {
+        answers::are_the_same(client, &client.recorded["reads"]).await;
+        answers::file_urls_open(client).await;
+        answers::search_finds_runs(client).await;
+        audit::exports_are_the_same(&sample, client).await;
+        audit::journals_have_all_writes(&sample, client).await;
+    }
+    let demo = client("demo");
+    answers::inboxes_have_open_items(&demo).await;
+    answers::record_has(&demo, &sample.recording["clusterRecord"]).await;
+    answers::runs_are_deleted(&client("brief"), &sample.recording["deletedRuns"]).await;
+    answers::are_the_same(&client("late"), &sample.recording["afterBackup"]).await;
+    services.wait_for_notifications(&sample.recording["notifications"]).await;
+    for client in &clients {
+        answers::request_ids_are_kept(client).await;
+        work::use_claim_tokens(client).await;
+    }
+    let advance = json!({ "method": "POST", "path": "/test/clock", "body": r#"{"advance":"1d"}"# });
+    demo.send(&advance).await;
+    for client in &clients {
+        work::finish_all_runs(client).await;
+    }
+    stop(server);
+    sample.verify_rows();
+}
+
+/// With `quorate serve` and the clock of this machine, all leases and waits have ended.
+async fn continues_years_later(sample: Sample) {
+    let (services, folders) = (Services::start().await, sample.data_folders());
+    let mut cluster = Cluster::new(folders.len());
+    for (index, folder) in folders.iter().enumerate() {
+        configure(&cluster, index, &sample);
+        cluster.set(index, "data_dir", &json!(folder));
+        cluster.set(index, "watch.digest_every_s", &json!(2));
+        cluster.set(index, "evaluator", &json!({ "url": services.evaluator_url(), "private_addresses": true }));
+        cluster.start(index);
+    }
+    cluster.wait_until_ready(0).await;
+    if folders.len() > 1 {
+        cluster.wait_for_readiness(1, &["drained"]).await;
+        cluster.admin(0, "DELETE", "/cluster/nodes/2/drain", "").await;
+        cluster.wait_until_settled(0, &[1, 2, 3]).await;
+    }
+    let client = |org: &str| Client::new(&sample, &cluster.folder.0, org, &cluster.mcp_url(0), &cluster.admin_url(0));
+    audit::exports_are_the_same(&sample, &client("external")).await;
+    for client in sample.organizations().map(client) {
+        work::finish_all_runs(&client).await;
+        answers::are_the_same(&client, &client.recorded["writes"]).await;
+    }
+    if folders.len() > 1 {
+        wait_for_equal_digests(&cluster).await;
+    }
+    for index in 0..folders.len() {
+        cluster.stop(index);
+    }
+    sample.verify_rows();
+}
+
+/// The backup of one node is plain, that of three is encrypted.
+async fn is_restored_from_its_backup(mut sample: Sample) {
+    let cluster = Cluster::new(1);
+    configure(&cluster, 0, &sample);
+    cluster.set(0, "data_dir", &json!(sample.path("data")));
+    cluster.set(0, "backup.url", &json!(format!("file://{}", sample.path("backup").display())));
+    if sample.recording["nodes"] != 1 {
+        cluster.set(0, "backup.key_env", &json!("BACKUP_KEY"));
+    }
+    std::fs::remove_dir_all(sample.path("data")).unwrap();
+    let settings = cluster.folder.0.join("node-0.yaml");
+    let (status, output, error) = run(&["restore", "--config", settings.to_str().unwrap()]);
+    assert!(status == 0 && !output.contains("PROBLEM"), "{output}{error}");
+    sample.recording["nodes"] = json!(1);
+    sample.recording["afterBackup"] = json!([]);
+    continues_where_it_stopped(sample).await;
+}
+
+fn configure(cluster: &Cluster, index: usize, sample: &Sample) {
+    std::fs::create_dir_all(sample.path("uploads")).unwrap();
+    cluster.set(index, "upload_store", &json!(format!("file://{}", sample.path("uploads").display())));
+    cluster.set(index, "shards", &sample.recording["shards"]);
+    if cluster.nodes.len() == 1 {
+        cluster.set(index, "cluster", &Value::Null);
+    }
+}
+
+fn stop(mut server: Server) {
+    server.signal("TERM");
+    assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
+}
+
+/// Waits until a majority has confirmed the digest of each replica, with all writes so far.
+async fn wait_for_equal_digests(cluster: &Cluster) {
+    let before = cluster.status(0).await;
+    eventually(async || {
+        let status = cluster.status(0).await;
+        let is_checked = |(group, before): (&Value, &Value)| {
+            let is_equal = |replica: &&Value| replica["checked"].as_u64() >= before["last"].as_u64().max(Some(1));
+            list(&group["replicas"]).iter().filter(is_equal).count() == cluster.nodes.len()
+        };
+        let are_equal = list(&status["groups"]).iter().zip(list(&before["groups"])).all(is_checked);
+        are_equal.then_some(()).ok_or(format!("the replicas do not have the same digest: {status}"))
+    })
+    .await;
+}
+
+/// Repeats an attempt until it succeeds. Panics with its last error.
+async fn eventually<T>(mut attempt: impl AsyncFnMut() -> Result<T, String>) -> T {
+    let start = Instant::now();
+    loop {
+        match attempt().await {
+            Ok(result) => return result,
+            Err(error) => assert!(start.elapsed() < TIMEOUT, "{error}"),
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
