@@ -12,12 +12,11 @@ use super::server::{TestServer, simple, test_clock, text, wait};
 use super::supplier::run_supplier_process;
 use crate::engine::keys::MetaKey;
 use crate::engine::memory::Memory;
-use crate::engine::{Batch, Engine as _, EngineRead as _, Table};
+use crate::engine::{EngineRead as _, Table};
 use crate::groups::Groups as _;
 use crate::raft::{Options, RaftGroups};
-use crate::samples::{Sample, levels, read, write};
+use crate::samples::{Sample, TABLES, levels, memory_with, read, write};
 
-const TABLES: [(Table, &str); 3] = [(Table::Meta, "meta"), (Table::Log, "log"), (Table::State, "state")];
 const GROUPS: [GroupId; 3] = [GroupId::Catalog, GroupId::Shard(0), GroupId::Shard(1)];
 /// What the supplier process lacks: events and waits.
 const DELIVERY: &str = "---
@@ -42,14 +41,8 @@ type RaftServer = TestServer<RaftGroups>;
 
 /// A single node with these rows, some time after they were written.
 fn start(rows: &[Sample], hours: u64) -> (Arc<Memory>, RaftServer) {
-    let (engine, clock) = (Arc::new(Memory::new()), Arc::new(test_clock()));
+    let (engine, clock) = (memory_with(rows), Arc::new(test_clock()));
     clock.advance(Span(hours * 3_600_000));
-    let mut batch = Batch::default();
-    for (name, key, value) in rows {
-        let (table, _) = TABLES.into_iter().find(|(_, table)| table == name).unwrap();
-        batch.put(table, key.clone(), value.clone());
-    }
-    engine.write(batch).unwrap();
     let groups = wait(RaftGroups::start(Options::alone(2, Arc::clone(&clock), Arc::clone(&engine) as _))).unwrap();
     (engine, TestServer::over(groups, clock))
 }
@@ -118,7 +111,7 @@ fn node_commands() -> Vec<NodeCommand> {
     ]
 }
 
-/// Writes rows and log entries of all kinds.
+/// Writes rows and log entries. Kinds that the data folders in `released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
     run_supplier_process(&server);
@@ -213,6 +206,6 @@ fn check_state(level: u32, rows: &[Sample]) {
         computed.iter().find(|row| !state.contains(row)).or(state.iter().find(|row| !computed.contains(row)));
     if let Some((_, key, _)) = differing {
         let key = key.escape_ascii();
-        panic!("the row {key} differs from that of feature level {level}: see docs/adr/0034-feature-levels.md");
+        panic!("the row {key} differs from that of feature level {level}: see docs/compatibility.md");
     }
 }

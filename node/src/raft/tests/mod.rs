@@ -6,16 +6,22 @@ mod disk_failures;
 mod durability;
 #[cfg(feature = "rocks")]
 mod engine_equality;
+#[cfg(all(feature = "http", feature = "rocks"))]
+mod format1;
 mod formats;
 mod leader_changes;
 mod lost_entries;
 mod lost_shard;
+#[cfg(all(feature = "http", feature = "rocks"))]
+mod released_rows;
 mod replica_cleanup;
 mod replication;
 mod requests_per_call;
 mod snapshot_transfer;
 mod snapshots;
 mod storage;
+#[cfg(all(feature = "http", feature = "rocks"))]
+mod stored_kinds;
 mod test_network;
 
 use std::collections::BTreeSet;
