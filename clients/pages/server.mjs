@@ -18,7 +18,7 @@ export class Server {
     const params = { name: tool, arguments: { ...args, requestId: crypto.randomUUID() } };
     if (tool.startsWith("get_") || tool.startsWith("list_")) delete params.arguments.requestId;
     const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params });
-    const answer = await (await fetch(this.mcp, { method: "POST", headers, body })).json();
+    const answer = await (await fetch(this.mcp, { method: "POST", headers, body, signal: AbortSignal.timeout(60000) })).json();
     const { ok, data, error } = answer.result.structuredContent;
     if (!ok) throw new Error(`${tool}: ${JSON.stringify(error)}`);
     return data;

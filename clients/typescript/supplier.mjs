@@ -126,7 +126,7 @@ item = (await findWork(fin, runId)).workItem;
 const done = expectOk(await call(fin, 'decide', withRequestId(item.decide, { decision: 'approved' })));
 assert.equal(done.run.outcome, 'onboarded');
 const evidence = expectOk(await call(agent, 'get_run', { runId })).data.steps.check_vendor.evidence[0];
-const file = await fetch(evidence.url);
+const file = await fetch(evidence.url, { signal: AbortSignal.timeout(30000) });
 assert.equal(file.headers.get('x-content-type-options'), 'nosniff');
 assert.ok(file.headers.get('content-disposition').startsWith('attachment'));
 assert.deepEqual(Buffer.from(await file.arrayBuffer()), report);

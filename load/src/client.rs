@@ -60,7 +60,7 @@ pub fn http_from(address: Option<IpAddr>, connections: usize) -> Result<reqwest:
     // Fails if a provider is installed already, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = reqwest::Client::builder().pool_max_idle_per_host(connections).connect_timeout(CONNECT_TIMEOUT);
-    client.local_address(address).build()
+    client.timeout(CALL_TIMEOUT).local_address(address).build()
 }
 
 impl Client {
@@ -127,7 +127,6 @@ impl Client {
             .bearer_auth(&self.token)
             .header("accept", "application/json, text/event-stream")
             .header("mcp-protocol-version", "2025-11-25")
-            .timeout(CALL_TIMEOUT)
             .json(&json!({"jsonrpc": "2.0", "id": id, "method": "tools/call", "params": params}));
         let reply = match request.send().await {
             Ok(response) if response.status().is_success() => response.json::<Value>().await,

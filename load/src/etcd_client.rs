@@ -33,7 +33,8 @@ struct PutResponse {}
 impl EtcdClient {
     /// Connects at the first put, and again after a failure.
     pub fn new(url: &str) -> Result<Self, Error> {
-        let endpoint = Endpoint::from_shared(url.to_owned())?.timeout(TIMEOUT).tcp_nodelay(true);
+        let endpoint =
+            Endpoint::from_shared(url.to_owned())?.connect_timeout(TIMEOUT).timeout(TIMEOUT).tcp_nodelay(true);
         Ok(Self(Grpc::new(endpoint.connect_lazy())))
     }
 

@@ -1,11 +1,16 @@
 //! A client that waits for changes of resources (`subscriptions/listen`).
 
+use std::time::Duration;
+
 use reqwest::{Client, Response};
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use crate::Error;
 
 const REVISION: &str = "2026-07-28";
+const OPEN_TIMEOUT: Duration = Duration::from_mins(1);
+const LISTEN_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// An open stream of notices.
 pub struct Listener {
@@ -24,13 +29,14 @@ impl Listener {
         let params = json!({ "_meta": meta, "notifications": { "resourceSubscriptions": uris } });
         let request = http
             .post(mcp_url)
+            .timeout(LISTEN_TIMEOUT)
             .bearer_auth(token)
             .header("accept", "application/json, text/event-stream")
             .header("mcp-protocol-version", REVISION)
             .header("mcp-method", "subscriptions/listen")
             .json(&json!({ "jsonrpc": "2.0", "id": 1, "method": "subscriptions/listen", "params": params }));
-        let mut listener = Self { response: request.send().await?, rest: Vec::new() };
-        let first = listener.message().await?;
+        let mut listener = Self { response: timeout(OPEN_TIMEOUT, request.send()).await??, rest: Vec::new() };
+        let first = timeout(OPEN_TIMEOUT, listener.message()).await??;
         match first {
             Some(message) if message["params"]["notifications"]["resourceSubscriptions"] == json!(uris) => Ok(listener),
             other => Err(format!("not an acknowledgement of {uris:?}: {other:?}").into()),

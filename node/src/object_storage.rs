@@ -15,6 +15,7 @@ use object_store::prefix::PrefixStore;
 use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
 use quorate_proto::FileId;
 use reqwest::Url;
+use tokio::sync::Semaphore;
 
 use crate::api::{STORED_PART_BYTES, StoredPart, UploadStore};
 use crate::http::client::install_tls;
@@ -22,6 +23,40 @@ use crate::http::client::install_tls;
 /// Later errors are reported, and the caller tries again.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRIES_MAX: usize = 5;
+/// For one object, with all retries.
+const OBJECT_TIMEOUT: Duration = Duration::from_mins(2);
+/// For a list, with all of its pages.
+const LIST_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Limits a call about one object as a whole. The library limits only single requests, and nothing in a mounted folder.
+pub(crate) async fn in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    within(OBJECT_TIMEOUT, call).await
+}
+
+/// The same for a list of objects.
+pub(crate) async fn listed_in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    within(LIST_TIMEOUT, call).await
+}
+
+async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let silent = |_| Error::Generic { store: "object store", source: format!("no answer within {limit:?}").into() };
+    tokio::time::timeout(limit, call).await.map_err(silent)?
+}
+
+/// [`open`] for a running server: a mount that hangs blocks no other task.
+pub(crate) async fn open_in_time(url: String) -> anyhow::Result<Arc<dyn ObjectStore>> {
+    // A thread in such a mount outlives the deadline.
+    static THREADS: Semaphore = Semaphore::const_new(4);
+    let opened = in_time(async {
+        let permit = THREADS.acquire().await;
+        Ok(tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            open(&url)
+        })
+        .await)
+    });
+    opened.await??
+}
 
 /// Where a URL leads.
 #[derive(Debug, PartialEq, Eq)]
@@ -84,24 +119,29 @@ pub struct Uploads(pub Arc<dyn ObjectStore>);
 
 impl UploadStore for Uploads {
     fn put(&self, file: FileId, bytes: Vec<u8>) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move { self.0.put(&path(file), bytes.into()).await.map(drop).map_err(|e| e.to_string()) })
+        Box::pin(
+            async move { in_time(self.0.put(&path(file), bytes.into())).await.map(drop).map_err(|e| e.to_string()) },
+        )
     }
 
     fn read(&self, file: FileId, start: u64) -> BoxFuture<'_, Result<Option<StoredPart>, String>> {
         Box::pin(async move {
             let range = Some((start..start + STORED_PART_BYTES).into());
-            let part = match self.0.get_opts(&path(file), GetOptions { range, ..GetOptions::default() }).await {
-                Err(Error::NotFound { .. }) => return Ok(None),
-                part => part.map_err(|e| e.to_string())?,
-            };
-            let more = part.range.end < part.meta.size;
-            Ok(Some((part.bytes().await.map_err(|e| e.to_string())?.into(), more)))
+            let read = in_time(async {
+                let part = self.0.get_opts(&path(file), GetOptions { range, ..GetOptions::default() }).await?;
+                let more = part.range.end < part.meta.size;
+                Ok((part.bytes().await?.into(), more))
+            });
+            match read.await {
+                Err(Error::NotFound { .. }) => Ok(None),
+                part => part.map(Some).map_err(|e| e.to_string()),
+            }
         })
     }
 
     fn delete(&self, file: FileId) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            match self.0.delete(&path(file)).await {
+            match in_time(self.0.delete(&path(file))).await {
                 Ok(()) | Err(Error::NotFound { .. }) => Ok(()),
                 Err(error) => Err(error.to_string()),
             }
@@ -138,6 +178,19 @@ mod tests {
             "https://a/b",
         ] {
             assert!(validate(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_to_a_store_that_hangs_end() {
+        // Without permits, each call waits forever.
+        let uploads = Uploads(Arc::new(object_store::limit::LimitStore::new(object_store::memory::InMemory::new(), 0)));
+        let file = FileId(quorate_proto::ShardedId { shard: 0, random: [7; 10] });
+        let calls = async {
+            [uploads.put(file, vec![1]).await, uploads.read(file, 0).await.map(drop), uploads.delete(file).await]
+        };
+        for result in tokio::time::timeout(Duration::from_hours(1), calls).await.unwrap() {
+            assert!(result.unwrap_err().contains("no answer within"));
         }
     }
 

@@ -15,6 +15,7 @@ use quorate_proto::GroupId;
 
 use super::storage::folder;
 use crate::clock::Clock;
+use crate::raft::RaftGroups;
 
 /// A backup is overdue after this many intervals.
 const OVERDUE_INTERVALS: u32 = 5;
@@ -26,6 +27,8 @@ const OVERDUE_MIN: Duration = Duration::from_mins(5);
 pub struct BackupMonitor {
     clock: Arc<Clock>,
     overdue_after: Duration,
+    /// Tells which groups this node leads, even if the backup never gets an answer of its store.
+    groups: Option<Arc<RaftGroups>>,
     state: Arc<Mutex<State>>,
     pub(super) bytes: Counter,
     pub(super) errors: Counter,
@@ -43,19 +46,38 @@ struct State {
 impl BackupMonitor {
     pub fn new(clock: Arc<Clock>, interval: Duration) -> Self {
         let overdue_after = (interval * OVERDUE_INTERVALS).max(OVERDUE_MIN);
-        Self { clock, overdue_after, state: Arc::default(), bytes: Counter::default(), errors: Counter::default() }
+        Self {
+            clock,
+            overdue_after,
+            groups: None,
+            state: Arc::default(),
+            bytes: Counter::default(),
+            errors: Counter::default(),
+        }
+    }
+
+    /// Reports exactly the groups that this node leads.
+    #[must_use]
+    pub fn with_groups(self, groups: Arc<RaftGroups>) -> Self {
+        Self { groups: Some(groups), ..self }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(groups) = &self.groups {
+            let (led, now) = (groups.stats().into_iter().filter(|stats| stats.leads), self.clock.now());
+            state.stored = led.map(|led| (led.group, state.stored.get(&led.group).copied().unwrap_or(now))).collect();
+        }
+        state
     }
 
-    /// Replaces the groups. `None`: without a backup.
+    /// Sets up to when groups are stored. `None`: without a backup.
     pub(super) fn set_stored(&self, stored: impl Iterator<Item = (GroupId, Option<Timestamp>)>) {
         let (now, mut state) = (self.clock.now(), self.state());
-        let with_time = stored
-            .map(|(group, through)| (group, through.or_else(|| state.stored.get(&group).copied()).unwrap_or(now)));
-        state.stored = with_time.collect();
+        for (group, through) in stored {
+            let known = state.stored.entry(group).or_insert(now);
+            *known = through.unwrap_or(*known);
+        }
     }
 
     /// Reports an error. Logs it once.

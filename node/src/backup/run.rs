@@ -74,8 +74,9 @@ impl Backup {
         }
     }
 
-    pub fn open(&self) -> Result<Storage, BackupError> {
-        let store = object_storage::open(&self.options.url).map_err(|e| BackupError::Group(format!("{e:#}")))?;
+    pub async fn open(&self) -> Result<Storage, BackupError> {
+        let store = object_storage::open_in_time(self.options.url.clone()).await;
+        let store = store.map_err(|e| BackupError::Group(format!("{e:#}")))?;
         Ok(Storage::new(store, Arc::clone(&self.options.seal), self.cluster.clone()))
     }
 
@@ -83,7 +84,7 @@ impl Backup {
     async fn store_logs(&self, state: &mut LoopState) -> Result<(), BackupError> {
         self.keep_logs(state);
         // Opened each time, so that a missing mount is noticed.
-        let storage = state.storage.insert(self.open()?).clone();
+        let storage = state.storage.insert(self.open().await?).clone();
         let progress = storage.progress().await?;
         let leads: BTreeMap<_, _> = self
             .groups

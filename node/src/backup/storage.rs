@@ -22,6 +22,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
 use super::seal::{Seal, SealError};
+use crate::object_storage::{in_time, listed_in_time};
 use crate::raft::ArchivedEntry;
 
 #[derive(Debug, thiserror::Error)]
@@ -122,7 +123,7 @@ impl Segment {
 
 /// The ids of the clusters in a store.
 pub async fn clusters(store: &dyn ObjectStore) -> Result<Vec<String>, StorageError> {
-    let folders = store.list_with_delimiter(None).await?.common_prefixes;
+    let folders = listed_in_time(store.list_with_delimiter(None)).await?.common_prefixes;
     Ok(folders.iter().filter_map(|folder| folder.filename().map(str::to_owned)).collect())
 }
 
@@ -149,12 +150,12 @@ impl Storage {
         let sealed = tokio::task::spawn_blocking(move || seal.seal(&full_name, &content)).await;
         let sealed = sealed.map_err(|_| SealError::Damaged(name.clone()))??;
         let bytes = sealed.len() as u64;
-        self.store.put(&self.path(&name), sealed.into()).await?;
+        in_time(self.store.put(&self.path(&name), sealed.into())).await?;
         Ok(bytes)
     }
 
     async fn read(&self, name: &str) -> Result<Vec<u8>, StorageError> {
-        let sealed = self.store.get(&self.path(name)).await?.bytes().await?;
+        let sealed = in_time(async { self.store.get(&self.path(name)).await?.bytes().await }).await?;
         Ok(self.seal.open(&self.full_name(name), &sealed)?)
     }
 
@@ -164,12 +165,13 @@ impl Storage {
         let checksum = self.seal.sign(&self.full_name(name), content.get());
         let signed = Signed { content, key_id: self.seal.key_id(), checksum };
         let text = serde_json::to_vec(&signed).map_err(damaged)?;
-        self.store.put(&self.path(name), text.into()).await?;
+        in_time(self.store.put(&self.path(name), text.into())).await?;
         Ok(())
     }
 
     async fn read_readable<T: DeserializeOwned>(&self, name: &str) -> Result<T, StorageError> {
-        let (text, full_name) = (self.store.get(&self.path(name)).await?.bytes().await?, self.full_name(name));
+        let (text, full_name) =
+            (in_time(async { self.store.get(&self.path(name)).await?.bytes().await }).await?, self.full_name(name));
         let damaged = |_| SealError::Damaged(full_name.clone());
         let signed: Signed = serde_json::from_slice(&text).map_err(damaged)?;
         match (signed.key_id == self.seal.key_id(), &signed.key_id) {
@@ -205,7 +207,7 @@ impl Storage {
     /// The complete bases of a group, oldest first, and those that cannot be read.
     pub async fn bases(&self, group: GroupId) -> Result<(Vec<Base>, Vec<StorageError>), StorageError> {
         let (mut bases, mut unreadable) = (Vec::new(), Vec::new());
-        for file in self.store.list_with_delimiter(Some(&self.path(&folder(group)))).await?.objects {
+        for file in listed_in_time(self.store.list_with_delimiter(Some(&self.path(&folder(group))))).await?.objects {
             let name = file.location.filename().unwrap_or_default();
             if !name.starts_with("base-") {
                 continue;
@@ -238,7 +240,7 @@ impl Storage {
     pub async fn segments(&self, group: GroupId, index: u64) -> Result<Vec<Segment>, StorageError> {
         let log = self.path(&format!("{}/log", folder(group)));
         let offset = self.path(&format!("{}/log/{:020}", folder(group), index.saturating_add(1)));
-        let files: Vec<_> = self.store.list_with_offset(Some(&log), &offset).try_collect().await?;
+        let files: Vec<_> = listed_in_time(self.store.list_with_offset(Some(&log), &offset).try_collect()).await?;
         let mut segments: Vec<_> = files.iter().filter_map(|file| Segment::parse(file.location.filename()?)).collect();
         segments.sort();
         Ok(segments)
@@ -251,7 +253,7 @@ impl Storage {
     /// The latest progress of each group. Ignores files that cannot be read, such as those with another key.
     pub async fn progress(&self) -> Result<Vec<GroupProgress>, StorageError> {
         let mut latest: Vec<GroupProgress> = Vec::new();
-        for file in self.store.list_with_delimiter(Some(&self.path(""))).await?.objects {
+        for file in listed_in_time(self.store.list_with_delimiter(Some(&self.path("")))).await?.objects {
             let name = file.location.filename().unwrap_or_default();
             let groups = match self.read_readable::<NodeProgress>(name).await {
                 Ok(progress) => progress.groups,
@@ -278,7 +280,7 @@ impl Storage {
         const DAY_MS: i64 = 24 * 3_600_000;
         let (prefix, first_log) = (self.path(&folder(group)), format!("log/{:020}", oldest.index));
         let (first_base, prefix_text) = (format!("base-{:020}", oldest.index), format!("{prefix}/"));
-        let files: Vec<_> = self.store.list(Some(&prefix)).try_collect().await?;
+        let files: Vec<_> = listed_in_time(self.store.list(Some(&prefix)).try_collect()).await?;
         let is_old = |file: &object_store::ObjectMeta| {
             let name = file.location.as_ref().strip_prefix(&prefix_text).unwrap_or_default();
             let unused_since = now.0 - file.last_modified.timestamp_millis();
@@ -289,7 +291,7 @@ impl Storage {
         let mut old: Vec<_> = files.iter().filter(|file| is_old(file)).map(|file| file.location.clone()).collect();
         old.sort_by_key(|path| path.extension() != Some("json"));
         for path in &old {
-            match self.store.delete(path).await {
+            match in_time(self.store.delete(path)).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
                 Err(error) => return Err(error.into()),
             }

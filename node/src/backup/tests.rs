@@ -1,4 +1,6 @@
 //! Backups of a node in this process.
+//!
+//! Time is paused, so a sleep ends only when the backup has nothing left to do, however slow the disk is.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Arc;
@@ -45,7 +47,7 @@ impl TestNode {
         let (interval, day) = (Duration::from_hours(1), Duration::from_hours(24));
         let url = format!("file://{}/mount/backup", folder.path().display());
         let options = BackupOptions { url, seal: Arc::new(Seal::new(None)), interval, base_every: day, keep: 10 * day };
-        let monitor = BackupMonitor::new(Arc::clone(&clock), interval);
+        let monitor = BackupMonitor::new(Arc::clone(&clock), interval).with_groups(Arc::clone(&groups));
         let backup = Backup {
             groups: Arc::clone(&groups),
             clock: Arc::clone(&clock),
@@ -104,7 +106,7 @@ impl TestNode {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn each_time_can_be_restored_although_raft_purges_its_log() {
     let node = TestNode::start(Folder::new()).await;
     node.mount();
@@ -124,7 +126,7 @@ async fn each_time_can_be_restored_although_raft_purges_its_log() {
     assert_eq!((restored, report.through()), (states[3].1, states[3].0));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_lost_while_the_store_is_down() {
     let node = TestNode::start(Folder::new()).await;
     node.write(0..100).await;
@@ -152,7 +154,7 @@ async fn nothing_is_lost_while_the_store_is_down() {
 }
 
 /// For example after an outage in which the log became too large.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_gap_in_the_log_needs_a_new_base() {
     let node = TestNode::start(Folder::new()).await;
     node.mount();
@@ -174,7 +176,7 @@ async fn a_gap_in_the_log_needs_a_new_base() {
 }
 
 /// Its log has other entries with the same indexes.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn the_log_of_an_older_copy_is_not_added_to_the_stored_one() {
     let engine = Arc::new(Memory::new());
     let node = TestNode::start_with(Folder::new(), Arc::clone(&engine)).await;
@@ -203,7 +205,7 @@ async fn the_log_of_an_older_copy_is_not_added_to_the_stored_one() {
     assert_eq!(node.restore(None).await.0, node.digest().await);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn old_files_are_deleted_but_not_the_last_base() {
     let node = TestNode::start(Folder::new()).await;
     node.mount();
@@ -227,4 +229,13 @@ async fn old_files_are_deleted_but_not_the_last_base() {
     node.write(0..1).await;
     node.back_up().await;
     assert!(node.restore(None).await.1.problems.is_empty());
+}
+
+#[tokio::test]
+async fn a_backup_that_never_reaches_its_store_becomes_overdue() {
+    let node = TestNode::start(Folder::new()).await;
+    node.task.abort();
+    assert_eq!(node.monitor.problem(), None);
+    node.clock.advance(DAY);
+    assert!(node.monitor.problem().is_some());
 }

@@ -94,10 +94,12 @@ impl Client {
         let token = self.token.text(&self.http).await?;
         let request = self.http.get(url.clone()).bearer_auth(token).timeout(DOWNLOAD_TIMEOUT);
         let error = || format!("cannot reach {url} (is the server running?)");
-        let mut response = request.send().await.map_err(reqwest::Error::without_url).with_context(error)?;
+        let response = tokio::time::timeout(TIMEOUT, request.send()).await.with_context(error)?;
+        let mut response = response.map_err(reqwest::Error::without_url).with_context(error)?;
         let status = response.status();
         if !status.is_success() {
-            return Err(self.error(url.as_str(), status, &response.text().await.unwrap_or_default()));
+            let text = tokio::time::timeout(TIMEOUT, response.text()).await.ok().and_then(Result::ok);
+            return Err(self.error(url.as_str(), status, &text.unwrap_or_default()));
         }
         loop {
             let chunk =

@@ -200,10 +200,13 @@ impl Mcp {
         let method = "subscriptions/listen";
         let body = serde_json::json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": params }).to_string();
         let request = self.post(&body).await?.header("mcp-protocol-version", REVISION).header("mcp-method", method);
-        let response = request.timeout(LISTEN_TIMEOUT).send().await?.error_for_status()?;
-        let mut changes = Changes { response, rest: Vec::new() };
-        anyhow::ensure!(changes.next().await, "the server does not listen");
-        Ok(changes)
+        let acknowledged = async {
+            let response = request.timeout(LISTEN_TIMEOUT).send().await?.error_for_status()?;
+            let mut changes = Changes { response, rest: Vec::new() };
+            anyhow::ensure!(changes.next().await, "the server does not listen");
+            Ok(changes)
+        };
+        tokio::time::timeout(super::client::TIMEOUT, acknowledged).await.context("the server does not answer")?
     }
 }
 

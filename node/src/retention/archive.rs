@@ -10,7 +10,7 @@ use quorate_proto::RunId;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::audit::LineStream;
-use crate::object_storage;
+use crate::object_storage::{self, in_time};
 
 #[derive(Clone)]
 pub struct Archive(Arc<dyn ObjectStore>);
@@ -33,12 +33,16 @@ impl Archive {
         let mut file = BufWriter::new(Arc::clone(&self.0), path);
         loop {
             match lines.try_next().await {
-                Ok(Some(line)) => file.put(line.into()).await.map_err(|error| error.to_string())?,
+                Ok(Some(line)) => in_time(file.put(line.into())).await.map_err(|error| error.to_string())?,
                 // Only now, the file becomes visible.
-                Ok(None) => return file.shutdown().await.map_err(|error| error.to_string()),
+                Ok(None) => {
+                    let closed =
+                        in_time(async { Ok(file.shutdown().await) }).await.map_err(|error| error.to_string())?;
+                    return closed.map_err(|error| error.to_string());
+                }
                 Err(refusal) => {
                     // The error of the record matters more.
-                    let _ = file.abort().await;
+                    let _ = in_time(file.abort()).await;
                     return Err(refusal.message);
                 }
             }

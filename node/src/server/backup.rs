@@ -36,7 +36,7 @@ impl NodeBackup {
             Some(identity) => identity.cluster,
             None => groups.data_folder_id().await.context("the data folder")?,
         };
-        let monitor = BackupMonitor::new(Arc::clone(clock), options.interval);
+        let monitor = BackupMonitor::new(Arc::clone(clock), options.interval).with_groups(Arc::clone(groups));
         let (groups, clock) = (Arc::clone(groups), Arc::clone(clock));
         Ok(Self { groups, clock, options, cluster: uuid::Uuid::from_bytes(cluster).to_string(), monitor })
     }
@@ -79,7 +79,7 @@ impl NodeBackup {
 impl ClusterBackup for NodeBackup {
     fn status(&self) -> BoxFuture<'_, Result<BackupStatus, String>> {
         Box::pin(async {
-            let storage = self.backup().open().map_err(|error| error.to_string())?;
+            let storage = self.backup().open().await.map_err(|error| error.to_string())?;
             let progress = storage.progress().await.map_err(|error| error.to_string())?;
             Ok(self.status_of(&progress))
         })

@@ -96,7 +96,7 @@ struct Browser {
 
 impl Browser {
     async fn sign_in(web: &[String]) -> Result<Self, Error> {
-        let http = reqwest::Client::builder().redirect(Policy::none()).build()?;
+        let http = reqwest::Client::builder().redirect(Policy::none()).timeout(START_TIMEOUT).build()?;
         let form = format!("person={}&to=%2F", PERSON.replace('@', "%40"));
         let request =
             http.post(format!("{}/sign-in", web[0])).header(CONTENT_TYPE, "application/x-www-form-urlencoded");

@@ -10,6 +10,8 @@ let question;
 const ask = async () => {
   while (form && document.visibilityState === "visible") {
     question = new AbortController();
+    const asked = question;
+    setTimeout(() => asked.abort(new DOMException("No answer", "TimeoutError")), 90000);
     try {
       const response = await fetch(form.dataset.watch, { signal: question.signal, redirect: "error" });
       if (response.status >= 500) { await wait(15); continue; }

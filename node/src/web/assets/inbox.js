@@ -3,7 +3,7 @@
 const news = document.querySelector("[data-news]");
 const look = async () => {
   if (document.hidden) return;
-  const answer = await fetch(news.dataset.news).catch(() => null);
+  const answer = await fetch(news.dataset.news, { signal: AbortSignal.timeout(10000) }).catch(() => null);
   if (!answer?.ok || answer.redirected) return;
   const count = (await answer.json()).new;
   if (!count || news.textContent.startsWith(`${count} `)) return;
