@@ -7,10 +7,12 @@ mod isolation;
 mod listeners;
 mod load;
 mod pages;
+mod refusals;
 mod restart;
 mod single_node;
 
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use quorate_load::Error;
@@ -79,6 +81,12 @@ enum Command {
         #[arg(long, default_value_t = 60)]
         seconds: u64,
     },
+    /// Measure only whether refused writes get slower; fails if the last cost more than 1.5 times the first
+    Refusals {
+        /// Number of refused writes
+        #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(2000..))]
+        count: u32,
+    },
     /// Measure only how fast the pages for people open
     Pages {
         /// Number of open runs
@@ -102,14 +110,15 @@ const CLIENTS: [usize; 2] = [1, 64];
 type Figures = Map<String, Value>;
 
 #[tokio::main]
-async fn main() -> Result<(), Error> {
+async fn main() -> Result<ExitCode, Error> {
     let options = Options::parse();
     let data = std::env::temp_dir().join(format!("quorate-bench-{}", std::process::id()));
     std::fs::create_dir_all(&data)?;
     let figures = measure(&options, &data).await;
     std::fs::remove_dir_all(&data)?;
-    println!("{}", Value::Object(figures?));
-    Ok(())
+    let figures = Value::Object(figures?);
+    println!("{figures}");
+    Ok(if figures[refusals::TARGET_MET] == false { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
 async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
@@ -117,6 +126,10 @@ async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
     match &options.command {
         Some(Command::Restart { open, ended }) => {
             restart::measure(&options.binary, data, *open, *ended, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Refusals { count }) => {
+            refusals::measure(&options.binary, data, *count, &mut figures).await?;
             return Ok(figures);
         }
         Some(Command::Pages { open }) => {
