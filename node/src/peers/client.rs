@@ -177,6 +177,9 @@ pub(super) fn explain(reason: &str) -> String {
 pub(super) fn error_text(status: &tonic::Status) -> String {
     match std::error::Error::source(status) {
         Some(source) => error_chain(source),
+        None if status.code() == Code::Unimplemented => {
+            "it speaks another protocol; if it runs release 2b474ee, stop and upgrade it too".to_owned()
+        }
         None => status.message().to_owned(),
     }
 }

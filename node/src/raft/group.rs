@@ -193,6 +193,12 @@ impl Group {
         }
     }
 
+    /// The entries with the rows of a migration from format 1 have term 0.
+    pub(super) fn applies_migrated_log(&self) -> bool {
+        self.migrated_log.is_some()
+            && self.raft().metrics().borrow_watched().last_applied.is_some_and(|last| last.leader_id.term == 0)
+    }
+
     /// The leader, if this replica is a member and knows it.
     pub(super) fn leader(&self) -> Option<u64> {
         self.raft().metrics().borrow_watched().current_leader

@@ -148,6 +148,8 @@ impl RaftGroups {
                 if group.id == GroupId::Catalog { &mut problems.blocking } else { &mut leaderless }.push(why);
             } else if group.leader().is_none() {
                 problems.blocking.push(format!("{} has no leader", name(group.id)));
+            } else if group.applies_migrated_log() {
+                problems.blocking.push(format!("{} is still applying the rows of its migration", name(group.id)));
             } else {
                 shards_with_leader += usize::from(group.id != GroupId::Catalog);
             }

@@ -29,7 +29,7 @@ fn differences(folder: &Path) -> Vec<String> {
         match sums.remove(&file) {
             None => found.push((file, "is in no SHA256SUMS")),
             Some(sum) if sum != hex(&Sha256::digest(std::fs::read(&file).unwrap())) => {
-                found.push((file, "has changed"))
+                found.push((file, "has changed"));
             }
             Some(_) => {}
         }

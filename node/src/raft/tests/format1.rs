@@ -235,6 +235,24 @@ async fn a_node_with_a_part_of_the_copy_does_not_elect_one_that_lacks_writes() {
     shut_down(&nodes).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_is_not_ready_before_it_has_the_rows_of_the_leader() {
+    let (network, engines) = (TestNetwork::with_delay(Duration::from_millis(20)), three_migrated_nodes());
+    let applied = SHARDS.map(|shard| applied_requests(&engines, shard));
+    let nodes = [start_migrated(&network, 1, &engines[0]).await, start_migrated(&network, 3, &engines[2]).await];
+    let (deadline, mut has_said_why) = (tokio::time::Instant::now() + Duration::from_secs(30), false);
+    while let Err(why) = nodes[1].ready() {
+        assert!(tokio::time::Instant::now() < deadline, "{why}");
+        has_said_why |= why.contains("still applying the rows of its migration");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    assert!(has_said_why);
+    for (shard, applied) in SHARDS.into_iter().zip(applied) {
+        assert!(applied_requests(&engines[2..], shard).is_superset(&applied));
+    }
+    shut_down(&nodes).await;
+}
+
 #[tokio::test]
 async fn deleting_migrated_runs_frees_their_request_ids_in_other_shards() {
     let node = RaftGroups::start(Options { shards: None, ..options(migrated(one_node())) }).await.unwrap();
