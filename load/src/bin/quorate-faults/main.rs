@@ -45,6 +45,9 @@ struct Options {
     /// no call fails and no replica differs
     #[arg(long, value_name = "NEXT_BINARY", conflicts_with_all = ["only", "seconds", "kills", "failover"])]
     upgrade: Option<PathBuf>,
+    /// The feature level that the cluster must reach after the upgrade [default: the level before it]
+    #[arg(long, value_name = "LEVEL", requires = "upgrade")]
+    upgrade_level: Option<u64>,
     /// Keep the servers' data and logs
     #[arg(long)]
     keep: bool,

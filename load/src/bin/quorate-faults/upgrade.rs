@@ -19,7 +19,7 @@ const NODES: usize = 3;
 const UPGRADE_AFTER_S: u64 = 30;
 /// Long enough to compute the digests of all groups, with the runs of a release build.
 const DIGEST_EVERY_S: u64 = 15;
-/// The load before the first upgrade, and with the new feature level.
+/// The load before the first upgrade, and after the last.
 const STEADY: Duration = Duration::from_secs(5);
 const WAIT_LIMIT: Duration = Duration::from_mins(2);
 /// The longest accepted time without an acknowledged write.
@@ -31,6 +31,7 @@ pub(super) async fn run(options: &Options, next: &Path, data: &Path) -> Result<u
     let clients = cluster.cli.agents(&http(options.agents)?, &cluster.mcp_urls(), options.agents)?;
     let load = Load::start(RunStarter(clients), options.agents, NODES);
     tokio::time::sleep(STEADY).await;
+    let old_level = feature_levels(&cluster).await?[0];
 
     let (mut outages, mut violations, mut since) = (Vec::new(), Vec::new(), Instant::now());
     for (step, binary) in [("upgrade", next), ("downgrade", &options.binary), ("second upgrade", next)] {
@@ -39,21 +40,26 @@ pub(super) async fn run(options: &Options, next: &Path, data: &Path) -> Result<u
             cluster.process(node).replace_binary(binary);
             let outage = load.restart(&mut cluster, Loss::Stopped(node), since).await?;
             since = Instant::now();
+            if node == 0 {
+                // Now two releases apply the same entries.
+                violations.extend(compare_replicas(&cluster).await?);
+            }
             outages.push(check(outage, &format!("{step} of node {node}"), &mut violations));
         }
         let levels = feature_levels(&cluster).await?;
-        if levels != [1; NODES] {
-            violations.push(format!("{step}: the nodes use the feature levels {levels:?}, not 1"));
+        if levels != [old_level; NODES] {
+            violations.push(format!("{step}: the nodes use the feature levels {levels:?}, not {old_level}"));
         }
     }
-    while feature_levels(&cluster).await? != [2; NODES] {
+    let new_level = options.upgrade_level.unwrap_or(old_level);
+    while feature_levels(&cluster).await? != [new_level; NODES] {
         if since.elapsed() > WAIT_LIMIT {
-            return Err(format!("the cluster does not use feature level 2 after {WAIT_LIMIT:?}").into());
+            return Err(format!("the cluster does not use feature level {new_level} after {WAIT_LIMIT:?}").into());
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     tokio::time::sleep(STEADY).await;
-    outages.push(check(load.evaluate(None, since, since), "new feature level", &mut violations));
+    outages.push(check(load.evaluate(None, since, since), &format!("feature level {new_level}"), &mut violations));
     let runs = load.writes();
     load.stop().await?;
     violations.extend(compare_replicas(&cluster).await?);
