@@ -84,11 +84,12 @@ pub(crate) fn private_folder(folder: &Path, content: &str) -> anyhow::Result<()>
     let error = || format!("cannot create the data folder {}", folder.display());
     DirBuilder::new().recursive(true).mode(0o700).create(folder).with_context(error)?;
     let content = folder.join(content);
+    let owner = |path: &Path| std::fs::metadata(path).ok().map(|metadata| metadata.uid());
     let is_used = content.exists();
-    let result = match make_private(folder, is_used) {
-        // A mounted volume can belong to another user. Then its content is private.
-        Err(e) if e.kind() == ErrorKind::PermissionDenied && is_used => make_private(&content, is_used),
-        Err(e) if e.kind() == ErrorKind::PermissionDenied => Ok(()),
+    // A mounted volume can belong to another user. Then only its content becomes private.
+    let is_volume = is_used && owner(&content) != owner(folder);
+    let result = match make_private(if is_volume { &content } else { folder }, is_used) {
+        Err(e) if e.kind() == ErrorKind::PermissionDenied && (is_volume || !is_used) => Ok(()),
         result => result,
     };
     result.with_context(|| {
@@ -170,5 +171,20 @@ mod tests {
             private_folder(&data, STORE).unwrap();
             assert_eq!(mode(), 0o700);
         }
+    }
+
+    #[test]
+    fn a_volume_of_another_user_keeps_its_mode() {
+        let volume = Folder::new();
+        let paths = [volume.path().to_owned(), volume.path().join(STORE)];
+        for path in &paths {
+            std::fs::create_dir_all(path).unwrap();
+            std::fs::set_permissions(path, Permissions::from_mode(0o775)).unwrap();
+        }
+        if std::os::unix::fs::chown(volume.path(), Some(12_345), None).is_err() {
+            return eprintln!("skipped: only root can give a folder to another user");
+        }
+        private_folder(volume.path(), STORE).unwrap();
+        assert_eq!(paths.map(|path| std::fs::metadata(path).unwrap().mode() & 0o777), [0o775, 0o700]);
     }
 }

@@ -87,8 +87,9 @@ async fn serve_takes_its_settings_from_a_file() {
     assert!(status == 1 && out.is_empty() && err.contains(&format!("{base} is not ready: ")), "{out}{err}");
 
     std::fs::set_permissions(folder.0.join("data"), std::fs::Permissions::from_mode(0o755)).unwrap();
-    let (status, _, err) = run(&["serve", "--config", file.to_str().unwrap()]);
-    assert!(status == 1 && err.contains("other users of this machine can open the data folder"), "{err}");
+    let server = Server::start(&folder.0, &["serve", "--config", file.to_str().unwrap()]);
+    assert_eq!(run(&["ready", "--wait", "60", &base]).0, 0, "{}", server.log());
+    assert!(server.log().contains("changed its mode from 755 to 700"), "{}", server.log());
 }
 
 /// An operator can install a server first, and configure its issuers later.
