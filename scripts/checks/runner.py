@@ -17,7 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 SKIPPED = re.compile(r"^skipped: (.+)$", re.MULTILINE)
-OWN_COUNTS = re.compile(r"^[\w-]+: (\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
+# Lower case only: the "Total:" of the MCP suite includes scenarios that do not apply. Its exit status judges the rest.
+OWN_COUNTS = re.compile(r"^[a-z-]+: (\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 CARGO_COUNTS = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+) ignored", re.MULTILINE)
 # After SIGTERM, the fault tests remove their networks and disks.
 STOP_LIMIT_S = 20

@@ -49,6 +49,8 @@ class Counting(unittest.TestCase):
             "echo skipped: a; echo clients: 6 passed, 0 failed": (5, 0, 1),
             "echo skipped: a; echo tests: 5 passed, 0 failed, 1 skipped": (5, 0, 1),
             f"{cargo(2, 1)}; {cargo(3, 0)}": (5, 0, 1),
+            f"echo Total: 5 passed, 2 failed; {cargo(1, 0)}": (1, 0, 0),
+            "echo Total: 5 passed, 2 failed; false": (0, 1, 0),
             cargo(0, 0): (0, 1, 0),
         }.items():
             with self.subTest(command):
