@@ -40,8 +40,9 @@ pub(super) async fn run(options: &Options, next: &Path, data: &Path) -> Result<u
             cluster.process(node).replace_binary(binary);
             let outage = load.restart(&mut cluster, Loss::Stopped(node), since).await?;
             since = Instant::now();
-            if node == 0 {
-                // Now two releases apply the same entries.
+            if outages.is_empty() {
+                // Now two releases compute digests. Later, the state is too large to hash under load within the interval.
+                // The last comparison finds differences from the other steps.
                 violations.extend(compare_replicas(&cluster).await?);
             }
             outages.push(check(outage, &format!("{step} of node {node}"), &mut violations));
