@@ -1,54 +1,47 @@
-//! The Quorate node.
+//! The `quorate` command: settings, commands, and a node on this machine. The other modules are those of the crates beside this one.
 
-#[cfg(feature = "http")]
-pub mod admin;
-pub mod api;
-#[cfg(feature = "http")]
-pub mod audit;
-#[cfg(feature = "http")]
-pub mod auth;
-#[cfg(feature = "http")]
-pub mod backup;
-#[cfg(all(feature = "http", feature = "rocks"))]
 pub mod cli;
-pub mod clock;
-#[cfg(feature = "http")]
-pub mod cluster;
-#[cfg(feature = "http")]
 pub mod config;
-#[cfg(feature = "http")]
-pub mod diagnostics;
-pub mod engine;
-#[cfg(feature = "http")]
-pub mod evaluator;
-pub(crate) mod fair_semaphore;
-#[cfg(all(feature = "http", feature = "rocks"))]
-mod format1;
-pub mod groups;
-#[cfg(feature = "http")]
-pub mod http;
-#[cfg(feature = "http")]
-pub mod live;
-pub mod memory;
-#[cfg(feature = "http")]
-pub mod notices;
-#[cfg(feature = "http")]
-pub mod object_storage;
-#[cfg(feature = "http")]
-pub mod outbox;
-#[cfg(feature = "peers")]
-pub mod peers;
-pub mod raft;
-#[cfg(feature = "peers")]
-mod repeated_messages;
-#[cfg(feature = "http")]
-pub mod retention;
-#[cfg(all(test, not(madsim)))]
-mod samples;
-#[cfg(all(feature = "http", feature = "rocks"))]
 pub mod server;
-#[cfg(feature = "http")]
-pub mod telemetry;
-pub mod timers;
-#[cfg(feature = "http")]
-pub mod web;
+
+pub use quorate_adapters::{engine, object_storage, telemetry};
+pub use quorate_env::{clock, live};
+pub use quorate_http::{admin, auth, diagnostics, http};
+pub use quorate_raft::{groups, memory, raft};
+pub use quorate_service::{api, audit, backup, timers};
+pub use quorate_web as web;
+
+pub mod cluster {
+    pub use quorate_adapters::stateful_set;
+    pub use quorate_cluster::cluster::*;
+
+    pub mod control {
+        pub use quorate_adapters::data_folder::free_bytes;
+        pub use quorate_cluster::cluster::control::*;
+    }
+}
+
+pub mod evaluator {
+    pub use quorate_adapters::evaluator::*;
+    pub use quorate_service::evaluator::*;
+}
+
+pub mod notices {
+    pub use quorate_adapters::notices::*;
+    pub use quorate_service::notices::*;
+}
+
+pub mod outbox {
+    pub use quorate_adapters::outbox::*;
+    pub use quorate_service::outbox::*;
+}
+
+pub mod peers {
+    pub use quorate_adapters::peers::*;
+    pub use quorate_cluster::peers::*;
+}
+
+pub mod retention {
+    pub use quorate_adapters::archive::Archive;
+    pub use quorate_service::retention::*;
+}

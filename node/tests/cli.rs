@@ -1,5 +1,5 @@
 //! The command line, run as its users run it.
-#![cfg(all(feature = "http", feature = "rocks", unix, not(madsim)))]
+#![cfg(unix)]
 #![allow(clippy::unwrap_used, missing_docs, reason = "tests")]
 
 #[path = "cli/audit.rs"]

@@ -1,5 +1,4 @@
 //! Clusters of `quorate serve` processes: start, restart, and loss of nodes.
-#![cfg(all(feature = "http", feature = "rocks"))]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod support;
@@ -42,6 +41,7 @@ mod traces;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+
 use support::binary::{Folder, Server, call_tool, dev_json};
 use support::cluster::{Cluster, TIMEOUT};
 

@@ -1,5 +1,5 @@
 //! `agentprocess-conformance` judges this server.
-#![cfg(all(feature = "http", feature = "rocks", unix, not(madsim)))]
+#![cfg(unix)]
 #![allow(clippy::unwrap_used, dead_code, reason = "tests")]
 
 #[path = "support/binary.rs"]
@@ -7,6 +7,7 @@ mod binary;
 
 use agentprocess_conformance::report::Verdict;
 use agentprocess_conformance::{Settings, run};
+
 use binary::{Folder, Server, dev_json};
 
 /// Each call goes to another node than the previous one.

@@ -1,5 +1,4 @@
 //! Nodes compare their data, and a damaged node stops.
-#![cfg(all(feature = "http", feature = "rocks"))]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod support;
@@ -10,6 +9,7 @@ use quorate::engine::rocks::Rocks;
 use quorate::engine::{Batch, Engine as _, EngineRead as _, Table, flush, keys};
 use quorate_proto::GroupId;
 use serde_json::json;
+
 use support::binary::http;
 use support::cluster::Cluster;
 

@@ -1,5 +1,4 @@
 //! Nodes join, leave and move to other zones while clients call the cluster. No call fails.
-#![cfg(all(feature = "http", feature = "rocks"))]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod support;
@@ -8,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+
 use support::cluster::Cluster;
 use support::load::Load;
 

@@ -1,5 +1,4 @@
 //! Runs move when their time comes: by the leader's own tasks, and by settling a test's clock.
-#![cfg(not(madsim))]
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -11,18 +11,19 @@ use quote::ToTokens;
 use syn::{Attribute, Fields, Item};
 
 /// All types in these places count if they derive `Deserialize`, or have numbers for use in keys.
-const SOURCES: [&str; 11] = [
+const SOURCES: [&str; 12] = [
     "process/src/time.rs",
     "proto/src",
     "statemachine/src",
-    "node/src/api",
-    "node/src/auth/sign_in.rs",
-    "node/src/backup",
-    "node/src/cluster/bootstrap",
-    "node/src/format1",
-    "node/src/groups.rs",
-    "node/src/raft",
-    "node/src/web/sign_in.rs",
+    "node/service/src/api",
+    "node/http/src/auth/sign_in.rs",
+    "node/service/src/backup",
+    "node/cluster/src/cluster/bootstrap",
+    "node/cluster/src/peers/node_info.rs",
+    "node/raft/src/format1",
+    "node/raft/src/groups.rs",
+    "node/raft/src/raft",
+    "node/web/src/sign_in.rs",
 ];
 const UNRELEASED: &str = "proto/tests/unreleased_types.txt";
 

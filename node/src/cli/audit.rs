@@ -9,11 +9,11 @@ use std::time::Duration;
 use agentprocess::hex;
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
+use quorate_model::admin::AuditKeys;
+use quorate_service::audit::{Content, Report, pem, read_public_keys, verify};
 use sha2::{Digest, Sha256};
 
 use super::client::{Client, Connection};
-use crate::admin::AuditKeys;
-use crate::audit::{Content, Report, pem, read_public_keys, verify};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);
 

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use quorate_http::auth::Authenticator;
+use quorate_http::auth::explain::{Explanation, Identity};
 
 use super::config::File;
-use crate::auth::Authenticator;
-use crate::auth::explain::{Explanation, Identity};
 
 /// Check access tokens against the settings of `quorate serve`.
 #[derive(Args)]

@@ -7,18 +7,19 @@ use std::time::{Duration, Instant};
 use agentprocess::time::Timestamp;
 use anyhow::{anyhow, ensure};
 use clap::{Args, Subcommand};
+use quorate_adapters::data_folder::{DataFolder, STORE};
+use quorate_adapters::engine::rocks::Rocks;
+use quorate_env::engine::Engine;
+use quorate_model::admin::{BackupRequested, BackupStatus};
 use quorate_proto::GroupId;
+use quorate_raft::raft::stored_state;
+use quorate_service::backup::restore::Report;
+use quorate_service::backup::{RestoredNode, Storage};
 use quorate_statemachine::shard::verify::{Contents, verify};
 use reqwest::Method;
 
 use super::client::{Client, Connection};
 use super::restore::{FoundCluster, Source, print_report, restore_to};
-use crate::admin::{BackupRequested, BackupStatus};
-use crate::backup::Storage;
-use crate::backup::restore::Report;
-use crate::engine::Engine;
-use crate::engine::rocks::Rocks;
-use crate::raft::stored_state;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -131,7 +132,9 @@ impl Drop for TemporaryFolder {
 async fn drill(storage: &Storage) -> anyhow::Result<()> {
     let start = Instant::now();
     let folder = TemporaryFolder(std::env::temp_dir().join(format!("quorate-drill-{}", uuid::Uuid::new_v4())));
-    let report = restore_to(&folder.0, storage, None, None).await?;
+    let report =
+        restore_to(&DataFolder::prepare(folder.0.clone())?, storage, None, RestoredNode::Single { shards: None })
+            .await?;
     let restored_after = start.elapsed();
     let contents = check_contents(&folder, &report)?;
     print_report(&report);
@@ -148,11 +151,11 @@ async fn drill(storage: &Storage) -> anyhow::Result<()> {
 }
 
 fn check_contents(folder: &TemporaryFolder, report: &Report) -> anyhow::Result<Contents> {
-    let engine: Arc<dyn Engine> = Arc::new(Rocks::open(&folder.0)?);
+    let engine: Arc<dyn Engine> = Arc::new(Rocks::open(&folder.0.join(STORE))?);
     let mut contents = Contents::default();
     for group in report.groups.iter().map(|report| report.group).filter(|group| *group != GroupId::Catalog) {
         let checked = stored_state(engine.as_ref(), group).and_then(|state| verify(&state));
-        contents += checked.map_err(|error| anyhow!("{}: {error}", crate::backup::folder(group)))?;
+        contents += checked.map_err(|error| anyhow!("{}: {error}", quorate_service::backup::folder(group)))?;
     }
     engine.close()?;
     Ok(contents)

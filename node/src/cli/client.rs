@@ -5,14 +5,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use axum::body::Bytes;
+use quorate_model::admin::ErrorBody;
 use reqwest::{Method, RequestBuilder, StatusCode, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub(super) use super::connection::Connection;
 use super::connection::Token;
 use super::output::print_error_body;
-use crate::admin::ErrorBody;
+
+pub(super) use super::connection::Connection;
 
 pub(super) const TIMEOUT: Duration = Duration::from_mins(1);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_hours(24);
@@ -162,7 +163,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::http::client::client;
+    use quorate_adapters::http_client::client;
 
     /// Starts a server that refuses the first change with `retry`. Returns the keys of all changes.
     async fn start() -> (Client, Arc<Mutex<Vec<String>>>) {

@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
+use quorate_model::admin::{
+    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, FeatureLevelStatus, JoinToken, JoinTokenRequest, Removed,
+    ReplicaStatus, ShardCount, ShardPlan,
+};
 use reqwest::Method;
 
 use super::client::{Client, Connection};
 use super::recover::Recover;
-use crate::admin::{
-    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, FeatureLevelStatus, JoinToken, JoinTokenRequest, Removed,
-    ReplicaStatus, ShardCount, ShardPlan,
-};
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(200);
 

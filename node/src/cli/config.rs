@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use quorate_adapters::peers::check_certificate;
+use quorate_http::auth::config::AuthConfig;
+use quorate_model::settings::ConfigError;
 
-use crate::auth::config::AuthConfig;
-use crate::config::{self, ConfigError, LoadedConfig};
-use crate::peers::check_certificate;
+use crate::config::{self, LoadedConfig};
 
 /// Check the settings of `quorate serve`.
 #[derive(Args)]

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use anyhow::Context;
+use quorate_http::auth::dev::{DevIdentity, DevIssuer};
 use serde_json::json;
 
 use super::dev::ORGANIZATION;
 use super::devfile::{OPERATOR, replace_private, token};
-use crate::auth::dev::{DevIdentity, DevIssuer};
 use crate::server::Server;
 
 /// The group of the two people, which gets all work items of the judged processes.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Args;
+use quorate_adapters::http_client::{client, client_trusting};
 use reqwest::{Client as Http, Url, header};
 
 use super::client::{Client, TIMEOUT};
@@ -12,7 +13,6 @@ use super::dev::DEFAULT_DATA;
 use super::devfile::{self, OPERATOR};
 use super::login::logins::{Login, Logins};
 use super::mcp::Mcp;
-use crate::http::client::{client, client_trusting};
 
 pub(super) const METADATA: &str = "/.well-known/oauth-protected-resource/mcp";
 

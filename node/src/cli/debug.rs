@@ -9,10 +9,10 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_model::admin::NodeDiagnostics;
 use serde_json::Value;
 
 use super::client::{Client, Connection};
-use crate::admin::NodeDiagnostics;
 
 /// Collect information for support. Requires the access token of an operator
 ///

@@ -1,10 +1,10 @@
 //! The cluster of `quorate dev --nodes N`: all nodes run in one process and connect over loopback.
 
 use anyhow::Context;
+use quorate_cluster::cluster::bootstrap::BootstrapSettings;
 use quorate_proto::FeatureLevels;
 use tokio::net::TcpListener;
 
-use crate::cluster::bootstrap::BootstrapSettings;
 use crate::config::REPLICATION_FACTOR;
 use crate::server::ClusterOptions;
 

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use quorate_http::auth::dev::{DevIdentity, DevIssuer, DevToken, secret, write_private};
+use quorate_web::DevPerson;
 use serde::{Deserialize, Serialize};
 
 use super::dev::ORGANIZATION;
-use crate::auth::dev::{DevIdentity, DevIssuer, DevToken, secret, write_private};
 use crate::server::Server;
-use crate::web::DevPerson;
 
 const FILE: &str = "dev.json";
 const TOKEN_TTL: Duration = Duration::from_hours(30 * 24);

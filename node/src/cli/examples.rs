@@ -12,10 +12,10 @@ use clap::Args;
 use include_dir::{Dir, include_dir};
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
 use quorate_proto::{Command, GroupId};
+use quorate_raft::groups::{Groups, Unavailable};
 use quorate_statemachine::catalog::read;
 
 use super::devfile::OPERATOR;
-use crate::groups::{Groups, Unavailable};
 
 static EXAMPLES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../examples");
 /// Time limit for the catalog group to elect a leader after a start.

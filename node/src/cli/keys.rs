@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use clap::{Args, Subcommand};
+use quorate_model::admin::{SigningKey, SigningKeyState, SigningKeys};
 use reqwest::Method;
 
 use super::client::Connection;
-use crate::admin::{SigningKey, SigningKeyState, SigningKeys};
 
 /// Show and change the keys that sign claim tokens and the URLs of files. Requires the access token of an operator
 ///

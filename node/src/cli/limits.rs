@@ -1,10 +1,10 @@
 //! `quorate limits`.
 
 use clap::Args;
+use quorate_model::admin::{LimitStatus, OrganizationLimits, size_text};
 use reqwest::Method;
 
 use super::client::Connection;
-use crate::admin::{LimitStatus, OrganizationLimits, size_text};
 
 /// Show the limits of your organization, and what it uses of them. Requires the access token of an operator
 ///

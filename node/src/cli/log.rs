@@ -1,14 +1,14 @@
 //! Sets up logging to standard error.
 
 use anyhow::Context;
+use quorate_adapters::telemetry::TraceLayer;
+use quorate_http::diagnostics::RecentLog;
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, fmt, registry, reload};
 
 use crate::config::LogFormat;
-use crate::diagnostics::RecentLog;
-use crate::telemetry::TraceLayer;
 
 /// Changes the filter.
 pub(super) type SetFilter = Box<dyn Fn(&str) -> anyhow::Result<()> + Send + Sync>;
@@ -36,11 +36,39 @@ pub(super) fn init(
 fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     // The libraries log too much at other levels: openraft each vote, rmcp each call. When a group stops, `raft_inner` logs an
     // error for each message that still arrives. The filter can still name them.
-    let mut filter = filter.to_owned();
+    let mut filter = with_crates(filter);
     for (library, level) in [("openraft", "error"), ("openraft::raft::raft_inner", "off"), ("rmcp", "warn")] {
         if !filter.contains(library) {
             filter.extend([",", library, "=", level]);
         }
     }
     EnvFilter::try_new(filter).context("invalid log filter")
+}
+
+/// A filter can name a module by its path in this crate, such as `quorate::raft`. Adds its path in the crate that has it.
+fn with_crates(filter: &str) -> String {
+    let modules = filter.split(',').filter_map(|directive| directive.trim().strip_prefix("quorate::"));
+    let added = modules.flat_map(|module| {
+        let crates =
+            ["env", "adapters", "raft", "cluster", "service", "http"].map(|name| format!(",quorate_{name}::{module}"));
+        crates
+            .into_iter()
+            .chain(module.strip_prefix("web").map(|rest| format!(",quorate_web{rest}")))
+            .chain(module.strip_prefix("server").map(|rest| format!(",quorate_service::node{rest}")))
+    });
+    std::iter::once(filter.to_owned()).chain(added).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_can_name_modules_by_their_paths_in_this_crate() {
+        let filter = parse("warn,quorate::raft=debug,quorate::web::inbox=debug").expect("a valid filter");
+        let _default = registry().with(filter).set_default();
+        assert!(tracing::enabled!(target: "quorate_raft::raft::groups", tracing::Level::DEBUG));
+        assert!(tracing::enabled!(target: "quorate_web::inbox", tracing::Level::DEBUG));
+        assert!(!tracing::enabled!(target: "quorate_service::api", tracing::Level::DEBUG));
+    }
 }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
 use anyhow::{Context, bail};
+use quorate_model::admin::{ErrorBody, ErrorDetails};
 use reqwest::{Client as Http, RequestBuilder, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,6 @@ use serde_json::value::RawValue;
 use super::client::{REPEAT_INTERVAL, REPEAT_TIMEOUT, other_error};
 use super::connection::Token;
 use super::output::print_error_body;
-use crate::admin::{ErrorBody, ErrorDetails};
 
 /// The MCP revision with subscriptions.
 const REVISION: &str = "2026-07-28";

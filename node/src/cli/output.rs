@@ -6,7 +6,7 @@ use std::fmt::Arguments;
 use std::io::{ErrorKind, Write};
 use std::process::exit;
 
-use crate::admin::{Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
+use quorate_model::admin::{Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
 
 macro_rules! print {
     ($($text:tt)*) => { $crate::cli::output::print(format_args!($($text)*)) };

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use agentprocess::map::{self, MapOptions};
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::admin::{Draft, MapRequest, ProcessPage, PublishRequest, VersionPage};
 use reqwest::Method;
 
 use super::client::{Client, Connection};
 use super::output::{print_draft, print_drafts, print_published, print_version, print_versions};
 use super::process_file::ProcessFile;
-use crate::admin::{Draft, MapRequest, ProcessPage, PublishRequest, VersionPage};
 
 /// Check, import, publish and manage processes
 ///

@@ -5,11 +5,11 @@ use std::path::Path;
 
 use agentprocess::{Document, FILE_BYTES_MAX, Issue, ServerCapabilities};
 use anyhow::Context;
+use quorate_model::admin::{ErrorBody, ErrorDetails};
+use quorate_service::api::tools;
 use serde_json::json;
 
 use super::output::print_error_body;
-use crate::admin::{ErrorBody, ErrorDetails};
-use crate::api::tools;
 use crate::server::PROFILES;
 
 pub(super) struct ProcessFile {

@@ -4,8 +4,7 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-
-use crate::http::client::client;
+use quorate_adapters::http_client::client;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const INTERVAL: Duration = Duration::from_millis(200);

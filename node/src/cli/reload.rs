@@ -6,6 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use quorate_adapters::outbox::{Destination, Webhook};
+use quorate_env::live::Live;
+use quorate_http::http::guard::Guard;
+use quorate_model::settings::ConfigError;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -13,10 +17,7 @@ use tokio::sync::watch;
 
 use super::config::File;
 use super::log::SetFilter;
-use crate::config::{Config, ConfigError, need_restart, parse_network};
-use crate::http::guard::Guard;
-use crate::live::Live;
-use crate::outbox::{Destination, Webhook};
+use crate::config::{Config, need_restart, parse_network};
 use crate::server::LiveSettings;
 
 /// Kubernetes replaces mounted files without a signal.

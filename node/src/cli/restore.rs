@@ -8,20 +8,14 @@ use std::time::Instant;
 use agentprocess::time::Timestamp;
 use anyhow::{Context, ensure};
 use clap::Args;
-use quorate_proto::catalog::Node;
+use quorate_adapters::data_folder::{DataFolder, RESTORING};
+use quorate_adapters::object_storage;
+use quorate_service::backup::restore::{GroupReport, Report};
+use quorate_service::backup::{RestoredNode, Seal, Storage, clusters, folder};
 
 use super::config;
-use crate::backup::restore::{GroupReport, NODE, Report, restore};
-use crate::backup::{Seal, Storage, clusters, folder};
-use crate::cluster::bootstrap::create_restored_cluster;
 use crate::config::Config;
-use crate::engine::rocks::Rocks;
-use crate::engine::{Batch, Engine, flush};
-use crate::object_storage;
-use crate::server::{STORE, private_folder};
 
-/// The store while it is being restored. A node does not start with it.
-const UNFINISHED: &str = "restoring";
 /// File systems of their own have this folder.
 const LOST_AND_FOUND: &str = "lost+found";
 
@@ -105,14 +99,18 @@ impl Source {
 impl Restore {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let (config, start) = (self.source.file.read()?, Instant::now());
-        let data = &config.data_dir;
-        private_folder(data, STORE)?;
-        check_empty(data)?;
+        let folder = DataFolder::prepare(config.data_dir.clone())?;
+        check_empty(&config.data_dir)?;
         let storage = self.source.open(&config).await?;
-        let (unfinished, store) = (data.join(UNFINISHED), data.join(STORE));
-        let report = restore_to(&unfinished, &storage, self.at, Some(&config)).await?;
-        std::fs::rename(&unfinished, &store).with_context(|| format!("cannot rename {}", unfinished.display()))?;
-        std::fs::File::open(data).and_then(|folder| folder.sync_all()).context("cannot flush the data folder")?;
+        let node = match config.cluster {
+            Some(cluster) => RestoredNode::Member {
+                address: cluster.address(),
+                zone: cluster.zone,
+                replication_factor: cluster.replication_factor,
+            },
+            None => RestoredNode::Single { shards: config.shards },
+        };
+        let report = restore_to(&folder, &storage, self.at, node).await?;
         print_report(&report);
         println!(
             "\nRestored in {:.1} s. Start this node, and let other nodes join (quorate cluster join-token). Never start a node with a \
@@ -127,7 +125,7 @@ fn check_empty(data: &Path) -> anyhow::Result<()> {
     for file in std::fs::read_dir(data)? {
         let name = file?.file_name();
         ensure!(
-            name == UNFINISHED || name == LOST_AND_FOUND,
+            name == RESTORING || name == LOST_AND_FOUND,
             "{} is not empty: it has {}. Choose another data_dir, or move its files away",
             data.display(),
             name.display()
@@ -136,36 +134,15 @@ fn check_empty(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Restores into a new store in `folder`. With settings, the store is that of a node with these settings.
+/// Restores, and prints each group when it is done.
 pub(super) async fn restore_to(
-    folder: &Path,
+    folder: &DataFolder,
     storage: &Storage,
     at: Option<Timestamp>,
-    config: Option<&Config>,
+    node: RestoredNode,
 ) -> anyhow::Result<Report> {
-    if folder.exists() {
-        std::fs::remove_dir_all(folder).with_context(|| format!("cannot delete {}", folder.display()))?;
-    }
-    let engine: Arc<dyn Engine> = Arc::new(Rocks::open(folder)?);
     println!("\nGROUP      LAST ENTRY  COMPLETE UP TO");
-    let report = restore(storage, &engine, at, print_group).await?;
-    let shards = report.initial_shards;
-    match config.map(|config| (config.shards, &config.cluster)) {
-        Some((_, Some(cluster))) => {
-            let node = Node { address: cluster.address(), instance: [0; 16], zone: cluster.zone.clone() };
-            let mut batch = Batch::default();
-            create_restored_cluster(shards, cluster.replication_factor, NODE, node, &mut batch);
-            engine.write(batch)?;
-            flush(engine.as_ref()).await?;
-        }
-        Some((asked, None)) => ensure!(
-            asked.is_none_or(|asked| asked == shards),
-            "the backup is from a server with {shards} initial shards; remove the setting shards"
-        ),
-        None => {}
-    }
-    engine.close()?;
-    Ok(report)
+    node.restore(folder, storage, at, print_group).await
 }
 
 fn print_group(group: &GroupReport) {

@@ -3,6 +3,7 @@
 
 use agentprocess::json::Object;
 use clap::{Args, Subcommand, ValueEnum};
+use quorate_model::admin::{HoldRequest, LegalHold};
 use reqwest::Method;
 use serde::Deserialize;
 
@@ -12,7 +13,6 @@ use super::mcp::{Exact, Mcp, read};
 use super::run_view::{RunView, run_text};
 use super::terminal::{confirm, is_interactive, relative, table};
 use super::watch::watch;
-use crate::admin::{HoldRequest, LegalHold};
 
 /// Start, find, watch and cancel runs
 ///

@@ -6,23 +6,28 @@ use std::time::Duration;
 use agentprocess::time::Span;
 use anyhow::Context;
 use clap::Args;
+use quorate_adapters::archive::Archive;
+use quorate_adapters::data_folder::DataFolder;
+use quorate_adapters::object_storage::{self, Uploads};
+use quorate_adapters::stateful_set::StatefulSet;
+use quorate_adapters::telemetry::{self, TraceMetrics};
+use quorate_cluster::cluster::bootstrap::BootstrapSettings;
+use quorate_cluster::peers::ClusterSecret;
+use quorate_env::clock::{Clock, system_time};
+use quorate_env::live::Live;
+use quorate_http::diagnostics::Diagnostics;
+use quorate_model::settings::ConfigError;
 use quorate_proto::FeatureLevels;
+use quorate_service::api::Settings;
+use quorate_service::node::prepare_to_rejoin;
+use quorate_service::retention::Rules;
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::reload::Reload;
 use super::{config, log, signal};
-use crate::api::Settings;
-use crate::clock::{Clock, system_time};
-use crate::cluster::bootstrap::BootstrapSettings;
-use crate::cluster::stateful_set::StatefulSet;
-use crate::config::{ClusterConfig, ClusterSecret, Config, ConfigError, UPGRADE_AFTER_S, validate_zone};
-use crate::diagnostics::Diagnostics;
-use crate::live::Live;
-use crate::object_storage::{self, Uploads};
-use crate::retention::{Archive, Rules};
-use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server, delete_store};
-use crate::telemetry::{self, TraceMetrics};
+use crate::config::{ClusterConfig, Config, UPGRADE_AFTER_S, validate_zone};
+use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server};
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -60,10 +65,7 @@ impl Serve {
         let process = ProcessState { live, diagnostics, trace_metrics };
         let mut stop = signal::StopSignal::listen()?;
         while let Ended::Removed = run_server(&config, &process, &mut stop).await? {
-            tracing::warn!(
-                "this node was removed from the cluster, and no other node needs its data: deleting it to join as a new node"
-            );
-            delete_store(&config.data_dir)?;
+            prepare_to_rejoin(&DataFolder(config.data_dir.clone()))?;
         }
         tracing::info!("stopped");
         Ok(())
@@ -124,7 +126,7 @@ async fn delay_stop(server: &Server, config: &Config) {
     server.prepare_to_stop().await;
     tokio::join!(tokio::time::sleep(delay), async {
         if let Some(set) = set {
-            leave_if_dropped(server, &set).await;
+            server.node.leave_if_dropped(&set).await;
         }
     });
 }
@@ -132,22 +134,6 @@ async fn delay_stop(server: &Server, config: &Config) {
 fn stateful_set(cluster: &ClusterConfig) -> Option<StatefulSet> {
     let (name, service_account_dir) = (cluster.stateful_set.clone()?, cluster.service_account_dir.clone());
     Some(StatefulSet { name, service_account_dir })
-}
-
-async fn leave_if_dropped(server: &Server, set: &StatefulSet) {
-    match set.dropped_this_pod().await {
-        Ok(false) => {}
-        Ok(true) => {
-            tracing::info!(stateful_set = set.name, "the StatefulSet became smaller: leaving the cluster for good");
-            if let Err(reason) = server.leave().await {
-                tracing::warn!(%reason, "this node stays a member of the cluster, and only stops");
-            }
-        }
-        Err(error) => {
-            let error = format!("{error:#}");
-            tracing::warn!(error, "cannot ask the Kubernetes API whether this node leaves for good; it only stops");
-        }
-    }
 }
 
 async fn cluster_options(

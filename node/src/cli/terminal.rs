@@ -4,8 +4,7 @@ use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
 
 use agentprocess::time::Timestamp;
 use anyhow::{Context, ensure};
-
-use crate::clock::system_time;
+use quorate_env::clock::system_time;
 
 /// The last column of a table is never narrower.
 const LAST_COLUMN_MIN: usize = 12;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use agentprocess::time::Span;
 use clap::Args;
+use quorate_adapters::data_folder::private_folder;
+use quorate_http::auth::dev::{DevIdentity, DevIssuer, DevToken};
 
 use super::dev::{DEFAULT_DATA, ORGANIZATION};
 use super::devfile;
-use crate::auth::dev::{DevIdentity, DevIssuer, DevToken};
-use crate::server::private_folder;
 
 /// Print an access token for `quorate dev`
 ///

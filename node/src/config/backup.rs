@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_adapters::object_storage;
+use quorate_service::backup::{BackupOptions, SECRET_BYTES_MIN, Seal};
 use serde::Deserialize;
 
 use super::Errors;
-use crate::backup::{BackupOptions, SECRET_BYTES_MIN, Seal};
-use crate::object_storage;
 
 const DAY_S: u64 = 24 * 3600;
 

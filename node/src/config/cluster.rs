@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use quorate_adapters::peers::ClusterTls;
 use serde::Deserialize;
 
-use super::secret::ClusterSecret;
-use super::validate::Errors;
+use super::{ClusterSecret, Errors};
 
 /// Default number of replicas of each shard.
 pub const REPLICATION_FACTOR: u16 = 3;
@@ -67,18 +67,6 @@ pub struct ClusterConfig {
     /// Disables TLS between nodes. Only for a network that nobody else can reach.
     #[serde(default)]
     pub insecure: bool,
-}
-
-/// PEM files for TLS between nodes. They may be replaced while the node runs.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ClusterTls {
-    /// The node's certificate for the host in its address, followed by any intermediate certificates.
-    pub certificate: PathBuf,
-    /// The private key of the certificate.
-    pub key: PathBuf,
-    /// The certificates of an authority that signs only the nodes of this cluster.
-    pub authority: PathBuf,
 }
 
 fn default_replication_factor() -> u16 {

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::parse::{ConfigError, empty, parse_yaml};
-use super::{Config, LoadedConfig};
+use super::parse::{empty, parse_yaml};
+use super::{Config, ConfigError, LoadedConfig};
 
 const PREFIX: &str = "QUORATE_";
 /// Variables with this prefix that are not settings of a node.

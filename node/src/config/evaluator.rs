@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use agentprocess::json::Number;
+use quorate_adapters::evaluator::http::Http;
+use quorate_adapters::evaluator::openai::OpenAi;
+use quorate_adapters::http_client::{client, names_private_address, public_client};
 use quorate_proto::Thresholds;
+use quorate_service::api::{CheckSettings, EVALUATOR_TIMEOUT_MAX_S};
+use quorate_service::evaluator::{Endpoint, Evaluator, Limits};
 use serde::Deserialize;
 
 use super::Errors;
 use super::validate::validate_url;
-use crate::api::{CheckSettings, EVALUATOR_TIMEOUT_MAX_S};
-use crate::evaluator::http::Http;
-use crate::evaluator::openai::OpenAi;
-use crate::evaluator::{Endpoint, Evaluator, Limits};
-use crate::http::client::{client, names_private_address, public_client};
 
 /// The evaluator for checks. All nodes need the same settings.
 #[derive(Clone, Debug, Deserialize)]

@@ -10,29 +10,31 @@ mod environment;
 mod evaluator;
 mod notices;
 mod parse;
-mod secret;
 #[cfg(test)]
 mod tests;
 mod validate;
 mod warnings;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use quorate_http::auth::config::AuthConfig;
+use quorate_service::api::{AllUsageLimits, UsageLimits};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::api::{AllUsageLimits, UsageLimits};
-use crate::auth::config::AuthConfig;
 pub use backup::BackupConfig;
 pub use changes::need_restart;
-pub use cluster::{ClusterConfig, ClusterTls, REPLICATION_FACTOR, UPGRADE_AFTER_S, validate_zone};
+pub use cluster::{ClusterConfig, REPLICATION_FACTOR, UPGRADE_AFTER_S, validate_zone};
 pub use evaluator::{EvaluatorConfig, EvaluatorKind};
 pub use notices::{EmailConfig, NoticesConfig};
-pub use parse::ConfigError;
-pub use secret::{ClusterSecret, ProofOf};
-pub use validate::Errors;
+pub use quorate_adapters::peers::ClusterTls;
+pub use quorate_adapters::telemetry::Tracing;
+pub use quorate_cluster::cluster::fitness::HealthLimits;
+pub use quorate_cluster::peers::{ClusterSecret, ProofOf};
+pub use quorate_model::settings::{ConfigError, Errors};
+pub use quorate_service::organization::{Organization, OrganizationRetention, RetentionConfig};
 pub(crate) use validate::{parse_network, validate_url};
 
 #[derive(Clone, Debug, Deserialize)]
@@ -91,38 +93,6 @@ pub struct Config {
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Organization {
-    /// If set, roles can be bound to these groups only (ROLE-UNMAPPED).
-    pub groups: Option<BTreeSet<String>>,
-    /// Decides escalations, unless a version was published with another group. Default: the operators (ESC-WHERE).
-    pub escalation_group: Option<String>,
-    /// E-mail addresses and channels of groups. The members of other groups are known once they have signed in to the pages.
-    pub members: BTreeMap<String, Vec<String>>,
-    pub limits: UsageLimits,
-    pub retention: OrganizationRetention,
-}
-
-/// How long runs are kept after their end, such as `365d`. `None`: for ever.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct RetentionConfig {
-    /// For organizations without a time of their own.
-    pub ended_runs: Option<String>,
-    /// Folder or S3-compatible store for the records of runs. A run is deleted only after its record was stored.
-    pub archive: Option<String>,
-}
-
-/// The same for one organization. `forever` overrides a shorter time.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct OrganizationRetention {
-    pub ended_runs: Option<String>,
-    /// By name of the process.
-    pub processes: BTreeMap<String, String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
 pub struct Notifications {
     /// `None`: notifications go to the log.
     pub webhook_url: Option<String>,
@@ -140,55 +110,12 @@ pub struct Log {
     pub filter: String,
 }
 
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Tracing {
-    /// URL of an OpenTelemetry collector (OTLP over HTTP), such as `http://127.0.0.1:4318`. `None`: no traces.
-    pub otlp_endpoint: Option<String>,
-    /// The share of the calls that are traced, from 0 to 1. A caller with a trace decides itself.
-    pub sample: f64,
-}
-
-impl Default for Tracing {
-    fn default() -> Self {
-        Self { otlp_endpoint: None, sample: 0.01 }
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogFormat {
     /// One JSON object per line.
     Json,
     Text,
-}
-
-/// Limits of the health checks that a node runs on itself and its peers.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct HealthLimits {
-    /// How often the replicas of each group compare their states, in seconds.
-    pub digest_every_s: u64,
-    /// A replica that lacks more log entries is reported.
-    pub behind_entries_max: u64,
-    /// Maximum difference between a leader's clock and the majority's, in milliseconds.
-    pub clock_skew_ms_max: u64,
-    /// Minimum free space on the disk of the data folder for new runs and uploads, in bytes.
-    pub disk_free_bytes_min: u64,
-    /// Maximum duration of a flush on a leader, in milliseconds.
-    pub flush_ms_max: u64,
-}
-
-impl Default for HealthLimits {
-    fn default() -> Self {
-        Self {
-            digest_every_s: 3600,
-            behind_entries_max: 10_000,
-            clock_skew_ms_max: 500,
-            disk_free_bytes_min: 1 << 30,
-            flush_ms_max: 500,
-        }
-    }
 }
 
 impl Default for Log {

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use agentprocess::is_valid_person;
 use anyhow::Context;
 use lettre::message::Mailbox;
+use quorate_adapters::notices::{Delivery, Mail};
+use quorate_env::delivery::parse_channel;
 use quorate_statemachine::catalog::roles::is_group;
 use reqwest::Url;
 use serde::Deserialize;
 
 use super::validate::invalid_group;
 use super::{Config, Errors};
-use crate::notices::{Delivery, Mail, parse_channel};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]

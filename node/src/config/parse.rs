@@ -4,40 +4,20 @@
 //! parsed again, until no error is left.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::path::Path;
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
+use super::ConfigError;
+
 /// Parsing stops after this number of errors.
 const ERRORS_MAX: usize = 100;
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
-/// An error or a warning about one setting.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigError {
-    /// The setting, such as `auth.issuers[0].audience`.
-    pub path: String,
-    /// The error and its fix.
-    pub message: String,
-}
-
-impl ConfigError {
-    pub fn new(path: impl Into<String>, message: impl Into<String>) -> Self {
-        Self { path: path.into(), message: message.into() }
-    }
-}
-
 /// Whether `path` is `parent` or a setting inside it.
 pub(super) fn is_within(path: &str, parent: &str) -> bool {
     path.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
-}
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.path, self.message)
-    }
 }
 
 pub(super) fn empty() -> Value {

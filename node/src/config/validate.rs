@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use quorate_adapters::http_client::names_private_address;
+use quorate_adapters::object_storage;
+use quorate_service::api::UsageLimits;
+use quorate_service::retention;
 use quorate_statemachine::catalog::roles::is_group;
 use tracing_subscriber::EnvFilter;
 
-use super::{Config, ConfigError};
-use crate::api::UsageLimits;
-use crate::http::client::names_private_address;
-use crate::{object_storage, retention};
+use super::{Config, ConfigError, Errors};
 
 // Inclusive ranges.
 const LEASE_S: (u64, u64) = (1, 7 * 24 * 3600);
@@ -19,19 +20,6 @@ const RUN_DATA_BYTES: (u64, u64) = (1024, 16 * 1024 * 1024);
 const UPLOAD_BYTES: (u64, u64) = (1, 512 * 1024 * 1024);
 const SHARDS_MAX: u16 = 1024;
 const WEBHOOK_SECRET_BYTES_MIN: usize = 16;
-
-#[derive(Default)]
-pub struct Errors(Vec<ConfigError>);
-
-impl Errors {
-    pub fn add(&mut self, path: impl Into<String>, message: impl Into<String>) {
-        self.0.push(ConfigError::new(path, message));
-    }
-
-    pub fn into_vec(self) -> Vec<ConfigError> {
-        self.0
-    }
-}
 
 impl Config {
     pub(super) fn validate(&self, environment: &BTreeMap<String, String>) -> Vec<ConfigError> {

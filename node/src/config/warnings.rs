@@ -1,7 +1,6 @@
 //! Warnings about valid settings that are probably a mistake.
 
-use super::validate::Errors;
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, Errors};
 
 impl Config {
     pub(super) fn warnings(&self) -> Vec<ConfigError> {

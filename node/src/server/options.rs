@@ -4,25 +4,30 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use agentprocess::time::Span;
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
+use quorate_adapters::archive::Archive;
+use quorate_adapters::notices::Delivery;
+use quorate_adapters::outbox::Destination;
+use quorate_adapters::peers::{ClusterTls, GrpcNetwork};
+use quorate_adapters::telemetry::TraceMetrics;
+use quorate_cluster::cluster::bootstrap::BootstrapSettings;
+use quorate_cluster::cluster::fitness::HealthLimits;
+use quorate_cluster::peers::{ClusterSecret, Connector};
+use quorate_env::clock::Clock;
+use quorate_env::live::Live;
+use quorate_env::object_storage::UploadStore;
+use quorate_http::auth::Authenticator;
+use quorate_http::auth::config::AuthConfig;
+use quorate_http::diagnostics::Diagnostics;
+use quorate_http::http::guard::Guard;
+use quorate_service::api::Settings;
+use quorate_service::backup::BackupOptions;
+use quorate_service::evaluator::Evaluator;
+use quorate_service::node::MemberOptions;
+use quorate_service::organization::Organization;
+use quorate_service::retention::Rules;
+use quorate_web::DevPerson;
 use tokio::net::TcpListener;
-
-use crate::api::{Settings, UploadStore};
-use crate::auth::Authenticator;
-use crate::auth::config::AuthConfig;
-use crate::backup::BackupOptions;
-use crate::clock::Clock;
-use crate::cluster::bootstrap::BootstrapSettings;
-use crate::config::{ClusterSecret, ClusterTls, HealthLimits, Organization};
-use crate::diagnostics::Diagnostics;
-use crate::evaluator::Evaluator;
-use crate::http::guard::Guard;
-use crate::live::Live;
-use crate::notices::Delivery;
-use crate::outbox::Destination;
-use crate::retention::{Archive, Rules};
-use crate::telemetry::TraceMetrics;
-use crate::web::DevPerson;
 
 /// Options of a node.
 pub struct Options {
@@ -112,6 +117,14 @@ pub struct ClusterOptions {
     pub tls: Option<ClusterTls>,
     /// Lets this node join without a join token, and other new nodes through this one.
     pub secret: Option<ClusterSecret>,
+}
+
+impl ClusterOptions {
+    pub(super) fn over_grpc(self) -> anyhow::Result<MemberOptions> {
+        let network = GrpcNetwork::new(self.tls).context("cluster.tls")?;
+        let connector = Connector::new(Arc::clone(&network) as _, self.secret);
+        Ok(MemberOptions { settings: self.settings, connector, accept: network.listen(self.listener) })
+    }
 }
 
 /// The address of the administration listener.

@@ -8,13 +8,12 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
+use quorate_adapters::telemetry::TraceMetrics;
+use quorate_env::limit_metrics::LimitGauge;
+use quorate_http::http::observe::Metrics;
+use quorate_service::node::metrics::{encode_gauges, encode_metric, saturate};
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
-
-use super::metrics::{encode_gauges, encode_metric, saturate};
-use crate::http::limit_metrics::LimitGauge;
-use crate::http::observe::Metrics;
-use crate::telemetry::TraceMetrics;
 
 #[derive(Debug)]
 struct BuildInfo;

@@ -8,11 +8,10 @@ use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use quorate_http::http::serve::close_connection;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
-
-use crate::http::serve::close_connection;
 
 /// A router that is replaced once the node has started.
 pub(super) struct StartupRouter {

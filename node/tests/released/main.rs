@@ -1,5 +1,4 @@
 //! What a release has stored works with this tree's binary. The data is in `released/`.
-#![cfg(all(feature = "http", feature = "rocks"))]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 #[path = "../support/mod.rs"]

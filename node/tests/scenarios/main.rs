@@ -18,7 +18,6 @@ mod fixtures;
 mod hostile;
 mod json;
 mod language;
-#[cfg(all(feature = "http", feature = "rocks"))]
 mod mcp;
 mod memory;
 mod names;
@@ -108,7 +107,6 @@ macro_rules! files {
             }
         }
 
-        #[cfg(all(feature = "http", feature = "rocks"))]
         mod over_mcp {
             use super::*;
             $(#[test]
@@ -153,7 +151,6 @@ macro_rules! files {
         }
 
         /// Each call goes to another node than the previous one.
-        #[cfg(all(feature = "http", feature = "rocks"))]
         mod over_three_nodes {
             use super::*;
             $(#[test]

@@ -48,8 +48,8 @@ mod tests {
 
     #[test]
     fn style_and_icons_are_those_of_the_pages() {
-        let style = include_str!("../../../node/src/web/assets/style.css");
-        let icons = include_str!("../../../node/src/web/templates/icons.svg");
+        let style = include_str!("../../../node/web/src/assets/style.css");
+        let icons = include_str!("../../../node/web/src/templates/icons.svg");
         for (name, light, dark) in COLOURS {
             assert!(
                 style.contains(&format!("{name}: {light};")) && style.contains(&format!("{name}: {dark};")),

@@ -2,6 +2,7 @@
 //! tokio, except for [`FifoWatch`]. Empty without `--cfg madsim`.
 #![cfg(madsim)]
 
+pub mod task;
 mod watch;
 
 use std::convert::Infallible;

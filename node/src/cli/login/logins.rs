@@ -6,12 +6,12 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::PathBuf;
 
 use anyhow::{Context, bail};
+use quorate_env::clock::system_time;
 use reqwest::Client as Http;
 use serde::{Deserialize, Serialize};
 
 use super::issuer::{Refresh, Tokens};
 use crate::cli::devfile::replace_private;
-use crate::clock::system_time;
 
 const FILE: &str = "logins.json";
 const LOCK: &str = "logins.lock";

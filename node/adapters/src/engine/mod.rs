@@ -1,0 +1,19 @@
+//! The engine on `RocksDB`.
+
+mod column_families;
+mod gaps;
+pub mod rocks;
+mod rocks_options;
+#[cfg(test)]
+mod rocks_tests;
+mod scan;
+#[cfg(test)]
+mod scan_tests;
+mod store_health;
+#[cfg(test)]
+mod tests;
+mod wal_recovery;
+#[cfg(test)]
+mod wal_recovery_tests;
+
+pub use quorate_env::engine::*;

@@ -1,0 +1,20 @@
+//! An evaluator with Quorate's own protocol: one POST request with everything that the evaluator sees.
+
+use futures_util::future::BoxFuture;
+use quorate_env::evaluator::{Endpoint, Evaluated, EvaluatorError, EvaluatorRequest, parse_response};
+
+use super::request::JsonClient;
+
+pub struct Http(JsonClient);
+
+impl Http {
+    pub fn new(client: reqwest::Client, url: &str, api_key: Option<String>) -> Self {
+        Self(JsonClient::new(client, url.to_owned(), api_key))
+    }
+}
+
+impl Endpoint for Http {
+    fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>> {
+        Box::pin(async move { parse_response(&self.0.post(&request.json).await?, &request.questions) })
+    }
+}

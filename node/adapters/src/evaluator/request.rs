@@ -1,0 +1,49 @@
+//! Sends a JSON request to an evaluator.
+
+use agentprocess::json::{self, Object, Value};
+use quorate_env::evaluator::EvaluatorError;
+
+/// A larger response is not read to its end.
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+const RESPONSE_DEPTH_MAX: usize = 50;
+
+/// An address that takes JSON requests.
+pub(super) struct JsonClient {
+    client: reqwest::Client,
+    url: String,
+    /// Sent as bearer token.
+    api_key: Option<String>,
+}
+
+impl JsonClient {
+    pub(super) fn new(client: reqwest::Client, url: String, api_key: Option<String>) -> Self {
+        Self { client, url, api_key }
+    }
+
+    pub(super) async fn post(&self, request: &Object) -> Result<Object, EvaluatorError> {
+        let mut post = self.client.post(&self.url).header("content-type", "application/json");
+        if let Some(key) = &self.api_key {
+            post = post.bearer_auth(key);
+        }
+        let mut response = post.body(Value::from(request.clone()).to_string()).send().await.map_err(no_response)?;
+        if !response.status().is_success() {
+            return Err(EvaluatorError::Status(response.status()));
+        }
+        let mut body = Vec::new();
+        while let Some(part) = response.chunk().await.map_err(no_response)? {
+            if body.len() + part.len() > RESPONSE_BYTES_MAX {
+                return Err(EvaluatorError::TooLarge(RESPONSE_BYTES_MAX));
+            }
+            body.extend_from_slice(&part);
+        }
+        match json::parse(&body, RESPONSE_DEPTH_MAX) {
+            Ok(Value::Object(response)) => Ok(response),
+            Ok(_) => Err(EvaluatorError::Unexpected("not a JSON object".to_owned())),
+            Err(error) => Err(EvaluatorError::Unexpected(error.message)),
+        }
+    }
+}
+
+fn no_response(error: reqwest::Error) -> EvaluatorError {
+    EvaluatorError::NoResponse(error.without_url().into())
+}

@@ -1,0 +1,14 @@
+//! Implements the ports of `quorate-env` for a real machine. Nothing here is simulated.
+
+pub mod archive;
+pub mod connections;
+pub mod data_folder;
+pub mod engine;
+pub mod evaluator;
+pub mod http_client;
+pub mod notices;
+pub mod object_storage;
+pub mod outbox;
+pub mod peers;
+pub mod stateful_set;
+pub mod telemetry;

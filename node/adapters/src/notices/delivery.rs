@@ -1,0 +1,146 @@
+//! Sends messages to the mail server, and to channels such as those of Slack.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use lettre::message::header::{HeaderName, HeaderValue};
+use lettre::message::{Mailbox, MultiPart};
+use lettre::{Address, Message};
+use quorate_env::delivery::{DeliveryError, Item, Letter, NoticeSender, channel_name, is_channel, parse_channel};
+use serde_json::json;
+
+use super::smtp::SmtpServer;
+use crate::outbox::Webhook;
+
+/// Where messages go. The default sends none.
+#[derive(Clone, Debug, Default)]
+pub struct Delivery {
+    /// `None`: no e-mails.
+    pub mail: Option<Mail>,
+    /// By name. Also says whether each takes Slack's messages.
+    channels: Arc<BTreeMap<String, (Webhook, bool)>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Mail {
+    server: SmtpServer,
+    from: Mailbox,
+    /// People in these domains get mail even if they have never signed in.
+    domains: Vec<String>,
+    /// Host name of `public_url`.
+    host: String,
+}
+
+impl Mail {
+    /// `url` is `smtps://HOST` for TLS from the start, or `smtp://HOST` for STARTTLS. `login` has a user name and a password.
+    pub fn new(
+        url: &reqwest::Url,
+        is_plain: bool,
+        login: Option<(String, String)>,
+        (from, domains): (Mailbox, Vec<String>),
+        host: String,
+    ) -> Result<Self, lettre::transport::smtp::Error> {
+        Ok(Self { server: SmtpServer::new(url, is_plain, login)?, from, domains, host })
+    }
+
+    pub(super) fn is_for_domain(&self, domain: &str) -> bool {
+        self.domains.iter().any(|own| own.eq_ignore_ascii_case(domain))
+    }
+
+    pub fn message(
+        &self,
+        address: &str,
+        id: &str,
+        letter: &Letter,
+        public_url: &str,
+    ) -> Result<Message, DeliveryError> {
+        let address: Address = address.parse().map_err(|e| DeliveryError::Failed(format!("{address}: {e}")))?;
+        let header = |name, value: String| HeaderValue::new(HeaderName::new_from_ascii_str(name), value);
+        let message = Message::builder()
+            .from(self.from.clone())
+            .to(Mailbox::new(None, address))
+            .subject(letter.subject.clone())
+            .message_id(Some(format!("<{id}@{}>", self.host)))
+            .raw_header(header("List-Unsubscribe", format!("<{public_url}/me>")))
+            // No automatic answers.
+            .raw_header(header("Auto-Submitted", "auto-generated".to_owned()))
+            .multipart(MultiPart::alternative_plain_html(letter.text.clone(), letter.html.clone()));
+        message.map_err(|e| DeliveryError::Failed(e.to_string()))
+    }
+}
+
+impl Delivery {
+    /// `secret` signs what channels get. `private_addresses`: whether they may be in the private network.
+    pub fn new<'a>(
+        mail: Option<Mail>,
+        addresses: impl Iterator<Item = &'a String>,
+        secret: &[u8],
+        private_addresses: bool,
+    ) -> Result<Self, reqwest::Error> {
+        let channels = addresses.filter_map(|address| Some((channel_name(address), parse_channel(address)?)));
+        let channels = channels
+            .map(|(name, (url, is_slack))| Ok((name, (Webhook::new(url, secret, private_addresses)?, is_slack))));
+        Ok(Self { mail, channels: Arc::new(channels.collect::<Result<_, reqwest::Error>>()?) })
+    }
+
+    async fn deliver(&self, address: &str, id: &str, letter: &Letter, public_url: &str) -> Result<(), DeliveryError> {
+        if is_channel(address) {
+            let channel = self.channels.get(address);
+            let (channel, is_slack) =
+                channel.ok_or_else(|| DeliveryError::Failed("the channel is not in the settings".to_owned()))?;
+            let body = if *is_slack { slack_message(letter, public_url) } else { channel_message(id, letter) };
+            return Ok(channel.post(id, body.to_string()).await?);
+        }
+        let mail = self.mail.as_ref();
+        let mail = mail.ok_or_else(|| DeliveryError::Failed("the settings have no mail server".to_owned()))?;
+        mail.server.send(&mail.message(address, id, letter, public_url)?).await
+    }
+}
+
+impl NoticeSender for Delivery {
+    fn has_mail(&self) -> bool {
+        self.mail.is_some()
+    }
+
+    fn is_mail_domain(&self, domain: &str) -> bool {
+        self.mail.as_ref().is_some_and(|mail| mail.is_for_domain(domain))
+    }
+
+    fn send<'a>(
+        &'a self,
+        address: &'a str,
+        id: &'a str,
+        letter: &'a Letter,
+        public_url: &'a str,
+    ) -> BoxFuture<'a, Result<(), DeliveryError>> {
+        Box::pin(self.deliver(address, id, letter, public_url))
+    }
+}
+
+/// For Slack and compatible programs.
+pub fn slack_message(letter: &Letter, public_url: &str) -> serde_json::Value {
+    // Such as a mention of everybody.
+    let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let line = |item: &Item| {
+        let due =
+            item.due.as_ref().map(|due| format!(", {} {due}", if item.is_overdue { "overdue since" } else { "until" }));
+        let text = escape(&format!("{} ({}{})", item.ask, item.process, due.unwrap_or_default()));
+        format!("{text} <{}|Open>", item.url)
+    };
+    let more = (letter.more > 0).then(|| format!("{} more in the <{public_url}/|inbox>", letter.more));
+    json!({ "text": letter.items.iter().map(line).chain(more).collect::<Vec<_>>().join("\n") })
+}
+
+fn channel_message(id: &str, letter: &Letter) -> serde_json::Value {
+    let item = |item: &Item| {
+        json!({
+            "run": item.run, "process": item.process, "ask": item.ask, "waitsFor": item.waits_for, "due": item.due,
+            "overdue": item.is_overdue, "url": item.url,
+        })
+    };
+    json!({
+        "id": id, "subject": letter.subject, "text": letter.text, "more": letter.more,
+        "items": letter.items.iter().map(item).collect::<Vec<_>>(),
+    })
+}

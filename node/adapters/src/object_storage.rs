@@ -1,0 +1,193 @@
+//! Opens a folder or an S3-compatible store by its URL.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use futures_util::future::BoxFuture;
+use object_store::aws::AmazonS3Builder;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
+use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
+use quorate_env::object_storage::{OpenStore, STORED_PART_BYTES, StoredPart, UploadStore, in_time};
+use quorate_proto::FileId;
+use reqwest::Url;
+use tokio::sync::Semaphore;
+
+use crate::http_client::install_tls;
+
+/// Later errors are reported, and the caller tries again.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRIES_MAX: usize = 5;
+
+/// [`open`] for a running server: a mount that hangs blocks no other task.
+pub fn opener() -> OpenStore {
+    Arc::new(|url| Box::pin(open_in_time(url)))
+}
+
+async fn open_in_time(url: String) -> anyhow::Result<Arc<dyn ObjectStore>> {
+    // A thread in such a mount outlives the deadline.
+    static THREADS: Semaphore = Semaphore::const_new(4);
+    let opened = in_time(async {
+        let permit = THREADS.acquire().await;
+        Ok(tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            open(&url)
+        })
+        .await)
+    });
+    opened.await??
+}
+
+/// Where a URL leads.
+#[derive(Debug, PartialEq, Eq)]
+enum Location {
+    Folder(PathBuf),
+    S3 { bucket: String, prefix: String },
+}
+
+/// Opens `file:///folder` or `s3://bucket/prefix`.
+///
+/// Creates the folder if only its last part is missing, so that a missing mount is an error. Reads the address and the
+/// credentials of an S3-compatible store from the usual environment variables, such as `AWS_ENDPOINT` and `AWS_ACCESS_KEY_ID`.
+pub fn open(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
+    match locate(url).map_err(|error| anyhow!("{url}: {error}"))? {
+        Location::Folder(folder) => {
+            if !folder.is_dir() {
+                // Backups and exports contain data of all organizations.
+                let created = DirBuilder::new().mode(0o700).create(&folder);
+                created.with_context(|| format!("cannot create the folder {}", folder.display()))?;
+            }
+            let store = LocalFileSystem::new_with_prefix(folder)?;
+            Ok(Arc::new(store.with_fsync(true).with_automatic_cleanup(true)))
+        }
+        Location::S3 { bucket, prefix } => {
+            install_tls();
+            let retry =
+                RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT, ..RetryConfig::default() };
+            let store = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry).build()?;
+            Ok(Arc::new(PrefixStore::new(store, Path::parse(prefix)?)))
+        }
+    }
+}
+
+/// Checks the URL without opening it.
+pub fn validate(url: &str) -> Result<(), String> {
+    locate(url).map(drop)
+}
+
+fn locate(text: &str) -> Result<Location, String> {
+    let url =
+        Url::parse(text).map_err(|e| format!("not a URL ({e}); write it like file:///folder or s3://bucket/prefix"))?;
+    if url.query().is_some() || url.fragment().is_some() || !url.username().is_empty() || url.password().is_some() {
+        return Err("must not have a user, query or fragment".to_owned());
+    }
+    match (url.scheme(), url.host_str()) {
+        ("file", None) if url.path() != "/" => {
+            Ok(Location::Folder(url.to_file_path().map_err(|()| "not the path of a folder".to_owned())?))
+        }
+        ("s3", Some(bucket)) => {
+            let prefix = url.path().trim_matches('/').to_owned();
+            Path::parse(&prefix).map_err(|e| e.to_string())?;
+            Ok(Location::S3 { bucket: bucket.to_owned(), prefix })
+        }
+        _ => Err("must be like file:///folder or s3://bucket/prefix".to_owned()),
+    }
+}
+
+/// The bytes of uploaded files.
+pub struct Uploads(pub Arc<dyn ObjectStore>);
+
+impl UploadStore for Uploads {
+    fn put(&self, file: FileId, bytes: Vec<u8>) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(
+            async move { in_time(self.0.put(&path(file), bytes.into())).await.map(drop).map_err(|e| e.to_string()) },
+        )
+    }
+
+    fn read(&self, file: FileId, start: u64) -> BoxFuture<'_, Result<Option<StoredPart>, String>> {
+        Box::pin(async move {
+            let range = Some((start..start + STORED_PART_BYTES).into());
+            let read = in_time(async {
+                let part = self.0.get_opts(&path(file), GetOptions { range, ..GetOptions::default() }).await?;
+                let more = part.range.end < part.meta.size;
+                Ok((part.bytes().await?.into(), more))
+            });
+            match read.await {
+                Err(Error::NotFound { .. }) => Ok(None),
+                part => part.map(Some).map_err(|e| e.to_string()),
+            }
+        })
+    }
+
+    fn delete(&self, file: FileId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            match in_time(self.0.delete(&path(file))).await {
+                Ok(()) | Err(Error::NotFound { .. }) => Ok(()),
+                Err(error) => Err(error.to_string()),
+            }
+        })
+    }
+}
+
+fn path(file: FileId) -> Path {
+    Path::from(file.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use object_store::ObjectStoreExt as _;
+
+    use super::*;
+    use quorate_testing::Folder;
+
+    #[test]
+    fn urls_lead_to_a_folder_or_a_bucket() {
+        assert_eq!(locate("file:///a/b%20c").unwrap(), Location::Folder("/a/b c".into()));
+        let s3 = |bucket: &str, prefix: &str| Location::S3 { bucket: bucket.to_owned(), prefix: prefix.to_owned() };
+        assert_eq!(locate("s3://bucket").unwrap(), s3("bucket", ""));
+        assert_eq!(locate("s3://bucket/a/b/").unwrap(), s3("bucket", "a/b"));
+        for wrong in [
+            "/a",
+            "file://host/a",
+            "file:///",
+            "s3:///a",
+            "s3://b/a//b",
+            "s3://key:secret@b/a",
+            "s3://b/a?x=1",
+            "https://a/b",
+        ] {
+            assert!(validate(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_to_a_store_that_hangs_end() {
+        // Without permits, each call waits forever.
+        let uploads = Uploads(Arc::new(object_store::limit::LimitStore::new(object_store::memory::InMemory::new(), 0)));
+        let file = FileId(quorate_proto::ShardedId { shard: 0, random: [7; 10] });
+        let calls = async {
+            [uploads.put(file, vec![1]).await, uploads.read(file, 0).await.map(drop), uploads.delete(file).await]
+        };
+        for result in tokio::time::timeout(Duration::from_hours(1), calls).await.unwrap() {
+            assert!(result.unwrap_err().contains("no answer within"));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_new_folder_is_private_and_a_missing_mount_is_an_error() {
+        use std::os::unix::fs::PermissionsExt as _;
+        let folder = Folder::new();
+        let url = |name: &str| format!("file://{}/{name}", folder.path().display());
+        open(&url("new")).unwrap().put(&Path::from("a/b"), "text".into()).await.unwrap();
+        assert_eq!(std::fs::read_to_string(folder.path().join("new/a/b")).unwrap(), "text");
+        assert_eq!(std::fs::metadata(folder.path().join("new")).unwrap().permissions().mode() & 0o777, 0o700);
+        let error = open(&url("missing/new")).map(drop).unwrap_err();
+        assert!(error.to_string().contains("cannot create the folder"), "{error}");
+    }
+}

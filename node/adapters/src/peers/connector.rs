@@ -1,0 +1,81 @@
+//! Opens and accepts TCP connections between nodes, with or without TLS.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_env::network::{Connection, Network, TlsSession};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsStream;
+use tokio_util::either::Either;
+
+use super::tls::{Tls, TlsError};
+use crate::peers::ClusterTls;
+
+pub(super) type Socket = Either<TcpStream, TlsStream<TcpStream>>;
+
+pub struct GrpcNetwork {
+    tls: Option<Tls>,
+}
+
+impl GrpcNetwork {
+    /// With TLS, both sides need a certificate of the cluster's authority. Without it, anyone who can reach the port can read and
+    /// change everything.
+    pub fn new(tls: Option<ClusterTls>) -> Result<Arc<Self>, TlsError> {
+        Ok(Arc::new(Self { tls: tls.map(Tls::new).transpose()? }))
+    }
+
+    /// `address`: host and port.
+    pub(super) async fn connect(&self, address: &str) -> Result<Socket, String> {
+        let stream = TcpStream::connect(address).await.map_err(|e| e.to_string())?;
+        stream.set_nodelay(true).map_err(|e| e.to_string())?;
+        match &self.tls {
+            None => Ok(Either::Left(stream)),
+            Some(tls) => tls.connect(host(address), stream).await.map(Either::Right),
+        }
+    }
+
+    pub(super) async fn accept(&self, stream: TcpStream) -> Result<Socket, String> {
+        stream.set_nodelay(true).map_err(|e| e.to_string())?;
+        match &self.tls {
+            None => Ok(Either::Left(stream)),
+            Some(tls) => tls.accept(stream).await.map(Either::Right),
+        }
+    }
+}
+
+impl Network for GrpcNetwork {
+    fn dial<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Connection, String>> {
+        Box::pin(async move { super::client::open(self.connect(address).await?).await })
+    }
+
+    fn certificate_expiry(&self) -> Option<u64> {
+        self.tls.as_ref()?.certificate_expiry()
+    }
+}
+
+pub(super) fn session_of(connection: &Socket) -> Result<TlsSession, String> {
+    let (bytes, label) = ([0; 32], b"EXPORTER-quorate-node");
+    let exported = match connection {
+        Either::Left(_) => return Ok(TlsSession::default()),
+        Either::Right(TlsStream::Client(stream)) => stream.get_ref().1.export_keying_material(bytes, label, None),
+        Either::Right(TlsStream::Server(stream)) => stream.get_ref().1.export_keying_material(bytes, label, None),
+    };
+    exported.map(|bytes| TlsSession(bytes.to_vec())).map_err(|e| e.to_string())
+}
+
+/// The host of an address. `[::1]:7000` has the host `::1`.
+fn host(address: &str) -> &str {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::host;
+
+    #[test]
+    fn hosts_of_addresses() {
+        let hosts = ["node-1.example:7000", "10.0.0.1:7000", "[::1]:7000", "localhost"].map(host);
+        assert_eq!(hosts, ["node-1.example", "10.0.0.1", "::1", "localhost"]);
+    }
+}

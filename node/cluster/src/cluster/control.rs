@@ -1,0 +1,390 @@
+//! The control loop of a node: it observes the cluster, decides what to do ([`decide`]), and does it.
+//!
+//! Every node runs it. The leader of a group changes its members. The leader of the catalog group also plans on which nodes the
+//! replicas of the shards belong.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use agentprocess::time::Span;
+use futures_util::future::{join, join_all};
+use quorate_env::clock::Clock;
+use quorate_env::task::AbortOnDropHandle;
+use quorate_env::volume::Volume;
+use quorate_proto::catalog::{CatalogCommand, NodeCommand};
+use quorate_proto::{Command, GroupId};
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::{NodeHealth, RaftGroups, ReplicaStats};
+
+use super::bootstrap::{BootstrapSettings, BootstrapStage, Identity};
+use super::decide::{Action, Observed, decide};
+use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, Unfit, UnfitReason, candidacy, judge_clock};
+use super::placement::{self, Move, NodeSet, PlannerStep};
+use super::removal::node_to_remove;
+use super::topology::Topology;
+use crate::cluster::fitness::HealthLimits;
+use crate::peers::{Connector, Peers};
+
+/// Shorter than the shortest election time-out, so that comparing the clocks hardly delays an election.
+const LOOP_INTERVAL: Duration = Duration::from_millis(100);
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the planner runs at least.
+const PLAN_INTERVAL: Duration = Duration::from_secs(10);
+/// Pause after each round of actions.
+const ACTIONS_PAUSE: Duration = Duration::from_millis(300);
+/// A drained or removed node stands for election after a group has had no leader for this long. Other nodes need less
+/// time to elect one.
+const LEADERLESS_LIMIT: Duration = Duration::from_secs(3);
+
+/// What operators read about a removed node while it still has replicas.
+const LEAVING: &str = "it was removed from the cluster; keep it running until other nodes have its replicas";
+/// What they read once its peers refuse this node.
+const REFUSED: &str =
+    "it was removed from the cluster; stop it, or start it with an empty data folder to add it as a new node";
+
+/// This node as a member of a cluster.
+#[derive(Clone)]
+pub struct ClusterMember {
+    pub peers: Arc<Peers>,
+    pub connector: Arc<Connector>,
+    pub identity: Identity,
+    pub settings: BootstrapSettings,
+}
+
+/// Why this node should not lead, for metrics.
+pub type SharedUnfit = Arc<Mutex<Unfit>>;
+
+pub struct Control {
+    pub groups: Arc<RaftGroups>,
+    pub clock: Arc<Clock>,
+    /// The data folder.
+    pub folder: Arc<dyn Volume>,
+    pub health_limits: HealthLimits,
+    /// `None` for a single node.
+    pub member: Option<ClusterMember>,
+    pub unfit: SharedUnfit,
+    /// A new feature level is used this long after the last node was upgraded.
+    pub upgrade_after: Span,
+}
+
+/// What the loop keeps between iterations.
+#[derive(Default)]
+struct LoopState {
+    clock: ClockConfirmation,
+    disk: DiskHealth,
+    disk_unfit: Unfit,
+    disk_free_bytes: Option<u64>,
+    disk_checked_at: Option<Instant>,
+    topology: Topology,
+    /// Index of the last applied log entry of the catalog when the topology was read.
+    topology_index: Option<u64>,
+    /// Since when this node has had no connection to others.
+    disconnected_since: BTreeMap<u64, Instant>,
+    /// When the planner was last due.
+    planned_at: Option<Instant>,
+}
+
+impl Control {
+    /// Runs until it is dropped.
+    pub async fn run(self) {
+        let (control, mut state) = (Arc::new(self), LoopState::default());
+        let (mut actions, mut search) = (None, None);
+        loop {
+            let observed = control.observe(&mut state).await;
+            control.groups.set_electable(candidacy(&observed.unfit) != Candidacy::Never);
+            for group in observed.groups.iter().map(|group| group.group) {
+                control.groups.set_candidate(group, observed.is_candidate(group));
+            }
+            for (group, leader) in observed.exited_leaders() {
+                control.groups.replace_leader(group, leader, observed.is_candidate(group)).await;
+            }
+            if !observed.disconnected_for.is_empty() && !control.groups.is_refused() {
+                let (control, topology) = (Arc::clone(&control), observed.topology.clone());
+                run_if_idle(&mut search, async move {
+                    if let Some(member) = &control.member {
+                        member.find_moved_nodes(&topology).await;
+                    }
+                });
+            }
+            let (control, planner_is_due) = (Arc::clone(&control), observed.planner_is_due);
+            let acts = async move { control.act(&observed.topology, decide(&observed)).await };
+            if run_if_idle(&mut actions, acts) && planner_is_due {
+                state.planned_at = Some(Instant::now());
+            }
+            tokio::time::sleep(LOOP_INTERVAL).await;
+        }
+    }
+
+    async fn observe(&self, state: &mut LoopState) -> Observed {
+        let groups = self.groups.all_stats();
+        self.observe_disk(state);
+        let applied = groups.first().map(|catalog| catalog.applied);
+        if applied != state.topology_index
+            && let Some(topology) = Topology::read_local(&self.groups)
+        {
+            if let Some(member) = &self.member {
+                member.peers.set_keys(&topology.keys);
+            }
+            (state.topology, state.topology_index) = (topology, applied);
+        }
+        // Every time, since an added shard may have been opened meanwhile.
+        self.groups.set_hosts(state.topology.hosts());
+        let (topology, unfit) = (state.topology.clone(), self.unfit(state, &groups));
+        self.report_health(&unfit, state.disk_free_bytes);
+        let without_heartbeat = match candidacy(&unfit) {
+            Candidacy::WhenLeaderless => self.groups.without_heartbeat(LEADERLESS_LIMIT).await,
+            Candidacy::Never | Candidacy::Always => BTreeSet::new(),
+        };
+        let exited = self.member.as_ref().map(|member| member.peers.exited()).unwrap_or_default();
+        let disconnected_for = self.observe_connections(state);
+        let remove_after = self.member.as_ref().and_then(|member| member.settings.dead_node_remove_after);
+        let node = self.groups.node();
+        let (now, upgrade_after) = (self.clock.now(), self.upgrade_after);
+        let releases = match &self.member {
+            Some(member) => member.peers.releases(),
+            None => [(node, self.groups.release())].into(),
+        };
+        Observed {
+            node,
+            topology,
+            unfit,
+            stopping: self.groups.is_stopping(),
+            groups,
+            without_heartbeat,
+            exited,
+            disconnected_for,
+            remove_after,
+            planner_is_due: state.planned_at.is_none_or(|at| at.elapsed() >= PLAN_INTERVAL),
+            now,
+            releases,
+            upgrade_after,
+        }
+    }
+
+    /// How long this node has had no connection to others. Nodes with a connection are missing.
+    fn observe_connections(&self, state: &mut LoopState) -> BTreeMap<u64, Duration> {
+        let (now, before) = (Instant::now(), std::mem::take(&mut state.disconnected_since));
+        let disconnected = self.member.iter().flat_map(|member| member.peers.disconnected());
+        state.disconnected_since = disconnected.map(|peer| (peer, before.get(&peer).copied().unwrap_or(now))).collect();
+        state.disconnected_since.iter().map(|(peer, since)| (*peer, now.duration_since(*since))).collect()
+    }
+
+    fn observe_disk(&self, state: &mut LoopState) {
+        if state.disk_checked_at.is_some_and(|at| at.elapsed() < DISK_CHECK_INTERVAL) {
+            return;
+        }
+        state.disk_checked_at = Some(Instant::now());
+        state.disk_free_bytes = self.folder.free_bytes();
+        state.disk_unfit = state.disk.check(state.disk_free_bytes, &self.groups.store_health(), &self.health_limits);
+    }
+
+    fn unfit(&self, state: &mut LoopState, groups: &[ReplicaStats]) -> Unfit {
+        let (node, mut unfit) = (self.groups.node(), state.disk_unfit.clone());
+        let mut add = |reason, why: Option<String>| unfit.extend(why.map(|why| (reason, why)));
+        add(UnfitReason::Drained, state.topology.why_drained(node));
+        let peers = self.member.as_ref().map(|member| &member.peers);
+        let removed = match peers {
+            // A node that was away cannot know it from its catalog.
+            Some(peers) if peers.is_refused() => Some(REFUSED),
+            _ => state.topology.is_removed(node).then_some(LEAVING),
+        };
+        add(UnfitReason::Removed, removed.map(str::to_owned));
+        add(UnfitReason::Clock, peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock)));
+        unfit
+    }
+
+    /// The difference between this node's system clock and the majority's, if it is too large.
+    fn clock_fault(
+        &self,
+        peers: &Peers,
+        groups: &[ReplicaStats],
+        confirmation: &mut ClockConfirmation,
+    ) -> Option<String> {
+        let skew_ms_max = self.health_limits.clock_skew_ms_max;
+        let fault = judge_clock(peers.clock_ahead_ms(groups), skew_ms_max)
+            .or_else(|| confirmation.check(peers.clock_is_confirmed(groups, skew_ms_max)?, Instant::now()));
+        let set_by = self.clock.set_by_ms();
+        if set_by != 0 && fault.is_none() {
+            tracing::warn!(
+                by_ms = set_by,
+                "the system clock was set and agrees with the majority of the nodes; using it again"
+            );
+            self.clock.follow();
+        }
+        fault
+    }
+
+    fn report_health(&self, unfit: &Unfit, disk_free_bytes: Option<u64>) {
+        let mut before = self.unfit.lock().unwrap_or_else(PoisonError::into_inner);
+        for (reason, why) in unfit.iter().filter(|(reason, _)| !before.contains_key(reason)) {
+            tracing::warn!(reason = reason.name(), why, "this node should not lead");
+        }
+        for reason in before.keys().filter(|reason| !unfit.contains_key(reason)) {
+            tracing::info!(reason = reason.name(), "this reason not to lead no longer applies");
+        }
+        before.clone_from(unfit);
+        drop(before);
+        let join = |reasons: Vec<&str>| (!reasons.is_empty()).then(|| reasons.join("; "));
+        // A node with a full or slow disk stays available, since this can happen to all nodes at once.
+        let serves = |reason: &UnfitReason| reason.candidacy() == Candidacy::Always;
+        let unavailable = unfit.iter().filter(|(reason, _)| !serves(reason)).map(|(_, why)| why.as_str()).collect();
+        let is_refused = self.member.as_ref().is_some_and(|member| member.peers.is_refused());
+        self.groups.set_health(NodeHealth {
+            unfit: join(unfit.values().map(String::as_str).collect()),
+            unavailable: join(unavailable),
+            no_space: unfit.get(&UnfitReason::Space).cloned(),
+            disk_free_bytes,
+            // Until its peers refuse it, a removed node still has replicas and forwards calls.
+            removed: unfit.get(&UnfitReason::Removed).filter(|_| is_refused).cloned(),
+        });
+    }
+
+    async fn act(&self, topology: &Topology, actions: Vec<Action>) {
+        self.follow_feature_level(topology.feature_level).await;
+        let update = self.member.as_ref().and_then(|member| {
+            member.update_address_book(topology, &self.groups);
+            member.catalog_update(topology)
+        });
+        let updates = join_all(update.into_iter().map(|command| self.change_catalog(command)));
+        join(updates, join_all(actions.into_iter().map(|action| self.execute(topology, action)))).await;
+        tokio::time::sleep(ACTIONS_PAUSE).await;
+    }
+
+    /// Uses the feature level of the cluster on this node, too.
+    async fn follow_feature_level(&self, level: u32) {
+        if level <= self.groups.feature_level() {
+            return;
+        }
+        if let Err(e) = self.groups.set_feature_level(level).await {
+            return tracing::error!(level, reason = %e, "cannot record the feature level of the cluster");
+        }
+        if let Some(member) = &self.member {
+            member.peers.set_feature_level(level);
+        }
+        tracing::info!(level, "the cluster uses a new feature level");
+    }
+
+    async fn execute(&self, topology: &Topology, action: Action) {
+        match action {
+            Action::OpenShards => {
+                if let Err(e) = self.groups.open_added_shards().await {
+                    tracing::error!(reason = %e, "cannot open a new shard");
+                }
+            }
+            Action::TransferLeaderToAny(group) => self.groups.transfer_leader_to_any(group).await,
+            Action::TransferLeader(group, to) => self.groups.transfer_leader(group, to).await,
+            Action::ChangeMembers(group, change) => self.groups.change_members(group, change).await,
+            Action::DeleteReplica(group) => self.groups.delete_replica(group).await,
+            Action::PlanReplicas => self.plan_replicas(topology).await,
+            Action::RemoveDeadNode(dead) => self.remove_dead_node(topology, dead).await,
+            Action::RaiseFeatureLevel(level, nodes) => {
+                self.change_catalog(NodeCommand::RaiseFeatureLevel { level, nodes }).await;
+            }
+        }
+    }
+
+    /// Removes the first of these nodes if nothing is lost.
+    async fn remove_dead_node(&self, topology: &Topology, dead: NodeSet) {
+        let reports = self.groups.statuses(topology.replica_nodes()).await;
+        match node_to_remove(&topology.removal_input(dead, &reports)) {
+            Ok(node) => {
+                tracing::warn!(node, "removing a node that has not answered for cluster.dead_node_remove_after_s");
+                self.change_catalog(NodeCommand::Remove { node }).await;
+            }
+            Err(reason) => tracing::debug!(reason, "no dead node can be removed yet"),
+        }
+    }
+
+    /// Takes the planner's next step.
+    async fn plan_replicas(&self, topology: &Topology) {
+        let reports = self.groups.statuses(topology.replica_nodes()).await;
+        match placement::next_step(&topology.planner_input(&reports)) {
+            PlannerStep::Nothing => {}
+            PlannerStep::Wait(why) => tracing::debug!(reason = why, "the planner is waiting"),
+            PlannerStep::Move(Move { shard, from, to, why }) => {
+                tracing::info!(shard, ?from, ?to, reason = why, "moving a replica");
+                self.change_catalog(NodeCommand::SetPlacement { shard, from, to }).await;
+            }
+        }
+    }
+
+    async fn change_catalog(&self, command: NodeCommand) {
+        let command = Command::Catalog(CatalogCommand::Node(command));
+        match self.groups.propose(GroupId::Catalog, command).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(refusal)) => tracing::warn!(reason = refusal.message, "the catalog refused a change of the cluster"),
+            Err(unavailable) => tracing::debug!(reason = unavailable.0, "the catalog is unavailable"),
+        }
+    }
+}
+
+/// Runs the work in a task, since it may wait for other nodes and the loop must not. Does nothing and returns `false` while earlier
+/// work is running.
+fn run_if_idle(task: &mut Option<AbortOnDropHandle<()>>, work: impl Future<Output = ()> + Send + 'static) -> bool {
+    let is_idle = task.as_ref().is_none_or(AbortOnDropHandle::is_finished);
+    if is_idle {
+        *task = Some(AbortOnDropHandle::new(tokio::spawn(work)));
+    }
+    is_idle
+}
+
+impl ClusterMember {
+    /// Adds the initial nodes to an empty catalog. Updates this node's address and zone if they have changed, and adds its key.
+    fn catalog_update(&self, topology: &Topology) -> Option<NodeCommand> {
+        let node = self.identity.node;
+        let (address, zone) = (&self.settings.address, &self.settings.zone);
+        match topology.nodes.iter().find(|(number, _)| *number == node) {
+            None if topology.nodes.is_empty() && self.identity.is_initial => Some(NodeCommand::AddInitialNodes {
+                nodes: self.identity.nodes.clone(),
+                replication_factor: self.identity.replication_factor,
+                shards: self.identity.initial_placement(),
+            }),
+            Some((_, row)) if !row.removed && (&row.node.address, &row.node.zone) != (address, zone) => {
+                Some(NodeCommand::Update { node, address: address.clone(), zone: zone.clone() })
+            }
+            Some((_, row)) if !row.removed && !topology.keys.contains_key(&node) => {
+                Some(NodeCommand::SetKey { node, key: self.peers.key() })
+            }
+            Some(_) | None => None,
+        }
+    }
+
+    /// Adds new nodes. Deletes removed nodes that are no longer members of any group. Known nodes report new addresses themselves.
+    fn update_address_book(&self, topology: &Topology, groups: &RaftGroups) {
+        let members: BTreeSet<_> =
+            groups.all_stats().into_iter().flat_map(|group| group.voters.into_iter().chain(group.learners)).collect();
+        for (number, row) in &topology.nodes {
+            if row.removed {
+                if !members.contains(number) && !topology.is_placed(*number) {
+                    self.peers.remove(*number);
+                }
+            } else if !self.peers.knows(*number) {
+                self.peers.put(*number, &row.node.address);
+            }
+        }
+    }
+
+    /// Finds nodes whose addresses changed while this one was not connected to them. Tries all other addresses in the
+    /// catalog and the settings.
+    async fn find_moved_nodes(&self, topology: &Topology) {
+        let peers = self.peers.stats().into_iter();
+        let connected: BTreeSet<_> =
+            peers.filter(|peer| peer.disconnected.is_none()).map(|peer| peer.address).collect();
+        let in_catalog = topology.nodes.iter().filter(|(_, row)| !row.removed).map(|(_, row)| &row.node.address);
+        let addresses: BTreeSet<_> = self.settings.join.iter().chain(in_catalog).collect();
+        let others =
+            addresses.into_iter().filter(|address| **address != self.settings.address && !connected.contains(*address));
+        let asked = others.map(async |address| {
+            if let Some(other) = self.connector.node_info(address).await
+                && let BootstrapStage::Member { cluster, node } = other.stage
+                && cluster == self.identity.cluster
+                && self.peers.knows(node)
+            {
+                self.peers.put(node, &other.node.address);
+            }
+        });
+        join_all(asked).await;
+        tokio::time::sleep(ACTIONS_PAUSE).await;
+    }
+}

@@ -1,0 +1,117 @@
+//! Turns one node into a new cluster after a majority was lost for good (`docs/adr/backup-and-recovery.md`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow, ensure};
+use quorate_env::clock::Clock;
+use quorate_env::engine::{Batch, Engine, EngineError, flush};
+use quorate_env::volume::{Store, Volume};
+use quorate_proto::catalog::{CatalogCommand, NodeCommand};
+use quorate_proto::{Command, GroupId};
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::{self, NoPeers, RaftGroups, StoredReplica};
+use quorate_statemachine::catalog::read::{drained, nodes, placement};
+
+use crate::cluster::bootstrap::{self, Identity};
+
+/// The data of a stopped node.
+pub struct StoppedNode {
+    pub identity: Identity,
+    pub engine: Arc<dyn Engine>,
+    replicas: BTreeMap<GroupId, Option<StoredReplica>>,
+}
+
+/// A group, as far as the data folders know it.
+pub struct StoredGroup<'a> {
+    pub voters: BTreeSet<u64>,
+    /// The latest replica and its data folder. `None`: no folder has one.
+    pub best: Option<(&'a StoppedNode, &'a StoredReplica)>,
+}
+
+impl StoppedNode {
+    pub async fn open(data: &dyn Volume) -> anyhow::Result<Self> {
+        ensure!(data.has(Store::Current), "{data} is not the data folder of a node");
+        let engine = data.open(Store::Current).await.map_err(|error| match error {
+            EngineError::InUse(_) => anyhow!(error).context("stop the node first"),
+            EngineError::Closed | EngineError::Failed(_) => error.into(),
+        })?;
+        ensure!(
+            !quorate_raft::format1::needs_migration(engine.as_ref())?,
+            "{data} has data format 1; start a node on it once, so that it is migrated, and stop it again"
+        );
+        let identity = bootstrap::load_identity(engine.as_ref())?;
+        let identity = identity.with_context(|| format!("{data} does not belong to a node of a cluster"))?;
+        Ok(Self { identity, replicas: raft::stored_replicas(&engine).await?, engine })
+    }
+}
+
+/// The first folder is that of the node that continues.
+pub fn stored_groups(folders: &[StoppedNode]) -> anyhow::Result<BTreeMap<GroupId, StoredGroup<'_>>> {
+    let mut groups = BTreeMap::new();
+    for group in folders.iter().flat_map(|folder| folder.replicas.keys().copied()) {
+        let replicas = folders.iter().filter_map(|folder| Some((folder, folder.replicas.get(&group)?.as_ref()?)));
+        // Of equal replicas, the last one wins. The one in the first folder needs no copy.
+        let best = replicas.rev().max_by_key(|(_, replica)| (replica.last.0, replica.last_leader, replica.last.1));
+        let voters = best.map(|(_, replica)| replica.voters.clone()).unwrap_or_default();
+        groups.insert(group, StoredGroup { voters, best });
+    }
+    let catalog = groups.get(&GroupId::Catalog).and_then(|catalog| catalog.best);
+    let (catalog, _) = catalog.context("no data folder has the catalog")?;
+    for (shard, nodes) in raft::known_placement(catalog.engine.as_ref())? {
+        if let Some(group) = groups.get_mut(&GroupId::Shard(shard)).filter(|group| group.best.is_none()) {
+            group.voters = nodes;
+        }
+    }
+    Ok(groups)
+}
+
+/// `report` gets a sentence for each change of the nodes.
+pub async fn create_new_cluster(
+    own: &StoppedNode,
+    groups: &BTreeMap<GroupId, StoredGroup<'_>>,
+    report: impl Fn(String),
+) -> anyhow::Result<()> {
+    let (identity, engine) = (&own.identity, Arc::clone(&own.engine));
+    for (group, stored) in groups {
+        if let Some((folder, _)) = stored.best
+            && folder.identity.node != identity.node
+        {
+            raft::copy_replica(folder.engine.as_ref(), engine.as_ref(), *group)?;
+        }
+    }
+    // One batch, so that the new groups can never connect to nodes of the old cluster.
+    let mut batch = Batch::default();
+    raft::force_single_voter(&engine, identity.node, groups.keys().copied(), &mut batch).await?;
+    bootstrap::leave_for_new_cluster(engine.as_ref(), &mut batch)?;
+    engine.write(batch)?;
+    flush(engine.as_ref()).await?;
+
+    let options = raft::Options::alone(identity.shards, Arc::new(Clock::system()), engine);
+    let options = raft::Options { node: identity.node, transport: Arc::new(NoPeers), ..options };
+    let groups = RaftGroups::start(options).await?;
+    let catalog = groups.state(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?;
+    let (nodes, drained, placement) = (nodes(&catalog)?, drained(&catalog)?, placement(&catalog)?);
+    // First, because the catalog refuses to remove the last node that is not drained.
+    if drained.contains_key(&identity.node) {
+        change_nodes(&groups, NodeCommand::Resume { node: identity.node }).await?;
+        report(format!("Resumed node {}, which was drained.", identity.node));
+    }
+    // The node now has replicas of all shards. It would delete those that belong on other nodes.
+    for (shard, from) in placement.into_iter().filter(|(_, from)| !from.contains(&identity.node)) {
+        let to = from.iter().skip(1).copied().chain([identity.node]).collect();
+        change_nodes(&groups, NodeCommand::SetPlacement { shard, from, to }).await?;
+    }
+    for (node, _) in nodes.into_iter().filter(|(node, row)| *node != identity.node && !row.removed) {
+        change_nodes(&groups, NodeCommand::Remove { node }).await?;
+        report(format!("Removed node {node}."));
+    }
+    groups.shutdown().await;
+    Ok(())
+}
+
+async fn change_nodes(groups: &RaftGroups, command: NodeCommand) -> anyhow::Result<()> {
+    let command = Command::Catalog(CatalogCommand::Node(command));
+    let result = groups.propose(GroupId::Catalog, command).await.map_err(|e| anyhow!(e.0))?;
+    result.map(drop).map_err(|refusal| anyhow!(refusal.message))
+}

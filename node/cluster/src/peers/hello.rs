@@ -1,0 +1,190 @@
+//! The first message in each direction of a stream. Both nodes check that they are connected to the right one.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+
+use agentprocess::time::Timestamp;
+use quorate_env::clock::Clock;
+use quorate_env::network::TlsSession;
+use quorate_proto::peers::{self, Hello};
+use quorate_proto::{FeatureLevels, Release};
+
+use super::node_key::{NodeKey, PublicKey, is_signed_by};
+use super::{Connector, lock};
+
+/// A DNS name and a port.
+const ADDRESS_BYTES_MAX: usize = 260;
+
+/// This node and what it needs to connect to others.
+pub struct LocalNode {
+    /// Id of the cluster. Nodes of other clusters are refused.
+    pub cluster: String,
+    /// Identifies this node, whatever its address is.
+    pub number: u64,
+    /// Host and port where peers reach this node. Sent to them in each hello.
+    pub address: String,
+    pub clock: Arc<Clock>,
+    pub connector: Arc<Connector>,
+    pub release: Release,
+    /// The feature level of the cluster, as far as this node knows.
+    pub feature_level: AtomicU32,
+    /// Proves the number of this node.
+    pub key: NodeKey,
+    /// The public keys in the catalog, by node.
+    pub known_keys: Mutex<BTreeMap<u64, PublicKey>>,
+}
+
+impl LocalNode {
+    pub(super) fn hello(&self, receiver: u64, session: &TlsSession) -> Hello {
+        let mut hello = Hello {
+            cluster: self.cluster.clone(),
+            node: self.number,
+            receiver,
+            address: self.address.clone(),
+            levels: Some(encode_levels(self.release.levels)),
+            release_since_ms: self.release.since.0,
+            feature_level: self.feature_level.load(Ordering::Relaxed),
+            signature: Vec::new(),
+        };
+        hello.signature = self.key.sign(&hello, session);
+        hello
+    }
+
+    /// Returns the peer's hello if it is acceptable, and otherwise the reason. `expected`: the peer's number, if known.
+    pub(super) fn check_hello(
+        &self,
+        hello: Option<Hello>,
+        expected: Option<u64>,
+        session: &TlsSession,
+    ) -> Result<Hello, String> {
+        let Some(hello) = hello else { return Err("it sent no hello".to_owned()) };
+        if hello.cluster != self.cluster {
+            // The peer may have sent a text of any length.
+            let theirs: String = hello.cluster.chars().take(64).collect();
+            return Err(format!("it belongs to cluster {theirs:?}, but this node belongs to {:?}", self.cluster));
+        }
+        if let Some(expected) = expected.filter(|expected| *expected != hello.node) {
+            return Err(format!("it is node {}, not node {expected}", hello.node));
+        }
+        if hello.receiver != self.number {
+            return Err(format!("it expected node {}, but this is node {}", hello.receiver, self.number));
+        }
+        if hello.node == self.number {
+            return Err(format!("it has the same number as this node, {}", self.number));
+        }
+        // A new node connects before its key is in the catalog.
+        if let Some(key) = lock(&self.known_keys).get(&hello.node)
+            && !is_signed_by(*key, &hello, session)
+        {
+            return Err(format!("it cannot prove that it is node {}: it has another key than that node", hello.node));
+        }
+        if hello.address.len() > ADDRESS_BYTES_MAX {
+            return Err(format!("its address has more than {ADDRESS_BYTES_MAX} bytes"));
+        }
+        // One of the two may have been away when the level was raised.
+        let level = self.feature_level.load(Ordering::Relaxed).max(hello.feature_level);
+        self.release.levels.check(level, &format!("node {}", self.number))?;
+        release(&hello).levels.check(level, &format!("node {}", hello.node))?;
+        Ok(hello)
+    }
+
+    /// Refuses a new node that does not support the feature level of the cluster.
+    pub(super) fn check_new_node(&self, levels: Option<peers::FeatureLevels>) -> Result<(), String> {
+        decode_levels(levels).check(self.feature_level.load(Ordering::Relaxed), "the new node")
+    }
+}
+
+/// The release of the node that sent this hello.
+pub(super) fn release(hello: &Hello) -> Release {
+    Release { levels: decode_levels(hello.levels), since: Timestamp(hello.release_since_ms) }
+}
+
+pub(super) fn encode_levels(FeatureLevels { oldest, newest }: FeatureLevels) -> peers::FeatureLevels {
+    peers::FeatureLevels { oldest, newest }
+}
+
+fn decode_levels(levels: Option<peers::FeatureLevels>) -> FeatureLevels {
+    let peers::FeatureLevels { oldest, newest } = levels.unwrap_or_default();
+    FeatureLevels { oldest, newest }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    fn local_node(number: u64) -> LocalNode {
+        LocalNode {
+            cluster: "c1".to_owned(),
+            number,
+            address: format!("10.0.0.{number}:7000"),
+            clock: Arc::new(Clock::system()),
+            connector: crate::peers::tests::plain_connector(),
+            release: release(1, 1),
+            feature_level: AtomicU32::new(1),
+            key: NodeKey::random(),
+            known_keys: Mutex::default(),
+        }
+    }
+
+    fn no_tls() -> TlsSession {
+        TlsSession::default()
+    }
+
+    fn release(oldest: u32, newest: u32) -> Release {
+        Release { levels: FeatureLevels { oldest, newest }, since: Timestamp(7) }
+    }
+
+    #[test]
+    fn only_the_expected_peer_is_accepted() {
+        let (one, two) = (local_node(1), local_node(2));
+        let hello = two.hello(1, &no_tls());
+        assert_eq!(one.check_hello(Some(hello.clone()), Some(2), &no_tls()), Ok(hello.clone()));
+        assert_eq!(one.check_hello(Some(hello.clone()), None, &no_tls()), Ok(hello.clone()));
+        let error = |hello: Hello, expected| one.check_hello(Some(hello), expected, &no_tls()).unwrap_err();
+        assert_eq!(error(hello.clone(), Some(3)), "it is node 2, not node 3");
+        assert_eq!(error(two.hello(3, &no_tls()), None), "it expected node 3, but this is node 1");
+        assert_eq!(error(one.hello(1, &no_tls()), None), "it has the same number as this node, 1");
+        let other = Hello { cluster: "c2".repeat(99), ..hello.clone() };
+        assert!(error(other, None).starts_with("it belongs to cluster \"c2c2"));
+        let long = Hello { address: "a".repeat(261), ..hello };
+        assert_eq!(error(long, None), "its address has more than 260 bytes");
+        assert_eq!(one.check_hello(None, None, &no_tls()), Err("it sent no hello".to_owned()));
+    }
+
+    /// Node 1 and node 2: the oldest and newest level that they support, and the level of the cluster that they know.
+    #[test]
+    fn both_nodes_must_support_the_feature_level_of_the_cluster() {
+        let newer = |node| Some(format!("supports only level 1; install a newer release on node {node}"));
+        for (one, two, expected) in [
+            ((1, 2, 1), (1, 1, 1), None),
+            ((1, 2, 2), (1, 1, 1), newer(2)),
+            ((1, 1, 1), (1, 2, 2), newer(1)),
+            ((2, 3, 2), (3, 4, 3), None),
+            ((1, 1, 1), (2, 3, 1), Some("supports only levels 2 to 3; install an older release on node 2".to_owned())),
+        ] {
+            let node = |number, (oldest, newest, level)| LocalNode {
+                release: release(oldest, newest),
+                feature_level: AtomicU32::new(level),
+                ..local_node(number)
+            };
+            let (one, two) = (node(1, one), node(2, two));
+            for result in [
+                one.check_hello(Some(two.hello(1, &no_tls())), None, &no_tls()),
+                two.check_hello(Some(one.hello(2, &no_tls())), None, &no_tls()),
+            ] {
+                let error = result.err();
+                assert!(
+                    error.as_deref().unwrap_or_default().ends_with(expected.as_deref().unwrap_or_default()),
+                    "{error:?}"
+                );
+                assert_eq!(error.is_some(), expected.is_some());
+            }
+        }
+        let joins = |oldest, newest| local_node(1).check_new_node(Some(peers::FeatureLevels { oldest, newest }));
+        assert_eq!(joins(1, 2), Ok(()));
+        assert!(joins(2, 2).is_err_and(|error| error.ends_with("install an older release on the new node")));
+    }
+}

@@ -1,0 +1,226 @@
+//! Connections between the nodes of a cluster: implements [`Transport`] over a [`quorate_env::network::Network`] (ADR 0013).
+//!
+//! A node keeps a connection with one stream to each peer in its address book (`link`, `exchange`). All Raft groups
+//! share the stream: requests are sent in batches, and the responses come back in any order (`session`). When a stream
+//! breaks, its pending requests fail at once. Only the caller knows whether it is safe to repeat one.
+//!
+//! In the other direction, the node accepts connections of its peers (`listener`) and processes their requests (`serve`).
+
+mod client;
+mod exchange;
+mod hello;
+mod link;
+mod listener;
+mod node_info;
+mod node_key;
+mod secret;
+mod send_queue;
+mod serve;
+mod session;
+mod skew;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures_util::future::BoxFuture;
+use quorate_env::network::{REFUSED, TlsSession};
+use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::peers::Hello;
+use quorate_proto::{GroupId, Release};
+use quorate_raft::raft::{PeerCallError, RaftGroups, ReplicaStats, Transport};
+use tokio::sync::watch;
+
+pub use client::Connector;
+pub use hello::LocalNode;
+use link::Link;
+pub use listener::{JoinHandler, PeerListener};
+pub use node_info::{BootstrapStage, ClusterProposal, Identity, InstanceId, JoinError, NodeInfo};
+pub use node_key::{NodeKey, PublicKey};
+pub use secret::{ClusterSecret, ProofOf};
+pub use serve::RequestHandler;
+pub use skew::Skew;
+
+/// Each refusal of a removed node contains this text. [`Peers::is_refused`] searches for it.
+const REMOVED: &str = "was removed from the cluster";
+
+/// The connections of this node to its peers.
+pub struct Peers {
+    local: Arc<LocalNode>,
+    /// By the number of the peer.
+    address_book: Mutex<BTreeMap<u64, RunningLink>>,
+    /// Nodes that were removed from the cluster. Their connections are closed and refused.
+    removed: watch::Sender<BTreeSet<u64>>,
+}
+
+struct RunningLink {
+    link: Arc<Link>,
+    _task: AbortOnDropHandle<()>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerStats {
+    pub peer: u64,
+    pub address: String,
+    /// Why the peer is not connected.
+    pub disconnected: Option<String>,
+    /// How often this node connected to the peer.
+    pub connects: u64,
+    /// Requests without a response yet.
+    pub pending_requests: usize,
+    /// Size of the requests that wait to be sent.
+    pub queued_bytes: usize,
+    /// Size of the requests that were sent.
+    pub sent_bytes: u64,
+}
+
+impl Peers {
+    pub fn new(local: LocalNode) -> Arc<Self> {
+        Arc::new(Self { local: Arc::new(local), address_book: Mutex::default(), removed: watch::Sender::default() })
+    }
+
+    /// Id of the cluster.
+    pub fn cluster(&self) -> &str {
+        &self.local.cluster
+    }
+
+    /// Checks the first message of a peer that has connected to this node. Connects to the peer's present address without further
+    /// delay. Returns the peer's number, or why it is refused.
+    fn on_hello(&self, hello: Option<Hello>, session: &TlsSession) -> Result<u64, String> {
+        // First, because a node that was away for long may expect other numbers at the present addresses.
+        if let Some(hello) = &hello
+            && hello.cluster == self.local.cluster
+            && self.removed.borrow().contains(&hello.node)
+        {
+            return Err(format!(
+                "node {} {REMOVED}; start it with an empty data folder to add it as a new node",
+                hello.node
+            ));
+        }
+        let hello = self.local.check_hello(hello, None, session)?;
+        if let Some(running) = lock(&self.address_book).get(&hello.node) {
+            running.link.on_hello(&hello.address);
+        }
+        Ok(hello.node)
+    }
+
+    /// How far this node's system clock is ahead of the majority's, in milliseconds. `groups`: this node's replicas, the
+    /// catalog first. `None` if it was compared with too few voters of each group.
+    pub fn clock_ahead_ms(&self, groups: &[ReplicaStats]) -> Option<i64> {
+        let clocks = self.skews().into_iter().map(|(peer, skew)| (peer, skew.minimum_ahead_ms())).collect();
+        skew::ahead_of_voters(self.local.number, &clocks, groups.iter().map(|group| &group.voters))
+    }
+
+    /// Whether the clocks of a majority of some group's voters are certainly within `skew_ms_max` of this node's. `None` if there are
+    /// no other voters.
+    pub fn clock_is_confirmed(&self, groups: &[ReplicaStats], skew_ms_max: u64) -> Option<bool> {
+        skew::is_confirmed(self.local.number, &self.skews(), groups.iter().map(|group| &group.voters), skew_ms_max)
+    }
+
+    /// Whether the node is this one or in the address book.
+    pub fn knows(&self, node: u64) -> bool {
+        node == self.local.number || lock(&self.address_book).contains_key(&node)
+    }
+
+    /// Adds a node to the address book, or changes its address.
+    pub fn put(&self, node: u64, address: &str) {
+        if node == self.local.number {
+            return;
+        }
+        let mut address_book = lock(&self.address_book);
+        if let Some(running) = address_book.get(&node) {
+            return running.link.set_address(address);
+        }
+        let link = Arc::new(Link::new(Arc::clone(&self.local), node, address.to_owned()));
+        let task = tokio::spawn(Arc::clone(&link).keep_connected());
+        address_book.insert(node, RunningLink { link, _task: AbortOnDropHandle::new(task) });
+    }
+
+    /// Removes a node from the address book, and refuses it from now on.
+    pub fn remove(&self, node: u64) {
+        self.removed.send_if_modified(|removed| removed.insert(node));
+        lock(&self.address_book).remove(&node);
+    }
+
+    /// The peers without a connection.
+    pub fn disconnected(&self) -> Vec<u64> {
+        let address_book = lock(&self.address_book);
+        address_book.iter().filter(|(_, running)| running.link.session().is_err()).map(|(peer, _)| *peer).collect()
+    }
+
+    /// The peers whose processes have ended: nothing listens at their addresses.
+    pub fn exited(&self) -> BTreeSet<u64> {
+        let is_refused = |peer: &PeerStats| peer.disconnected.as_ref().is_some_and(|reason| reason.contains(REFUSED));
+        self.stats().into_iter().filter(is_refused).map(|peer| peer.peer).collect()
+    }
+
+    /// Whether a peer refuses this node because it was removed from the cluster.
+    pub fn is_refused(&self) -> bool {
+        self.stats().into_iter().filter_map(|peer| peer.disconnected).any(|reason| reason.contains(REMOVED))
+    }
+
+    /// The difference between the system clocks of each peer and this node, if known.
+    pub fn skews(&self) -> BTreeMap<u64, Skew> {
+        let clock = &self.local.clock;
+        let ahead_of_uptime_ms = clock.system_now().0.saturating_sub(clock.uptime_ms());
+        let compare = |skew: Skew| Skew { ahead_ms: skew.ahead_ms.saturating_sub(ahead_of_uptime_ms), ..skew };
+        let address_book = lock(&self.address_book);
+        address_book.iter().filter_map(|(peer, running)| Some((*peer, compare(running.link.skew()?)))).collect()
+    }
+
+    /// When other nodes stop accepting the certificate of this node, in seconds since 1970. `None` without TLS.
+    pub fn certificate_expiry(&self) -> Option<u64> {
+        self.local.connector.network.certificate_expiry()
+    }
+
+    /// The releases of this node and all connected peers.
+    pub fn releases(&self) -> BTreeMap<u64, Release> {
+        let address_book = lock(&self.address_book);
+        let peers = address_book.iter().filter_map(|(peer, running)| Some((*peer, running.link.release()?)));
+        peers.chain([(self.local.number, self.local.release)]).collect()
+    }
+
+    /// Refuses nodes from now on that cannot prove their numbers with these keys.
+    pub fn set_keys(&self, keys: &BTreeMap<u64, PublicKey>) {
+        lock(&self.local.known_keys).clone_from(keys);
+    }
+
+    /// The public key of this node.
+    pub fn key(&self) -> PublicKey {
+        self.local.key.public()
+    }
+
+    /// Refuses nodes from now on that do not support this feature level.
+    pub fn set_feature_level(&self, level: u32) {
+        self.local.feature_level.store(level, Ordering::Relaxed);
+    }
+
+    pub fn stats(&self) -> Vec<PeerStats> {
+        lock(&self.address_book).values().map(|running| running.link.stats()).collect()
+    }
+}
+
+/// Processes the requests of peers with this node's Raft groups.
+pub fn raft_handler(groups: Arc<RaftGroups>) -> RequestHandler {
+    Arc::new(move |group, request| Box::pin(groups.serve(group, &request)))
+}
+
+impl Transport for Peers {
+    fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
+        let session = match lock(&self.address_book).get(&peer) {
+            Some(running) => running.link.session(),
+            None => Err("it is not in the address book".to_owned()),
+        };
+        match session.and_then(|session| session.call(group, request)) {
+            Ok(response) => Box::pin(response),
+            Err(why) => Box::pin(std::future::ready(Err(PeerCallError { peer, may_have_run: false, why }))),
+        }
+    }
+}
+
+/// Ignores that another thread may have panicked. These values are consistent after each statement.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,232 @@
+//! Processes the requests of other nodes.
+
+use std::future::ready;
+use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, StreamExt, TryStreamExt as _, stream};
+use quorate_env::clock::Clock;
+use quorate_env::network::limits::{ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, BODY_BYTES_MAX, CONNECT_TIMEOUT};
+use quorate_env::network::{Frames, PeerService, TlsSession};
+use quorate_env::trace::continue_trace;
+use quorate_proto::peers::response::Outcome;
+use quorate_proto::peers::{
+    Hello, JoinRequest, JoinResponse, NodeInfoResponse, Request, RequestBatch, Response, ResponseBatch,
+    UnneededRequest, UnneededResponse,
+};
+use quorate_proto::{GroupId, codec};
+use tokio::time::timeout;
+use tonic::Status;
+use tracing::{Instrument as _, Span};
+
+use super::listener::PeerListener;
+use super::send_queue::SendQueue;
+use super::{ClusterSecret, JoinError, ProofOf, lock};
+
+/// Processes a request to a group. It is called in the order in which a peer sent its requests. The returned futures run in
+/// parallel.
+pub type RequestHandler = Arc<dyn Fn(GroupId, Vec<u8>) -> BoxFuture<'static, Vec<u8>> + Send + Sync>;
+
+#[tonic::async_trait]
+impl PeerService for PeerListener {
+    async fn exchange(
+        &self,
+        session: &TlsSession,
+        mut requests: Frames<RequestBatch>,
+    ) -> Result<Frames<ResponseBatch>, Status> {
+        let Some((peers, handler)) = self.peers.get().cloned() else { return Err(not_in_a_cluster()) };
+        let refuse = |reason: String| {
+            if self.logged.is_new(&reason) {
+                tracing::warn!(%reason, "refused the connection of a peer");
+            }
+            Status::failed_precondition(format!("refused: {reason}"))
+        };
+        let first = timeout(CONNECT_TIMEOUT, requests.try_next()).await;
+        let first = first.map_err(|_| refuse(format!("it sent no hello within {CONNECT_TIMEOUT:?}")))?;
+        let first = first?.unwrap_or_default();
+        let received_ms = peers.local.clock.system_now().0;
+        let peer = peers.on_hello(first.hello, session).map_err(refuse)?;
+        let stream = Arc::new(IncomingStream {
+            clock: Arc::clone(&peers.local.clock),
+            handler,
+            queue: SendQueue::new(),
+            last_request_ms: Mutex::new((first.clock_ms, received_ms)),
+            active_requests: AtomicUsize::new(0),
+            active_request_bytes: AtomicUsize::new(0),
+        });
+        let (receiver, mut removed) = (Arc::clone(&stream), peers.removed.subscribe());
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = receiver.receive(requests) => {}
+                // The peer connects again, and reads in the refusal that it was removed.
+                _ = removed.wait_for(|removed| removed.contains(&peer)) => {}
+            }
+            receiver.queue.close();
+        });
+        Ok(stream.response_batches(peers.local.hello(peer, session)))
+    }
+
+    async fn node_info(&self) -> Result<NodeInfoResponse, Status> {
+        let info = self.info.borrow().as_ref().map(codec::encode);
+        let prove = |secret: &ClusterSecret| secret.prove(ProofOf::NodeInfo, info.as_deref().unwrap_or_default());
+        let proof = self.connector.secret.as_ref().map(prove).transpose().map_err(Status::unavailable)?;
+        Ok(NodeInfoResponse { info, proof: proof.unwrap_or_default() })
+    }
+
+    async fn join(&self, request: JoinRequest) -> Result<JoinResponse, Status> {
+        let (Some((peers, _)), Some(handler)) = (self.peers.get(), self.join_handler.get()) else {
+            return Err(not_in_a_cluster());
+        };
+        let JoinRequest { token, node, levels, proof } = request;
+        peers.local.check_new_node(levels).map_err(Status::permission_denied)?;
+        let token = if proof.is_empty() { Some(token) } else { self.verify_proof(&node, &proof).map(|()| None)? };
+        let node = codec::decode(&node).map_err(|e| Status::invalid_argument(e.to_string()))?;
+        let identity = handler.add(token, node).await.map_err(|error| match error {
+            JoinError::Refused(reason) => Status::permission_denied(reason),
+            JoinError::Retry(reason) => Status::unavailable(reason),
+            JoinError::Removed => Status::failed_precondition("its data folder belongs to a removed node"),
+        })?;
+        Ok(JoinResponse { identity: codec::encode(&identity) })
+    }
+
+    async fn check_unneeded(&self, request: UnneededRequest) -> Result<UnneededResponse, Status> {
+        let (Some((peers, _)), Some(handler)) = (self.peers.get(), self.join_handler.get()) else {
+            return Err(not_in_a_cluster());
+        };
+        let UnneededRequest { cluster, node } = request;
+        if cluster != peers.local.cluster {
+            return Err(Status::failed_precondition("it belongs to another cluster"));
+        }
+        Ok(UnneededResponse { needed: handler.check_unneeded(node).await.err() })
+    }
+}
+
+impl PeerListener {
+    /// Checks that a new node knows the secret of the cluster.
+    fn verify_proof(&self, node: &[u8], proof: &[u8]) -> Result<(), Status> {
+        let Some(secret) = &self.connector.secret else {
+            return Err(Status::unavailable("it has no cluster.secret_file; set the same one on all nodes"));
+        };
+        let verified = secret.verify(ProofOf::Node, node, proof);
+        verified.map_err(|_| {
+            Status::unavailable("its cluster.secret_file has another secret; use the same one on all nodes")
+        })
+    }
+}
+
+fn not_in_a_cluster() -> Status {
+    Status::unavailable("it does not belong to a cluster yet")
+}
+
+/// The stream of one peer.
+struct IncomingStream {
+    clock: Arc<Clock>,
+    handler: RequestHandler,
+    queue: SendQueue<Response>,
+    /// The peer's clock when it sent its last batch, and this node's clock when it received it.
+    last_request_ms: Mutex<(i64, i64)>,
+    active_requests: AtomicUsize,
+    active_request_bytes: AtomicUsize,
+}
+
+impl IncomingStream {
+    /// Sends the hello, and then responses as soon as there are any.
+    fn response_batches(self: Arc<Self>, hello: Hello) -> Frames<ResponseBatch> {
+        let first = self.response_batch(Some(hello), Vec::new());
+        let rest = stream::unfold(self, |stream| async move {
+            let responses = stream.queue.next_batch(|_| true).await?;
+            Some((stream.response_batch(None, responses), stream))
+        });
+        stream::once(ready(first)).chain(rest).map(Ok).boxed()
+    }
+
+    fn response_batch(&self, hello: Option<Hello>, responses: Vec<Response>) -> ResponseBatch {
+        let (last_request_clock_ms, last_request_received_ms) = *lock(&self.last_request_ms);
+        let clock_ms = self.clock.system_now().0;
+        ResponseBatch { hello, clock_ms, last_request_clock_ms, last_request_received_ms, responses }
+    }
+
+    /// Receives requests until the peer closes the stream.
+    async fn receive(self: &Arc<Self>, mut requests: Frames<RequestBatch>) {
+        while let Ok(Some(batch)) = requests.try_next().await {
+            *lock(&self.last_request_ms) = (batch.clock_ms, self.clock.system_now().0);
+            if batch.requests.is_empty() {
+                // The peer compares the clocks.
+                self.queue.request_batch();
+            }
+            for request in batch.requests {
+                self.process(request);
+            }
+        }
+    }
+
+    fn process(self: &Arc<Self>, request: Request) {
+        let Request { number, shard, body, trace_parent } = request;
+        let refuse = |reason: String| self.respond(number, Outcome::Refused(reason));
+        let group = match shard.map(u16::try_from) {
+            None => GroupId::Catalog,
+            Some(Ok(shard)) => GroupId::Shard(shard),
+            Some(Err(_)) => return refuse("there is no such shard".to_owned()),
+        };
+        let Some(active) = ActiveRequest::start(self, body.len()) else {
+            return refuse(format!(
+                "it is already processing {ACTIVE_REQUESTS_MAX} requests or {ACTIVE_REQUEST_BYTES_MAX} bytes of this node"
+            ));
+        };
+        // Most requests belong to no trace. Their span does nothing.
+        let span = trace_parent.map_or_else(Span::none, |trace_parent| {
+            let span = tracing::trace_span!("peer_request", otel.kind = "server");
+            continue_trace(&span, &trace_parent);
+            span
+        });
+        let response = span.in_scope(|| (self.handler)(group, body));
+        let response = AssertUnwindSafe(response).catch_unwind().instrument(span);
+        tokio::spawn(async move {
+            let outcome = match response.await {
+                Ok(body) if body.len() > BODY_BYTES_MAX => Outcome::Failed(format!(
+                    "the response has {} bytes, more than the maximum of {BODY_BYTES_MAX}",
+                    body.len()
+                )),
+                Ok(body) => Outcome::Body(body),
+                Err(_) => Outcome::Failed("the request caused a panic; see the log of that node".to_owned()),
+            };
+            active.stream.respond(number, outcome);
+        });
+    }
+
+    fn respond(&self, number: u64, outcome: Outcome) {
+        let bytes = if let Outcome::Body(body) = &outcome { body.len() } else { 0 };
+        let response = Response { number, outcome: Some(outcome) };
+        if self.queue.push(bytes, response).is_err() {
+            // The peer does not read the responses.
+            self.queue.close();
+        }
+    }
+}
+
+/// Counts a request towards the limits of its stream until it is dropped.
+struct ActiveRequest {
+    stream: Arc<IncomingStream>,
+    bytes: usize,
+}
+
+impl ActiveRequest {
+    /// `None` if there are too many.
+    fn start(stream: &Arc<IncomingStream>, bytes: usize) -> Option<Self> {
+        let requests = stream.active_requests.fetch_add(1, Ordering::Relaxed);
+        let total_bytes = stream.active_request_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let request = Self { stream: Arc::clone(stream), bytes };
+        let allowed = requests < ACTIVE_REQUESTS_MAX && total_bytes.saturating_add(bytes) <= ACTIVE_REQUEST_BYTES_MAX;
+        allowed.then_some(request)
+    }
+}
+
+impl Drop for ActiveRequest {
+    fn drop(&mut self) {
+        self.stream.active_requests.fetch_sub(1, Ordering::Relaxed);
+        self.stream.active_request_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,122 @@
+//! Where messages go: notifications for programs to a webhook, and notices for people to a mail server and to channels.
+
+use futures_util::future::BoxFuture;
+use quorate_proto::shard::Notification;
+use quorate_statemachine::shard::data::hex;
+use sha2::{Digest as _, Sha256};
+
+pub trait NotificationSender: Send + Sync {
+    /// Makes one attempt, within a deadline.
+    fn send<'a>(&'a self, id: &'a str, notification: &'a Notification) -> BoxFuture<'a, Result<(), WebhookError>>;
+}
+
+pub trait NoticeSender: Send + Sync {
+    fn has_mail(&self) -> bool;
+
+    /// Whether people in this domain get mail even if they have never signed in.
+    fn is_mail_domain(&self, domain: &str) -> bool;
+
+    /// Makes one attempt, within a deadline. `address`: an e-mail address, or the [`channel_name`] of a channel.
+    fn send<'a>(
+        &'a self,
+        address: &'a str,
+        id: &'a str,
+        letter: &'a Letter,
+        public_url: &'a str,
+    ) -> BoxFuture<'a, Result<(), DeliveryError>>;
+}
+
+pub struct Letter {
+    pub subject: String,
+    pub text: String,
+    pub html: String,
+    pub items: Vec<Item>,
+    /// How many further items wait.
+    pub more: usize,
+}
+
+/// Something that a person should do.
+pub struct Item {
+    /// Such as `Approve: Pay the supplier`.
+    pub ask: String,
+    pub process: String,
+    pub run: String,
+    /// Leads to the page with the decision, and changes nothing.
+    pub url: String,
+    /// A group or a person.
+    pub waits_for: String,
+    /// When it is due, as people read it.
+    pub due: Option<String>,
+    pub is_overdue: bool,
+    /// The inputs of the run.
+    pub facts: Vec<(String, String)>,
+    /// What others have said about it, latest last.
+    pub notes: Vec<String>,
+    /// What happens after each decision.
+    pub then: Vec<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum WebhookError {
+    #[error("no response: {0}")]
+    NoResponse(String),
+    /// A status other than 2xx.
+    #[error("the receiver responded with status {0}")]
+    Refused(http::StatusCode),
+}
+
+impl WebhookError {
+    /// Whether the receiver is unavailable, so that other notifications would fail too.
+    pub fn is_receiver_unavailable(&self) -> bool {
+        match self {
+            Self::NoResponse(_) => true,
+            Self::Refused(status) => matches!(status.as_u16(), 429 | 502 | 503 | 504),
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum DeliveryError {
+    #[error("{0}")]
+    Failed(String),
+    #[error("{0}")]
+    Channel(#[from] WebhookError),
+    /// The mail server does not accept this message, and probably never will.
+    #[error("{0}")]
+    Refused(String),
+    /// Other e-mails would fail, too.
+    #[error("{0}")]
+    ServerUnavailable(String),
+}
+
+impl DeliveryError {
+    pub fn is_refusal(&self) -> bool {
+        matches!(self, Self::Refused(_))
+    }
+
+    pub fn is_server_unavailable(&self) -> bool {
+        matches!(self, Self::ServerUnavailable(_))
+    }
+}
+
+/// The prefix of the URL of a channel that takes Slack's messages.
+const SLACK: &str = "slack+";
+
+/// The prefix of the names of channels.
+const CHANNEL: &str = "channel:";
+
+/// The URL of a channel, and whether it takes Slack's messages. `None` if this is no URL.
+pub fn parse_channel(address: &str) -> Option<(&str, bool)> {
+    let url = address.strip_prefix(SLACK);
+    address.contains("://").then(|| (url.unwrap_or(address), url.is_some()))
+}
+
+/// The name of a channel in the state of a shard, which must not contain the secret in its URL.
+pub fn channel_name(url: &str) -> String {
+    format!("{CHANNEL}{}", hex(&Sha256::digest(url)[..16]))
+}
+
+/// Whether messages to this address go to a channel, not to the mail server.
+pub fn is_channel(address: &str) -> bool {
+    address.starts_with(CHANNEL)
+}

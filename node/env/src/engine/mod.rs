@@ -1,0 +1,138 @@
+//! The ordered key-value store of a node: Raft logs, states and Raft metadata of all its groups.
+//!
+//! There are two engines with the same tests: `rocks` for production, [`memory`] for tests and the simulation.
+//!
+//! Writes are visible at once, and durable after the next flush. A crash loses only the last batches, never one from
+//! the middle. So only log entries and votes wait for a flush. Lost changes of a state are recovered by applying the
+//! log again.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub mod keys;
+pub mod memory;
+
+pub use quorate_statemachine::store::Row;
+
+/// A separate key space of the store, like a column family of `RocksDB`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Table {
+    /// Raft logs.
+    Log,
+    /// States of the groups.
+    State,
+    /// Metadata of Raft and of the store itself.
+    Meta,
+}
+
+pub const TABLES: [Table; 3] = [Table::Log, Table::State, Table::Meta];
+
+/// Health of a store.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoreHealth {
+    /// The error of a failed write or flush. The content of the disk is unknown then, so all later writes fail.
+    pub failure: Option<String>,
+    /// Average duration of recent flushes, or that of the running one if it is longer.
+    pub flush_duration: Duration,
+    /// Number of flushes since the start.
+    pub flush_count: u64,
+    /// Total duration of these flushes.
+    pub flush_total: Duration,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Key and value.
+    Put(Table, Vec<u8>, Vec<u8>),
+    Delete(Table, Vec<u8>),
+    DeleteRange(Table, Range<Vec<u8>>),
+}
+
+/// Changes that are applied atomically, in this order.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Batch(pub Vec<Change>);
+
+impl Batch {
+    pub fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
+        self.0.push(Change::Put(table, key, value));
+    }
+
+    pub fn delete(&mut self, table: Table, key: Vec<u8>) {
+        self.0.push(Change::Delete(table, key));
+    }
+
+    /// Approximate size of the changes.
+    pub fn bytes(&self) -> u64 {
+        let bytes = |change: &Change| match change {
+            Change::Put(_, key, value) => key.len() + value.len(),
+            Change::Delete(_, key) => key.len(),
+            Change::DeleteRange(_, range) => range.start.len() + range.end.len(),
+        };
+        self.0.iter().map(bytes).map(|bytes| bytes as u64).sum()
+    }
+
+    pub fn delete_range(&mut self, table: Table, range: Range<Vec<u8>>) {
+        self.0.push(Change::DeleteRange(table, range));
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum EngineError {
+    #[error("the store is closed")]
+    Closed,
+    #[error("the data folder {0} is in use by another process or node; stop it, or use another folder")]
+    InUse(String),
+    #[error("the store failed: {0}")]
+    Failed(String),
+}
+
+pub type Result<T> = std::result::Result<T, EngineError>;
+
+impl From<EngineError> for std::io::Error {
+    fn from(e: EngineError) -> Self {
+        Self::other(e)
+    }
+}
+
+impl From<EngineError> for quorate_statemachine::store::Fatal {
+    fn from(e: EngineError) -> Self {
+        Self(e.to_string())
+    }
+}
+
+/// Reads from the current data ([`Engine`]) or from a snapshot ([`Engine::view`]).
+pub trait EngineRead: Send + Sync {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>>;
+
+    /// The first `limit` rows of `range` in key order, or the last ones in reverse order.
+    fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>>;
+}
+
+/// Callback of [`Engine::flush`].
+pub type FlushCallback = Box<dyn FnOnce(Result<()>) + Send>;
+
+pub trait Engine: EngineRead + 'static {
+    /// The batch is visible when this returns, and durable after the next flush.
+    fn write(&self, batch: Batch) -> Result<()>;
+
+    /// Calls `done` when everything written so far is durable, or the flush has failed. Concurrent calls share one.
+    fn flush(&self, done: FlushCallback);
+
+    fn health(&self) -> StoreHealth {
+        StoreHealth::default()
+    }
+
+    /// A snapshot of the current data.
+    fn view(&self) -> Result<Arc<dyn EngineRead>>;
+
+    /// Flushes and closes the store. Later calls fail with [`EngineError::Closed`]. Open views keep the files open.
+    fn close(&self) -> Result<()>;
+}
+
+/// [`Engine::flush`] as a future.
+pub async fn flush(engine: &dyn Engine) -> Result<()> {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    engine.flush(Box::new(move |result| drop(sender.send(result))));
+    receiver.await.unwrap_or(Err(EngineError::Closed))
+}

@@ -1,0 +1,52 @@
+//! A service that answers the questions of a check with a model (profile-check).
+
+pub mod response;
+
+use std::time::Duration;
+
+use agentprocess::Question;
+use agentprocess::json::Object;
+use futures_util::future::BoxFuture;
+use quorate_proto::Answer;
+
+pub use response::parse_response;
+
+/// A service that answers questions.
+pub trait Endpoint: Send + Sync {
+    /// Makes one try.
+    fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>>;
+}
+
+/// What the evaluator sees.
+#[derive(Clone, Debug)]
+pub struct EvaluatorRequest {
+    pub questions: Vec<Question>,
+    /// The object with `instructions`, `body`, `data`, `submission` and `questions`.
+    pub json: Object,
+}
+
+/// The answers, one to each question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Evaluated {
+    /// Name of the model.
+    pub model: String,
+    pub answers: Vec<Answer>,
+    /// The number of tokens that the model has used, if it is known.
+    pub tokens: u64,
+}
+
+/// Why an evaluator did not answer.
+#[derive(Debug, thiserror::Error)]
+pub enum EvaluatorError {
+    /// Without the URL, which can contain a secret.
+    #[error("no response: {0}")]
+    NoResponse(Box<dyn std::error::Error + Send + Sync>),
+    #[error("status {0}")]
+    Status(http::StatusCode),
+    #[error("the response is larger than {0} bytes")]
+    TooLarge(usize),
+    #[error("unexpected response: {0}")]
+    Unexpected(String),
+    #[error("no answer within {0:?}")]
+    TimedOut(Duration),
+}

@@ -1,0 +1,42 @@
+//! Limits of the connections between nodes.
+
+use std::time::Duration;
+
+/// A request or response. Larger than the largest command of `raft`.
+pub const BODY_BYTES_MAX: usize = 18 << 20;
+/// A larger body is sent alone.
+pub const BATCH_BYTES_MAX: usize = 1 << 20;
+pub const BATCH_ITEMS_MAX: usize = 4096;
+/// A gRPC message: the largest batch with its framing.
+pub const MESSAGE_BYTES_MAX: usize = BODY_BYTES_MAX + (1 << 20);
+
+/// Requests or responses that wait to be sent on one stream.
+pub const QUEUE_ITEMS_MAX: usize = 16384;
+pub const QUEUE_BYTES_MAX: usize = 64 << 20;
+/// Requests to one peer without a response yet.
+pub const PENDING_REQUESTS_MAX: usize = 16384;
+/// The same for one group, so that a group that does not respond cannot block the others.
+pub const PENDING_GROUP_REQUESTS_MAX: usize = 4096;
+/// Requests that are processed for one peer at the same time.
+pub const ACTIVE_REQUESTS_MAX: usize = 16384;
+pub const ACTIVE_REQUEST_BYTES_MAX: usize = 128 << 20;
+/// Incoming connections.
+pub const CONNECTIONS_MAX: usize = 256;
+
+/// For a new connection, until both sides have sent their hello.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Adding a node is a write to the catalog.
+pub const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
+/// HTTP/2 pings detect a broken connection within the sum of both.
+pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(500);
+pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause before the next attempt to connect.
+pub const BACKOFF_MIN: Duration = Duration::from_millis(50);
+pub const BACKOFF_MAX: Duration = Duration::from_secs(2);
+/// How often an idle connection compares the clocks.
+pub const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Flow control of HTTP/2.
+pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
+pub const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
+pub const FRAME_BYTES_MAX: u32 = 256 << 10;

@@ -1,0 +1,62 @@
+//! Stores outside the cluster: for backups, uploaded bytes and the records of deleted runs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use object_store::{Error, ObjectStore};
+use quorate_proto::{FileId, Refusal, RunId};
+
+/// Opens the store with this URL, within a deadline.
+pub type OpenStore = Arc<dyn Fn(String) -> BoxFuture<'static, anyhow::Result<Arc<dyn ObjectStore>>> + Send + Sync>;
+
+/// For one object, with all retries.
+const OBJECT_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// For a list, with all of its pages.
+const LIST_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Limits a call about one object as a whole. The library limits only single requests, and nothing in a mounted folder.
+pub async fn in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    within(OBJECT_TIMEOUT, call).await
+}
+
+/// The same for a list of objects.
+pub async fn listed_in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    within(LIST_TIMEOUT, call).await
+}
+
+async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let silent = |_| Error::Generic { store: "object store", source: format!("no answer within {limit:?}").into() };
+    tokio::time::timeout(limit, call).await.map_err(silent)?
+}
+
+/// A part of a file in the store of uploads.
+pub const STORED_PART_BYTES: u64 = 1 << 20;
+
+/// Some bytes of a file, and whether there are more.
+pub type StoredPart = (Vec<u8>, bool);
+
+pub trait UploadStore: Send + Sync {
+    /// Replaces the bytes that an earlier try of the same upload has stored.
+    fn put(&self, file: FileId, bytes: Vec<u8>) -> BoxFuture<'_, Result<(), String>>;
+    /// At most 1 MiB from `start` on. `None`: it has no such file.
+    fn read(&self, file: FileId, start: u64) -> BoxFuture<'_, Result<Option<StoredPart>, String>>;
+    /// Succeeds if there is no such file.
+    fn delete(&self, file: FileId) -> BoxFuture<'_, Result<(), String>>;
+}
+
+/// The lines of a file. After an error, the file is incomplete.
+pub type LineStream = BoxStream<'static, Result<Vec<u8>, Refusal>>;
+
+pub trait RecordArchive: Send + Sync {
+    /// Returns once the whole record is stored. Replaces an earlier one.
+    fn store<'a>(
+        &'a self,
+        org: &'a str,
+        process: &'a str,
+        run: RunId,
+        lines: LineStream,
+    ) -> BoxFuture<'a, Result<(), String>>;
+}

@@ -1,0 +1,173 @@
+//! What the handlers need from the server. A trait object, so that they are not generic over the groups.
+
+use std::sync::Arc;
+
+use agentprocess::time::{Span, Timestamp};
+use futures_util::future::BoxFuture;
+use quorate_env::clock::Clock;
+use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
+use quorate_proto::{Caller, Command, GroupId, Refusal, RemindedRun, Reply, RunId, Usage};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
+use quorate_service::api::{Api, AuditPage, AuditRange, AuditSearch, RunQueries, ShowCatalogEntry, UsageLimits};
+use quorate_service::audit::LineStream;
+use quorate_service::timers;
+use quorate_statemachine::store::Fatal;
+
+use super::error::AdminError;
+
+pub trait Backend: Send + Sync {
+    /// See [`Api::remind`].
+    fn remind<'a>(
+        &'a self,
+        caller: &'a Caller,
+        runs: &'a [RunId],
+        dry_run: bool,
+    ) -> BoxFuture<'a, Result<Vec<RemindedRun>, Refusal>>;
+    fn clock(&self) -> &Clock;
+    /// See [`Groups::shards`].
+    fn shards(&self) -> Shards;
+    /// The state of the catalog. See [`Groups::state`].
+    fn catalog(&self) -> BoxFuture<'_, Result<GroupState, Unavailable>>;
+    /// Returns once the catalog has applied the command. It takes effect at most once, even if [`Groups::propose`] or the
+    /// client has to repeat it.
+    fn change_catalog(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        command: CatalogCommand,
+    ) -> BoxFuture<'_, Result<CatalogReply, AdminError>>;
+    /// Fires all timers that are due.
+    fn fire_due_timers(&self) -> BoxFuture<'_, Result<(), Unavailable>>;
+    /// Creates a token with which new nodes can join the cluster. Returns it with its expiry.
+    fn join_token(&self, ttl: Span) -> BoxFuture<'_, Result<(String, Timestamp), Refusal>>;
+    /// What an organization uses, and its limits.
+    fn usage<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Result<(Usage, UsageLimits), Refusal>>;
+    /// Copies the present role bindings of a version to all shards that have the version.
+    fn spread_roles<'a>(&'a self, org: &'a str, process: &'a str, version: u32) -> BoxFuture<'a, Result<(), Refusal>>;
+    /// See [`Api::run_record`].
+    fn run_record(self: Arc<Self>, org: String, run: RunId) -> BoxFuture<'static, Result<LineStream, Refusal>>;
+    /// See [`Api::audit_log`].
+    fn audit_log(
+        self: Arc<Self>,
+        org: String,
+        range: AuditRange,
+        show: ShowCatalogEntry,
+    ) -> BoxFuture<'static, Result<LineStream, Refusal>>;
+    /// See [`Api::audit_page`].
+    fn audit_page<'a>(
+        &'a self,
+        org: &'a str,
+        search: &'a AuditSearch,
+        next: Option<&'a str>,
+        page: (usize, ShowCatalogEntry),
+    ) -> BoxFuture<'a, Result<AuditPage, Refusal>>;
+    /// See [`Api::audit_keys`].
+    fn audit_keys(&self) -> BoxFuture<'_, Result<Vec<String>, Refusal>>;
+    fn runs(&self) -> &dyn RunQueries;
+    /// See [`Api::set_legal_hold`].
+    fn set_legal_hold<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        is_held: bool,
+        reason: String,
+    ) -> BoxFuture<'a, Result<(), Refusal>>;
+}
+
+impl<G: Groups> Backend for Api<G> {
+    fn remind<'a>(
+        &'a self,
+        caller: &'a Caller,
+        runs: &'a [RunId],
+        dry_run: bool,
+    ) -> BoxFuture<'a, Result<Vec<RemindedRun>, Refusal>> {
+        Box::pin(Api::remind(self, caller, runs, dry_run))
+    }
+
+    fn clock(&self) -> &Clock {
+        Api::clock(self)
+    }
+
+    fn shards(&self) -> Shards {
+        self.groups().shards()
+    }
+
+    fn catalog(&self) -> BoxFuture<'_, Result<GroupState, Unavailable>> {
+        Box::pin(self.groups().state(GroupId::Catalog))
+    }
+
+    fn change_catalog(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        command: CatalogCommand,
+    ) -> BoxFuture<'_, Result<CatalogReply, AdminError>> {
+        let command = CatalogCommand::Once { id, command: Box::new(command), client: caller.client.clone() };
+        Box::pin(async move {
+            let reply = self.groups().propose(GroupId::Catalog, Command::Catalog(command)).await??;
+            let Reply::Catalog(reply) = reply else {
+                return Err(Fatal(format!("unexpected reply to a catalog command: {reply:?}")).into());
+            };
+            Ok(reply)
+        })
+    }
+
+    fn fire_due_timers(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+        Box::pin(timers::fire_due_timers(&**self.groups()))
+    }
+
+    fn join_token(&self, ttl: Span) -> BoxFuture<'_, Result<(String, Timestamp), Refusal>> {
+        Box::pin(Api::join_token(self, ttl))
+    }
+
+    fn usage<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Result<(Usage, UsageLimits), Refusal>> {
+        Box::pin(Api::usage(self, org))
+    }
+
+    fn spread_roles<'a>(&'a self, org: &'a str, process: &'a str, version: u32) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(Api::spread_roles(self, org, process, version))
+    }
+
+    fn run_record(self: Arc<Self>, org: String, run: RunId) -> BoxFuture<'static, Result<LineStream, Refusal>> {
+        Box::pin(async move { Api::run_record(&self, &org, run).await })
+    }
+
+    fn audit_log(
+        self: Arc<Self>,
+        org: String,
+        range: AuditRange,
+        show: ShowCatalogEntry,
+    ) -> BoxFuture<'static, Result<LineStream, Refusal>> {
+        Box::pin(async move { Api::audit_log(&self, &org, range, show).await })
+    }
+
+    fn audit_page<'a>(
+        &'a self,
+        org: &'a str,
+        search: &'a AuditSearch,
+        next: Option<&'a str>,
+        page: (usize, ShowCatalogEntry),
+    ) -> BoxFuture<'a, Result<AuditPage, Refusal>> {
+        Box::pin(Api::audit_page(self, org, search, next, page))
+    }
+
+    fn audit_keys(&self) -> BoxFuture<'_, Result<Vec<String>, Refusal>> {
+        Box::pin(Api::audit_keys(self))
+    }
+
+    fn runs(&self) -> &dyn RunQueries {
+        self
+    }
+
+    fn set_legal_hold<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        is_held: bool,
+        reason: String,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(Api::set_legal_hold(self, caller, id, run, is_held, reason))
+    }
+}

@@ -1,0 +1,165 @@
+//! Drafts: imported processes that are not published yet (§7).
+
+use std::sync::Arc;
+
+use agentprocess::{Document, Issue, ServerCapabilities};
+use axum::Json;
+use axum::extract::State;
+use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery, RoleToBind};
+use quorate_proto::Code;
+use quorate_proto::catalog::{CatalogCommand, ImportDraft};
+use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
+use quorate_statemachine::store::{Fatal, Read};
+
+use super::Admin;
+use super::error::AdminError;
+use super::extract::{FileChange, Operator, PathParams, QueryParams};
+
+/// A longer diff is cut off.
+const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
+
+/// Imports a PROCESS.md as a draft. Replaces an earlier draft of the process.
+#[utoipa::path(
+    post, path = "/admin/v1/drafts", tag = "drafts", params(ImportQuery),
+    request_body(content = String, content_type = "text/markdown", description = "The PROCESS.md"),
+    responses(
+        (status = 200, body = Draft),
+        (status = 422, body = ErrorBody, description = "The process is invalid; the response has all issues"),
+        (status = 409, body = ErrorBody, description = "Another draft was imported at the same time"),
+    )
+)]
+pub(super) async fn import(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    QueryParams(query): QueryParams<ImportQuery>,
+    FileChange(id, file): FileChange,
+) -> Result<Json<Draft>, AdminError> {
+    // Also checks the name of the folder (V-32).
+    let document = Document::read_in_folder(query.folder.as_deref(), &file).map_err(|issues| {
+        AdminError::invalid("The process is invalid. Fix all issues and import it again.", to_strings(&issues))
+    })?;
+    let (name, hash) = (document.process.name.clone(), document.hash.clone());
+    let draft = ImportDraft {
+        org: caller.org.clone(),
+        // The document parser has checked that it is UTF-8.
+        source: String::from_utf8_lossy(&file).into_owned(),
+        process: document.process,
+        body: document.body,
+        hash: document.hash,
+        by: caller.id.clone(),
+    };
+    admin.backend.change_catalog(&caller, id, CatalogCommand::ImportDraft(Box::new(draft))).await?;
+    let current = admin.draft(&caller.org, &name).await?;
+    if current.hash != hash {
+        let message =
+            format!("{} imported another draft of {name} at the same time. Import yours again.", current.imported_by);
+        return Err(AdminError::new(Code::Conflict, message));
+    }
+    Ok(Json(current))
+}
+
+/// Lists the drafts, sorted by process name.
+#[utoipa::path(
+    get, path = "/admin/v1/drafts", tag = "drafts", params(PageQuery),
+    responses((status = 200, body = DraftPage), (status = 422, body = ErrorBody))
+)]
+pub(super) async fn list(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    QueryParams(page): QueryParams<PageQuery>,
+) -> Result<Json<DraftPage>, AdminError> {
+    let limit = page.limit()?;
+    let catalog = admin.backend.catalog().await?;
+    let rows = read::drafts(&catalog, &caller.org, page.after.as_deref(), limit + 1)?;
+    let next = (rows.len() > limit).then(|| rows[limit - 1].draft.process.name.clone());
+    let mut items = Vec::new();
+    for row in rows.into_iter().take(limit) {
+        let latest = latest_version(&catalog, &caller.org, &row.draft.process.name)?;
+        // Without diffs: they would need the source of each latest version.
+        items.push(admin.report(row, latest.as_ref(), None));
+    }
+    Ok(Json(DraftPage { items, next }))
+}
+
+/// Shows a draft.
+#[utoipa::path(
+    get, path = "/admin/v1/drafts/{process}", tag = "drafts", params(("process" = String, Path)),
+    responses((status = 200, body = Draft), (status = 404, body = ErrorBody))
+)]
+pub(super) async fn show(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    PathParams(process): PathParams<String>,
+) -> Result<Json<Draft>, AdminError> {
+    admin.draft(&caller.org, &process).await.map(Json)
+}
+
+pub(super) fn no_draft(process: &str) -> AdminError {
+    AdminError::new(Code::NotFound, format!("There is no draft of {process}. Import its PROCESS.md first."))
+}
+
+/// `None` if the process was never published.
+pub(super) fn latest_version(catalog: &dyn Read, org: &str, process: &str) -> Result<Option<VersionRow>, Fatal> {
+    match read::head(catalog, org, process)? {
+        Some(head) => read::version(catalog, org, process, head.latest),
+        None => Ok(None),
+    }
+}
+
+fn to_strings(issues: &[Issue]) -> Vec<String> {
+    issues.iter().map(ToString::to_string).collect()
+}
+
+impl Admin {
+    /// A draft as its operator sees it.
+    pub(super) async fn draft(&self, org: &str, process: &str) -> Result<Draft, AdminError> {
+        let catalog = self.backend.catalog().await?;
+        let row = read::draft(&catalog, org, process)?.ok_or_else(|| no_draft(process))?;
+        let latest = latest_version(&catalog, org, process)?;
+        let source = match &latest {
+            Some(latest) => read::source(&catalog, org, process, latest.number)?,
+            None => None,
+        };
+        Ok(self.report(row, latest.as_ref(), source.as_deref()))
+    }
+
+    /// Requirements of the file that this server does not support.
+    pub(super) fn not_offered(&self, source: &str) -> Vec<String> {
+        let server = ServerCapabilities { profiles: &self.profiles, tools: &self.tools };
+        Document::read(source.as_bytes())
+            .map_or_else(|issues| to_strings(&issues), |d| to_strings(&d.unsupported_features(&server)))
+    }
+
+    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>) -> Draft {
+        let DraftRow { draft, imported_at } = row;
+        let process = &draft.process;
+        let group = |role: &str| latest.and_then(|version| version.roles.get(role).cloned());
+        let roles = process.roles().into_iter().map(|role| RoleToBind { role: role.to_owned(), group: group(role) });
+        let warnings = Document::read(draft.source.as_bytes()).map(|d| to_strings(&d.warnings)).unwrap_or_default();
+        Draft {
+            process: process.name.clone(),
+            description: process.description.clone(),
+            roles: roles.collect(),
+            systems: process.systems.clone(),
+            profiles: process.required_profiles().into_iter().map(str::to_owned).collect(),
+            not_offered: self.not_offered(&draft.source),
+            warnings,
+            latest_version: latest.map(|version| version.number),
+            identical: latest.is_some_and(|version| version.hash == draft.hash),
+            difference: source.filter(|source| *source != draft.source).map(|source| difference(source, &draft.source)),
+            imported_at: imported_at.to_string(),
+            imported_by: draft.by,
+            hash: draft.hash,
+        }
+    }
+}
+
+fn difference(old: &str, new: &str) -> String {
+    let diff = similar::TextDiff::from_lines(old, new);
+    let mut text = diff.unified_diff().context_radius(2).header("published", "draft").to_string();
+    if text.len() > DIFFERENCE_BYTES_MAX {
+        text.truncate(text.floor_char_boundary(DIFFERENCE_BYTES_MAX));
+        text.push_str("\n… (cut off here)\n");
+    }
+    text
+}

@@ -1,0 +1,161 @@
+//! Administration API for human operators, under `/admin/v1/` (PUB-WHO): drafts, processes, roles and the cluster.
+//!
+//! The `OpenAPI` document is generated from the routes. Requests apply to the caller's organization.
+
+mod audit;
+mod backend;
+mod backup;
+mod cancel;
+mod clock;
+mod cluster;
+mod diagnostics;
+mod document;
+mod drafts;
+mod error;
+mod extract;
+mod groups;
+mod keys;
+mod limits;
+mod publish;
+mod record;
+mod runs;
+mod search;
+#[cfg(test)]
+pub(crate) mod tests;
+mod versions;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use quorate_env::live::Live;
+use quorate_service::organization::Organization;
+use quorate_service::retention::Rules;
+use tokio_util::task::TaskTracker;
+use tracing::Instrument;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::auth::Authenticator;
+use crate::diagnostics::Diagnostics;
+use crate::http::bearer::{self, BearerAuth};
+use crate::http::guard::{self, Guard};
+use crate::http::health::{Readiness, health};
+use crate::http::observe::{self, Metrics};
+use crate::http::rate_limit::RateLimit;
+
+pub use backend::Backend;
+pub use error::AdminError;
+pub use quorate_model::admin::*;
+pub use quorate_service::node::{Cluster, ClusterBackup, Plan};
+pub use search::typed;
+
+/// Options of the administration API, and the state of its handlers.
+pub struct Admin {
+    pub backend: Arc<dyn Backend>,
+    pub authenticator: Live<Authenticator>,
+    /// Optional settings by organization.
+    pub organizations: Live<BTreeMap<String, Organization>>,
+    /// The organization whose operators manage the nodes. `None`: operators of any organization.
+    pub operated_by: Option<String>,
+    /// How long runs are kept after their end.
+    pub retention: Rules,
+    /// Profiles that this server supports, as listed by `describe`.
+    pub profiles: Vec<&'static str>,
+    /// Tools that this server supports, as listed by `describe`.
+    pub tools: Vec<&'static str>,
+    pub metrics: Arc<Metrics>,
+    pub readiness: Readiness,
+    pub cluster: Cluster,
+    pub plan: Plan,
+    pub diagnostics: Diagnostics,
+    /// `None`: the cluster has no backup.
+    pub backup: Option<Arc<dyn ClusterBackup>>,
+    pub guard: Live<Guard>,
+    /// URL of the public listener, for the metadata of RFC 9728.
+    pub public_url: String,
+    /// Runs the handlers. Must be the tracker of [`serve::serve`](crate::http::serve::serve).
+    pub tracker: TaskTracker,
+}
+
+fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
+    OpenApiRouter::new()
+        .routes(routes!(drafts::import, drafts::list))
+        .routes(routes!(drafts::show))
+        .routes(routes!(publish::publish))
+        .routes(routes!(versions::list))
+        .routes(routes!(versions::show_process))
+        .routes(routes!(versions::show_version))
+        .routes(routes!(versions::source))
+        .routes(routes!(publish::map))
+        .routes(routes!(versions::retire))
+        .routes(routes!(versions::restore))
+        .routes(routes!(groups::list))
+        .routes(routes!(record::list))
+        .routes(routes!(limits::show))
+        .routes(routes!(audit::record))
+        .routes(routes!(audit::log))
+        .routes(routes!(audit::entries))
+        .routes(routes!(audit::keys))
+        .routes(routes!(search::search))
+        .routes(routes!(search::stuck))
+        .routes(routes!(search::show))
+        .routes(routes!(cancel::cancel))
+        .routes(routes!(runs::hold))
+        .routes(routes!(runs::release))
+        .routes(routes!(runs::retention))
+        .routes(routes!(runs::remind))
+        .routes(routes!(cluster::status))
+        .routes(routes!(cluster::plan))
+        .routes(routes!(cluster::join_token))
+        .routes(routes!(cluster::add_shards))
+        .routes(routes!(cluster::remove))
+        .routes(routes!(cluster::drain, cluster::resume))
+        .routes(routes!(diagnostics::show))
+        .routes(routes!(backup::status, backup::request))
+        .routes(routes!(keys::list, keys::rotate))
+        .routes(routes!(keys::withdraw))
+        .routes(routes!(clock::advance))
+}
+
+/// Completes a request even if the client disconnects, since some changes must reach several groups.
+async fn run_to_completion(State(tracker): State<TaskTracker>, request: Request, next: Next) -> Response {
+    let response = tracker.spawn(next.run(request).in_current_span()).await;
+    response.unwrap_or_else(|error| {
+        tracing::error!(%error, "a request handler panicked");
+        StatusCode::INTERNAL_SERVER_ERROR.into_response()
+    })
+}
+
+/// `/admin/v1/…` for the pages, without authentication: each request needs an `Arc<Caller>` in its extensions.
+pub fn api(admin: &Arc<Admin>) -> Router {
+    let (routes, _) = routes_with_docs().split_for_parts();
+    routes.layer(from_fn_with_state(admin.tracker.clone(), run_to_completion)).with_state(Arc::clone(admin))
+}
+
+/// All routes of the administration listener: `/admin/v1/…`, `/livez`, `/readyz`, `/metrics`.
+pub fn admin(admin: &Arc<Admin>) -> Router {
+    let auth = BearerAuth {
+        authenticator: admin.authenticator.clone(),
+        metrics: Arc::clone(&admin.metrics),
+        rate_limit: Arc::new(RateLimit::default()),
+        public_url: admin.public_url.clone(),
+    };
+    let (_, document) = routes_with_docs().split_for_parts();
+    let document = axum::Json(document::finish(document));
+    // Probes and scrapers use a node's current address as Host. `/livez`, `/readyz` and `/metrics` have no data of an
+    // organization, so DNS rebinding reveals nothing secret here.
+    let any_host = from_fn_with_state(admin.guard.map(|guard| Arc::new(guard.for_any_host())), guard::check);
+    let health = health(Arc::clone(&admin.metrics), Arc::clone(&admin.readiness)).layer(any_host);
+    Router::new()
+        .merge(api(admin).layer(from_fn_with_state(Arc::new(auth), bearer::check)))
+        .route("/admin/v1/openapi.json", get(move || std::future::ready(document.clone())))
+        .layer(from_fn_with_state(admin.guard.clone(), guard::check))
+        .merge(health)
+        .layer(from_fn_with_state(Arc::clone(&admin.metrics), observe::observe))
+}

@@ -1,0 +1,100 @@
+//! Audit log of the changes that operators made.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use quorate_model::admin::{ErrorBody, PageQuery, RecordItem, RecordPage};
+use quorate_proto::catalog::NodeCommand;
+use quorate_statemachine::catalog::read::{self, AuditRow};
+use quorate_statemachine::catalog::rows::AuditAction;
+
+use super::Admin;
+use super::error::AdminError;
+use super::extract::{Operator, QueryParams};
+
+/// Lists the changes that operators made in this organization, newest first.
+#[utoipa::path(
+    get, path = "/admin/v1/record", tag = "record", params(PageQuery),
+    responses((status = 200, body = RecordPage), (status = 422, body = ErrorBody))
+)]
+pub(super) async fn list(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    QueryParams(page): QueryParams<PageQuery>,
+) -> Result<Json<RecordPage>, AdminError> {
+    let limit = page.limit()?;
+    let before = page.after_number()?;
+    let catalog = admin.backend.catalog().await?;
+    let rows = read::audit_rows(&catalog, &caller.org, before, limit + 1)?;
+    let next = (rows.len() > limit).then(|| rows[limit - 1].0.to_string());
+    Ok(Json(RecordPage { items: rows.into_iter().take(limit).map(|(_, row)| item(row)).collect(), next }))
+}
+
+pub(super) fn item(row: AuditRow) -> RecordItem {
+    let mut item = RecordItem {
+        at: row.at.to_string(),
+        by: row.by,
+        what: String::new(),
+        process: (!row.process.is_empty()).then_some(row.process),
+        node: None,
+        shards: None,
+        key: None,
+        version: None,
+        hash: None,
+        roles: None,
+    };
+    let what = match row.action {
+        AuditAction::Imported { hash } => {
+            item.hash = Some(hash);
+            "imported"
+        }
+        AuditAction::Published { version, hash, roles } => {
+            (item.version, item.hash, item.roles) = (Some(version), Some(hash), Some(roles));
+            "published"
+        }
+        AuditAction::Mapped { version, roles } => {
+            (item.version, item.roles) = (Some(version), Some(roles));
+            "mapped"
+        }
+        AuditAction::Retired => "retired",
+        AuditAction::Restored => "restored",
+        AuditAction::Node(command) => {
+            let (what, node, shards) = cluster_change(&command);
+            (item.node, item.shards) = (node, shards);
+            what
+        }
+        AuditAction::KeyAdded { key } => {
+            item.key = Some(key);
+            "key_added"
+        }
+        AuditAction::KeyWithdrawn { key } => {
+            item.key = Some(key);
+            "key_withdrawn"
+        }
+    };
+    what.clone_into(&mut item.what);
+    item
+}
+
+/// What an operator changed in the cluster: a name, the node, and the new number of shards.
+fn cluster_change(command: &NodeCommand) -> (&'static str, Option<u64>, Option<u16>) {
+    match command {
+        NodeCommand::Drain { node, .. } => ("drained", Some(*node), None),
+        NodeCommand::Resume { node } => ("resumed", Some(*node), None),
+        NodeCommand::Remove { node } => ("removed", Some(*node), None),
+        NodeCommand::AddShards { from, placement } => {
+            let shards = u16::try_from(placement.len()).ok().and_then(|added| from.checked_add(added));
+            ("shards_added", None, shards)
+        }
+        NodeCommand::CreateJoinToken { .. } => ("join_token_created", None, None),
+        // Nodes propose these themselves.
+        NodeCommand::AddInitialNodes { .. }
+        | NodeCommand::Join(_)
+        | NodeCommand::Update { .. }
+        | NodeCommand::SetPlacement { .. }
+        | NodeCommand::RemoveChecked { .. }
+        | NodeCommand::SetKey { .. }
+        | NodeCommand::RaiseFeatureLevel { .. } => ("changed", None, None),
+    }
+}

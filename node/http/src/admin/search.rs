@@ -1,0 +1,68 @@
+//! The search of runs, and the runs that are stuck.
+
+use std::sync::Arc;
+
+use agentprocess::json::Object;
+use axum::Json;
+use axum::extract::State;
+use quorate_model::admin::{ErrorBody, FoundRun, RunPage, RunQuery, StuckCause, StuckRuns};
+use quorate_proto::{Refusal, RunId};
+use quorate_service::api::envelope::retry;
+use quorate_statemachine::shard::refuse::run_not_found;
+use serde::de::DeserializeOwned;
+
+use super::Admin;
+use super::error::AdminError;
+use super::extract::{Operator, PathParams, QueryParams};
+
+const LIMIT: usize = 50;
+const LIMIT_MAX: usize = 100;
+
+/// Finds runs by words of their inputs, process, state, outcome, people and age.
+#[utoipa::path(
+    get, path = "/admin/v1/runs", tag = "runs", params(RunQuery),
+    responses((status = 200, body = RunPage), (status = 422, body = ErrorBody))
+)]
+pub(super) async fn search(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    QueryParams(query): QueryParams<RunQuery>,
+) -> Result<Json<RunPage>, AdminError> {
+    let search = query.search()?;
+    let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX);
+    let found = admin.backend.runs().search(&caller.org, &search, query.cursor.as_deref(), limit).await?;
+    Ok(Json(RunPage { items: found.items.iter().map(typed).collect::<Result<_, _>>()?, next: found.next }))
+}
+
+/// Shows a run, and who is to act.
+#[utoipa::path(
+    get, path = "/admin/v1/runs/{run}", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
+    responses((status = 200, body = FoundRun), (status = 404, body = ErrorBody))
+)]
+pub(super) async fn show(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    PathParams(run): PathParams<String>,
+) -> Result<Json<FoundRun>, AdminError> {
+    let run: RunId = run.parse().map_err(|_| run_not_found())?;
+    Ok(Json(typed(&admin.backend.runs().find(&caller.org, run).await?)?))
+}
+
+/// Lists steps that do not go on without help, by cause.
+#[utoipa::path(get, path = "/admin/v1/runs/stuck", tag = "runs", responses((status = 200, body = StuckRuns)))]
+pub(super) async fn stuck(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+) -> Result<Json<StuckRuns>, AdminError> {
+    let causes = admin.backend.runs().stuck(&caller.org).await?.into_iter().map(|found| {
+        let steps = found.items.iter().filter_map(|item| item.as_object()).map(typed).collect::<Result<_, _>>()?;
+        Ok(StuckCause { cause: found.cause.to_owned(), group: found.group, steps, has_more: found.has_more })
+    });
+    Ok(Json(StuckRuns { causes: causes.collect::<Result<_, Refusal>>()? }))
+}
+
+/// Reads an answer of the API.
+pub fn typed<T: DeserializeOwned>(object: &Object) -> Result<T, Refusal> {
+    serde_json::from_str(&object.to_string())
+        .map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+}

@@ -1,0 +1,33 @@
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+mod audit;
+mod catalog;
+mod document;
+mod guard;
+mod hashes;
+mod manage;
+mod offer;
+mod racing;
+mod repeated;
+mod server;
+mod stop;
+mod versions;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::time::Timestamp;
+use axum::body::Body;
+use axum::http::{Request, StatusCode};
+use http_body_util::BodyExt;
+use quorate_env::clock::Clock;
+use quorate_proto::{Caller, CallerKind};
+use quorate_raft::groups::Groups;
+use quorate_raft::memory::MemoryGroups;
+use quorate_service::api::Api;
+use serde_json::{Value, json};
+use tower::ServiceExt;
+
+use super::Backend;
+
+use server::{BASE, TestCaller, TestServer, with_role};

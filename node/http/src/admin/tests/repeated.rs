@@ -1,0 +1,104 @@
+//! Commands whose first answer is lost, so that the server proposes them again.
+
+use quorate_proto::catalog::CatalogCommand;
+use quorate_proto::{Command, GroupId, Outcome};
+use quorate_raft::groups::{GroupState, Shards, Unavailable};
+
+use super::*;
+
+/// The answer to each command is lost. Before the server proposes it again, a colleague restores the process.
+struct LostAnswers(MemoryGroups);
+
+impl Groups for LostAnswers {
+    fn shards(&self) -> Shards {
+        self.0.shards()
+    }
+
+    async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
+        if group == GroupId::Catalog {
+            drop(self.0.propose(group, command.clone()).await?);
+            let (org, process, by) = ("demo".to_owned(), "p".to_owned(), "colleague".to_owned());
+            let restore = CatalogCommand::Retire { org, process, retired: false, by };
+            drop(self.0.propose(group, Command::Catalog(restore)).await?);
+        }
+        self.0.propose(group, command).await
+    }
+
+    async fn state(&self, group: GroupId) -> Result<GroupState, Unavailable> {
+        self.0.state(group).await
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_command_does_not_undo_that_of_a_colleague() {
+    let clock = Arc::new(Clock::test(Timestamp(1_800_000_000_000)));
+    let groups = LostAnswers(MemoryGroups::new(1, Arc::clone(&clock)));
+    let server = TestServer::over(Arc::new(groups), clock);
+    server.import_and_publish(BASE, json!({})).await;
+    assert_eq!(server.ok("POST", "/processes/p/retire", "").await["retired"], false, "the colleague restored it");
+    let record = server.ok("GET", "/record", "").await;
+    let changes: Vec<_> = record["items"].as_array().unwrap().iter().map(|row| &row["what"]).collect();
+    assert_eq!(changes, ["restored", "retired", "published", "imported"], "{record}");
+}
+
+/// Sends a change with an idempotency key.
+async fn send(server: &TestServer, who: TestCaller, path: &str, key: &str, body: &str) -> (StatusCode, Value) {
+    let request = Request::builder().method("POST").uri(format!("/admin/v1{path}")).header("host", "localhost:8081");
+    let request = request.header("authorization", format!("Bearer {}", server.token(who)));
+    let request = request.header("idempotency-key", key).body(Body::from(body.to_owned())).unwrap();
+    let response = server.router.clone().oneshot(request).await.unwrap();
+    let status = response.status();
+    let body = response.into_body().collect().await.unwrap().to_bytes();
+    (status, serde_json::from_slice(&body).unwrap())
+}
+
+async fn change(server: &TestServer, who: TestCaller, path: &str, key: &str) -> StatusCode {
+    send(server, who, path, key, r#"{"add":2}"#).await.0
+}
+
+/// An operator gets no answer and sends the request again. Meanwhile, a colleague has restored the process.
+#[tokio::test]
+async fn a_request_with_the_same_key_takes_effect_once() {
+    let server = TestServer::new();
+    server.import_and_publish(BASE, json!({})).await;
+    let retired = async || server.ok("GET", "/processes/p", "").await["retired"].clone();
+    for (key, is_retired) in [("\"one\"", true), ("\"one\"", false), ("one", false), ("two", true)] {
+        assert_eq!(change(&server, TestCaller::Operator, "/processes/p/retire", key).await, StatusCode::OK);
+        assert_eq!(retired().await, is_retired, "{key}");
+        server.ok("POST", "/processes/p/restore", "").await;
+    }
+    // The key belongs to one caller and one request.
+    let shards = async || server.ok("GET", "/record", "").await["items"][0]["shards"].clone();
+    for _ in 0..2 {
+        assert_eq!(change(&server, TestCaller::Operator, "/cluster/shards", "one").await, StatusCode::OK);
+        assert_eq!(shards().await, 4, "another request takes effect, and its repetition does not");
+    }
+    let other = TestCaller::OtherOperator;
+    for (path, body) in [("/drafts", BASE), ("/processes/p/publish", "{}")] {
+        assert_eq!(server.call(other, "POST", path, body).await.0, StatusCode::OK);
+    }
+    assert_eq!(change(&server, other, "/processes/p/retire", "one").await, StatusCode::OK);
+    assert_eq!(server.call(other, "GET", "/processes/p", "").await.1["retired"], true, "another caller");
+    for key in ["", "\"\"", &"x".repeat(300)] {
+        let status = change(&server, TestCaller::Operator, "/processes/p/retire", key).await;
+        assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY, "{key}");
+    }
+}
+
+/// An operator gets no answer and sends the request again. Meanwhile, a colleague has imported another draft.
+#[tokio::test]
+async fn a_repeated_publish_gets_its_version() {
+    let server = TestServer::new();
+    let (path, draft) = ("/processes/p/publish", server.import(BASE).await);
+    let request = json!({ "hash": draft["hash"] }).to_string();
+    let first = send(&server, TestCaller::Operator, path, "one", &request).await;
+    assert_eq!((first.0, &first.1["version"]["version"]), (StatusCode::OK, &json!(1)), "{}", first.1);
+    let other = server.import(&with_role("Other.")).await;
+    assert_eq!(send(&server, TestCaller::Operator, path, "one", &request).await, first);
+
+    let request = json!({ "hash": other["hash"], "roles": { "lead": "g_1" } }).to_string();
+    let (status, refused) = send(&server, TestCaller::Operator, path, "one", &request).await;
+    assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY, "{refused}");
+    assert!(refused["error"]["message"].as_str().unwrap().contains("Choose a new key"), "{refused}");
+    assert_eq!(send(&server, TestCaller::Operator, path, "two", &request).await.1["version"]["version"], 2);
+}

@@ -1,0 +1,217 @@
+//! OAuth 2.1 resource server: verifies a bearer token and maps it to exactly one caller (AUTH-401).
+
+pub mod config;
+pub mod dev;
+pub mod explain;
+mod introspection;
+mod issuer;
+mod key_source;
+mod keys;
+mod provider;
+mod rules;
+mod seen_groups;
+pub mod sign_in;
+#[cfg(test)]
+pub(crate) mod tests;
+mod token_cache;
+mod validate;
+mod validity;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use prometheus_client::collector::Collector;
+use quorate_model::settings::{ConfigError, Errors};
+use quorate_proto::Caller;
+use serde_json::Value;
+
+use config::AuthConfig;
+use issuer::{Issuer, Refusal};
+use provider::ProviderMetrics;
+use seen_groups::SeenGroups;
+use token_cache::TokenCache;
+
+const TOKEN_BYTES_MAX: usize = 16 * 1024;
+/// Each token is checked again after this time, so that a revoked key or token stops working soon.
+const ACCEPTED_TTL: Duration = Duration::from_mins(1);
+/// For tokens that an issuer was asked about. Otherwise each repeated call would ask it again.
+const REFUSED_TTL: Duration = Duration::from_secs(10);
+
+/// Why a caller is refused. The caller sees this text; details are in the log.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AuthError {
+    /// 401. The token is malformed, expired, for another audience, or not signed by a trusted issuer.
+    #[error("the access token is not valid: {0}")]
+    Invalid(&'static str),
+    /// 403. The token is valid, but the identity rules do not accept it.
+    #[error("the access token is valid, but this server grants no access to its owner")]
+    NoIdentity,
+    /// 503. The issuer does not answer.
+    #[error("the server cannot check the access token, because the token issuer does not answer; try again later")]
+    Unavailable,
+}
+
+impl AuthError {
+    /// For metrics.
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::Invalid(reason) => reason,
+            Self::NoIdentity => "no identity",
+            Self::Unavailable => "issuer unavailable",
+        }
+    }
+}
+
+pub struct Authenticator {
+    issuers: Vec<Issuer>,
+    leeway_s: u64,
+    accepted: TokenCache<Caller>,
+    /// Only tokens that an issuer was asked about.
+    refused: TokenCache<AuthError>,
+    seen_groups: Arc<SeenGroups>,
+    metrics: ProviderMetrics,
+}
+
+impl Authenticator {
+    /// Reads the files that the settings name. Returns every error of the settings.
+    pub fn new(config: &AuthConfig) -> Result<Self, Vec<ConfigError>> {
+        Self::build(config, &[], Arc::default(), ProviderMetrics::default())
+    }
+
+    /// Applies new settings. Keeps fetched keys, but no decision about a token.
+    pub fn with_config(&self, config: &AuthConfig) -> Result<Self, Vec<ConfigError>> {
+        Self::build(config, &self.issuers, Arc::clone(&self.seen_groups), self.metrics.clone())
+    }
+
+    fn build(
+        config: &AuthConfig,
+        previous: &[Issuer],
+        seen_groups: Arc<SeenGroups>,
+        metrics: ProviderMetrics,
+    ) -> Result<Self, Vec<ConfigError>> {
+        let mut errors = Errors::default();
+        config.validate(&environment(), &mut errors);
+        let mut issuers = Vec::new();
+        for (index, issuer) in config.issuers.iter().enumerate() {
+            match Issuer::new(issuer, previous, &metrics) {
+                Ok(issuer) => issuers.push(issuer),
+                Err(error) => errors.add(format!("auth.issuers[{index}]"), error),
+            }
+        }
+        let errors = errors.into_vec();
+        if !errors.is_empty() {
+            return Err(errors);
+        }
+        let (accepted, refused) = (TokenCache::new(ACCEPTED_TTL), TokenCache::new(REFUSED_TTL));
+        Ok(Self { issuers, leeway_s: config.leeway_s, accepted, refused, seen_groups, metrics })
+    }
+
+    /// `token` is the bearer token without the word `Bearer`.
+    pub async fn authenticate(&self, token: &str) -> Result<Caller, AuthError> {
+        if let Some(outcome) = self.cached(token) {
+            return outcome;
+        }
+        self.decide(token).await.map_err(|Refusal { error, detail }| {
+            match error {
+                AuthError::Invalid(_) => tracing::debug!(detail, "refused a token"),
+                AuthError::NoIdentity => tracing::warn!(detail, "refused a valid token"),
+                AuthError::Unavailable => tracing::error!(detail, "cannot check tokens"),
+            }
+            error
+        })
+    }
+
+    /// Whether a member of the group has signed in at this node since it started.
+    pub fn has_seen(&self, org: &str, group: &str) -> bool {
+        self.seen_groups.contains(org, group)
+    }
+
+    /// The issuers where clients can get a token (RFC 9728 `authorization_servers`).
+    pub fn authorization_servers(&self) -> Vec<&str> {
+        let names = self.issuers.iter().map(|issuer| issuer.config.issuer.as_str());
+        names.filter(|name| name.starts_with("https://") || name.starts_with("http://")).collect()
+    }
+
+    pub fn metrics(&self) -> Box<dyn Collector> {
+        Box::new(self.metrics.clone())
+    }
+
+    fn cached(&self, token: &str) -> Option<Result<Caller, AuthError>> {
+        let now = now();
+        self.accepted.get(token, now).map(Ok).or_else(|| self.refused.get(token, now).map(Err))
+    }
+
+    async fn decide(&self, token: &str) -> Result<Caller, Refusal> {
+        let issuer = self.issuer(token)?;
+        let permit = issuer.permit().await?;
+        // Another call may have asked about the same token while this one waited.
+        if permit.is_some()
+            && let Some(outcome) = self.cached(token)
+        {
+            return outcome.map_err(|error| Refusal { error, detail: "refused before".to_owned() });
+        }
+        let outcome = self.caller(issuer, token).await;
+        match &outcome {
+            Ok((caller, expires)) => {
+                self.accepted.insert(token, caller.clone(), now(), *expires);
+                self.seen_groups.record(caller);
+            }
+            Err(refusal) if permit.is_some() && refusal.error != AuthError::Unavailable => {
+                self.refused.insert(token, refusal.error.clone(), now(), Duration::MAX);
+            }
+            Err(_) => {}
+        }
+        outcome.map(|(caller, _)| caller)
+    }
+
+    /// Also returns when the token expires.
+    async fn caller(&self, issuer: &Issuer, token: &str) -> Result<(Caller, Duration), Refusal> {
+        let claims = issuer.claims(token).await?;
+        let name = &issuer.config.issuer;
+        if let Some(fault) = validity::faults(&issuer.config, &claims, now(), self.leeway_s).first() {
+            return Err(Refusal::invalid(fault, format!("a token of {name}: {fault}")));
+        }
+        let caller = rules::caller(&issuer.config, &claims).map_err(|error| {
+            let subject = claims.get("sub").unwrap_or(&Value::Null);
+            Refusal { error: AuthError::NoIdentity, detail: format!("a token of {name} for {subject}: {error}") }
+        })?;
+        Ok((caller, validity::expires(&claims, self.leeway_s)))
+    }
+
+    /// The issuer of a token. Its claims are not verified yet: they only select the issuer.
+    fn issuer(&self, token: &str) -> Result<&Issuer, Refusal> {
+        if token.len() > TOKEN_BYTES_MAX {
+            return Err(Refusal::invalid("too long", format!("the token is longer than {TOKEN_BYTES_MAX} bytes")));
+        }
+        let Some(claims) = unverified_claims(token) else {
+            // An opaque token does not name its issuer, so at most one issuer can have opaque tokens.
+            let opaque = self.issuers.iter().find(|issuer| issuer.config.introspection.is_some());
+            let detail = "it is not a JSON Web Token, and no issuer in the settings has introspection";
+            return opaque
+                .filter(|_| !token.is_empty())
+                .ok_or_else(|| Refusal::invalid("malformed", detail.to_owned()));
+        };
+        let named = claims.get("iss").unwrap_or(&Value::Null);
+        self.issuers.iter().find(|issuer| *named == issuer.config.issuer).ok_or_else(|| {
+            let known: Vec<&str> = self.issuers.iter().map(|issuer| issuer.config.issuer.as_str()).collect();
+            let detail = format!("its issuer (iss) is {named}, but the settings have only {known:?}");
+            Refusal::invalid("unknown issuer", detail)
+        })
+    }
+}
+
+/// The claims of a JSON Web Token. `None` for an opaque token.
+fn unverified_claims(token: &str) -> Option<Value> {
+    jsonwebtoken::dangerous::insecure_decode_claims(token).ok().filter(Value::is_object)
+}
+
+fn now() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+fn environment() -> BTreeMap<String, String> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect()
+}

@@ -1,0 +1,106 @@
+//! Authenticates requests by bearer token (AUTH-401), and tells clients where to get one (RFC 9728).
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::HttpBody as _;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{self, HeaderMap, HeaderValue};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use quorate_env::live::Live;
+use serde_json::{Value, json};
+
+use super::observe::Metrics;
+use super::rate_limit::RateLimit;
+use crate::auth::{AuthError, Authenticator};
+
+/// Bodies without a `Content-Length` count as this many bytes.
+pub const UNKNOWN_LENGTH: u64 = 1 << 20;
+
+pub struct BearerAuth {
+    pub authenticator: Live<Authenticator>,
+    pub metrics: Arc<Metrics>,
+    pub rate_limit: Arc<RateLimit>,
+    /// Base address of the public listener, without a slash at the end.
+    pub public_url: String,
+}
+
+impl BearerAuth {
+    /// The metadata of this resource (RFC 9728 §3.2).
+    pub fn metadata(&self) -> Json<Value> {
+        let mut metadata = json!({
+            "resource": format!("{}/mcp", self.public_url),
+            "resource_name": "Quorate",
+            "bearer_methods_supported": ["header"],
+        });
+        let authenticator = self.authenticator.get();
+        let servers = authenticator.authorization_servers();
+        if !servers.is_empty() {
+            metadata["authorization_servers"] = json!(servers);
+        }
+        Json(metadata)
+    }
+
+    /// `None` means that the request has no token.
+    fn refuse(&self, auth_error: Option<&AuthError>) -> Response {
+        let (status, error) = match auth_error {
+            None => (StatusCode::UNAUTHORIZED, "access_denied"),
+            Some(AuthError::Invalid(_)) => (StatusCode::UNAUTHORIZED, "invalid_token"),
+            Some(AuthError::NoIdentity) => (StatusCode::FORBIDDEN, "access_denied"),
+            Some(AuthError::Unavailable) => (StatusCode::SERVICE_UNAVAILABLE, "access_denied"),
+        };
+        self.metrics.count_auth_refusal(auth_error.map_or("no token", AuthError::reason));
+        let text = auth_error.map_or_else(|| "an access token is required".to_owned(), ToString::to_string);
+        let body = json!({ "error": error, "error_description": text });
+        let mut response = (status, Json(body)).into_response();
+        if status == StatusCode::UNAUTHORIZED {
+            let metadata_url = format!("{}/.well-known/oauth-protected-resource/mcp", self.public_url);
+            let mut challenge = format!("Bearer resource_metadata=\"{metadata_url}\"");
+            if auth_error.is_some() {
+                challenge = format!("{challenge}, error=\"{error}\", error_description=\"{text}\"");
+            }
+            // Fails only if the configured address does not fit a header. The status is enough then.
+            if let Ok(challenge) = HeaderValue::from_str(&challenge) {
+                response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
+            }
+        }
+        if status == StatusCode::SERVICE_UNAVAILABLE {
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("5"));
+        }
+        response
+    }
+}
+
+/// Refuses a request without a valid token. Adds the `Arc<Caller>` to the extensions of all others.
+pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, next: Next) -> Response {
+    let Some(token) = token(request.headers()) else { return auth.refuse(None) };
+    let address = request.extensions().get::<ConnectInfo<IpAddr>>().map(|info| info.0);
+    match auth.authenticator.get().authenticate(token).await {
+        Ok(mut caller) => {
+            let bytes = request.body().size_hint().upper().unwrap_or(UNKNOWN_LENGTH);
+            if let Err(exceeded) = auth.rate_limit.wait((&caller.org, &caller.id), bytes).await {
+                auth.metrics.count_limit_refusal(exceeded.name());
+                return StatusCode::TOO_MANY_REQUESTS.into_response();
+            }
+            caller.client.address = address.map(|address| address.to_string());
+            request.extensions_mut().insert(Arc::new(caller));
+            next.run(request).await
+        }
+        Err(error) => {
+            // Only now, since valid callers can have the same address, that of a proxy.
+            auth.rate_limit.wait_for_address(address).await;
+            auth.refuse(Some(&error))
+        }
+    }
+}
+
+/// Two `Authorization` headers count as none, since a proxy may have checked the other one.
+fn token(headers: &HeaderMap) -> Option<&str> {
+    let mut values = headers.get_all(header::AUTHORIZATION).iter();
+    let (Some(value), None) = (values.next(), values.next()) else { return None };
+    let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}

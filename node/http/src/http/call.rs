@@ -1,0 +1,115 @@
+//! Runs tool calls and writes their responses.
+//!
+//! They do not go through the SDK's service loop, which takes about a tenth of the processor time of a write.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::Json;
+use axum::body::{Body, Bytes};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use quorate_proto::Caller;
+use quorate_service::api::Tool;
+use quorate_service::api::envelope::{Envelope, refused, retry};
+use rmcp::model::{ErrorData, JsonRpcError};
+use tracing::Instrument as _;
+
+use super::accept::Call;
+use super::mcp::Mcp;
+use super::memory_budget::MemoryPermit;
+use super::observe::{HttpRequestId, ToolOutcome};
+use super::tools::Tools;
+use super::{json_rpc, transfer};
+
+pub enum Arguments {
+    /// As they were sent, with the memory reserved for the body.
+    Complete(Bytes, MemoryPermit),
+    TooLarge,
+}
+
+impl<T: Tools, H> Mcp<T, H> {
+    /// `start` is when the request arrived.
+    pub async fn answer(
+        &self,
+        call: Call,
+        arguments: Arguments,
+        caller: Arc<Caller>,
+        request: &HttpRequestId,
+        start: Instant,
+    ) -> Response {
+        let tool = call.tool;
+        let envelope = match arguments {
+            Arguments::TooLarge => Some(self.tools.too_large(tool)),
+            Arguments::Complete(arguments, body_permit) => match self.reserve(&caller, &arguments).await {
+                Ok([running, memory]) => {
+                    self.run(tool, Arc::clone(&caller), arguments, [body_permit, running, memory]).await
+                }
+                Err(why) => Some(refused(&retry(why))),
+            },
+        };
+        let (mut response, outcome) = if let Some(envelope) = envelope {
+            let (body, outcome) = self.body(&call, &envelope, &caller);
+            (([(header::CONTENT_TYPE, "application/json")], body).into_response(), outcome)
+        } else {
+            let error = ErrorData::internal_error(format!("internal error; request {}", request.0), None);
+            let error = Json(JsonRpcError::new(Some(call.id), error));
+            ((StatusCode::INTERNAL_SERVER_ERROR, error).into_response(), "internal")
+        };
+        self.metrics.count_tool_call(tool.name, outcome, start.elapsed());
+        response.extensions_mut().insert(ToolOutcome { tool: tool.name, outcome });
+        response
+    }
+
+    /// Waits until the caller may run this call. Returns why not if that takes too long.
+    async fn reserve(&self, caller: &Caller, arguments: &[u8]) -> Result<[MemoryPermit; 2], &'static str> {
+        let memory = &self.bodies.memory;
+        let running = memory.start_call(caller).await.map_err(|_| {
+            self.metrics.count_limit_refusal("running_calls");
+            "too many calls of your organization are running"
+        })?;
+        let reserved = memory.reserve_call(caller, arguments).await;
+        Ok([running, reserved.map_err(|_| "this node has no free memory for requests")?])
+    }
+
+    /// The body of a response, and the outcome of the call.
+    fn body(&self, call: &Call, envelope: &Envelope, caller: &Caller) -> (Body, &'static str) {
+        let text = |envelope: &Envelope| {
+            json_rpc::tool_result(call.id.clone(), call.has_result_type, &envelope.text).into_bytes()
+        };
+        if let Some(body) = transfer::text(text(envelope), &self.bodies, caller) {
+            return (body, envelope.code());
+        }
+        let refused = refused(&retry("your client has not read its earlier large responses yet"));
+        (text(&refused).into(), refused.code())
+    }
+
+    /// Runs a call in its own task: it continues when the client disconnects or the time limit has passed, so that no write
+    /// stops half-way. Returns `None` if the task panicked.
+    async fn run(
+        &self,
+        tool: &'static Tool,
+        caller: Arc<Caller>,
+        arguments: Bytes,
+        permits: [MemoryPermit; 3],
+    ) -> Option<Envelope> {
+        let tools = Arc::clone(&self.tools);
+        let call = async move {
+            let envelope = tools.call(&caller, tool.name, arguments).await;
+            drop(permits);
+            envelope
+        };
+        let call = self.tracker.spawn(call.in_current_span());
+        match tokio::time::timeout(tool.time_limit, call).await {
+            Ok(Ok(envelope)) => envelope,
+            Ok(Err(error)) => {
+                tracing::error!(tool = tool.name, %error, "a tool call panicked");
+                None
+            }
+            Err(_) => {
+                tracing::warn!(tool = tool.name, "a tool call exceeded its time limit and continues");
+                Some(refused(&retry(&format!("it took longer than {} s", tool.time_limit.as_secs()))))
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! `/livez`, `/readyz` and `/metrics` of the administration listener.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use axum::routing::get;
+use quorate_raft::raft::Problems;
+
+use super::observe::Metrics;
+
+pub use quorate_service::node::Readiness;
+
+/// `/readyz` answers 503 while clients should call other nodes. Its body has one line for each problem.
+pub fn health(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
+    let ready = move || {
+        let problems = readiness();
+        async move {
+            let Problems { mut blocking, warnings } = problems.await;
+            let status = if blocking.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+            if blocking.is_empty() {
+                blocking.push("ready".to_owned());
+            }
+            blocking.extend(warnings);
+            (status, blocking.join("\n") + "\n").into_response()
+        }
+    };
+    Router::new()
+        .route("/livez", get(async || "alive\n"))
+        .route("/readyz", get(ready))
+        .route("/metrics", get(move || std::future::ready(metrics.scrape())))
+}

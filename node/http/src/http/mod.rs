@@ -1,0 +1,105 @@
+//! Serves MCP, files, metadata and metrics over HTTP.
+
+mod accept;
+mod argument_filter;
+pub mod bearer;
+pub mod body;
+mod call;
+
+pub mod files;
+pub mod guard;
+mod handler;
+pub mod health;
+mod json_rpc;
+mod listen;
+mod mcp;
+mod memory_budget;
+pub mod observe;
+pub mod rate_limit;
+pub mod serve;
+#[cfg(test)]
+mod tests;
+pub mod tools;
+pub mod transfer;
+
+pub use quorate_adapters::{connections, http_client as client};
+pub use quorate_env::limit_metrics;
+
+use std::sync::Arc;
+
+use axum::middleware::from_fn_with_state;
+use axum::routing::{any, get};
+use axum::{Extension, Router};
+use quorate_env::live::Live;
+use rmcp::ServerHandler;
+use tokio_util::task::TaskTracker;
+
+use crate::auth::Authenticator;
+
+use bearer::BearerAuth;
+use body::BodyReader;
+use files::Files;
+use guard::Guard;
+use handler::Handler;
+use mcp::Mcp;
+use observe::Metrics;
+use rate_limit::RateLimit;
+use serve::ConnectionLimits;
+use tools::Tools;
+
+/// Size of a request with an upload beside the uploaded bytes.
+const BODY_OVERHEAD_BYTES: u64 = 1 << 20;
+
+/// Parts of the public listener.
+pub struct Public<T> {
+    pub tools: Arc<T>,
+    pub authenticator: Live<Authenticator>,
+    /// Base address of this listener, without a slash at the end. It is never taken from a request.
+    pub public_url: String,
+    pub guard: Live<Guard>,
+    /// Largest upload in decoded bytes (UPLOAD-LIMIT). It is sent in base64.
+    pub upload_bytes_max: u64,
+    /// The same as those of [`serve::serve`].
+    pub limits: ConnectionLimits,
+    pub rate_limit: Arc<RateLimit>,
+    /// The pages for people (`quorate-web`).
+    pub pages: Router,
+    pub metrics: Arc<Metrics>,
+    /// Tracks running calls. [`serve::serve`] must get the same tracker.
+    pub tracker: TaskTracker,
+}
+
+/// The public routes: `/mcp`, `/files/{id}`, the metadata of RFC 9728, and the pages.
+pub fn public<T: Tools>(public: Public<T>) -> Router {
+    let handler = Handler::new(Arc::clone(&public.tools));
+    public_with(public, handler)
+}
+
+/// The same with another handler for all messages but tool calls.
+fn public_with<T: Tools, H: ServerHandler + Clone + Sync>(public: Public<T>, handler: H) -> Router {
+    let Public { tools, authenticator, public_url, guard, rate_limit, pages, metrics, tracker, .. } = public;
+    let (upload_bytes_max, stall_timeout) = (public.upload_bytes_max, public.limits.stall_timeout);
+    let body_bytes_max = (upload_bytes_max.saturating_mul(4) / 3).saturating_add(BODY_OVERHEAD_BYTES);
+    let bytes_max = usize::try_from(body_bytes_max).unwrap_or(usize::MAX);
+    let bodies = Arc::new(BodyReader::new(bytes_max, stall_timeout));
+    metrics.limits.add(bodies.memory.usage());
+    let pages = pages.layer(Extension(Arc::clone(&bodies)));
+    let mcp = Mcp::new(Arc::clone(&tools), handler, Arc::clone(&metrics), tracker, bodies);
+    let auth = BearerAuth { authenticator, metrics: Arc::clone(&metrics), rate_limit, public_url };
+    let auth = Arc::new(auth);
+
+    let mcp = Router::new()
+        .route("/mcp", any(mcp::handle::<T, H>))
+        .with_state(mcp)
+        .route_layer(from_fn_with_state(Arc::clone(&auth), bearer::check));
+    let metadata = get(move || std::future::ready(auth.metadata()));
+    Router::new()
+        .route("/files/{id}", get(files::get::<T>))
+        .with_state(Arc::new(Files { tools, stall_timeout }))
+        .route("/.well-known/oauth-protected-resource", metadata.clone())
+        .route("/.well-known/oauth-protected-resource/mcp", metadata)
+        .merge(mcp)
+        .merge(pages)
+        .layer(from_fn_with_state(guard, guard::check))
+        .layer(from_fn_with_state(metrics, observe::observe))
+}

@@ -1,0 +1,237 @@
+//! Metrics, request ids, and log lines of requests.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{self, HeaderName, HeaderValue};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::registry::{Registry, Unit};
+use quorate_adapters::telemetry::TRACE_PARENT;
+use quorate_env::metrics::MetricsRegistry;
+use quorate_env::trace::continue_trace;
+use tracing::field::Empty;
+use tracing::{Instrument, Span};
+
+use super::limit_metrics::LimitMetrics;
+
+static REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+const REQUEST_ID_BYTES_MAX: usize = 128;
+/// For responses that state no other time.
+const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
+const SLOW: Duration = Duration::from_secs(1);
+const BUCKETS_SECONDS: [f64; 13] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+
+/// The names of all metrics start with this, except those of the process, which have the usual names.
+const PREFIX: &str = "quorate";
+
+/// The metrics of this node.
+pub struct Metrics {
+    registry: Mutex<Registry>,
+    /// By tool and outcome.
+    calls: Family<Labels<2>, Counter>,
+    /// By tool.
+    durations: Family<Labels<1>, Histogram, fn() -> Histogram>,
+    requests: Family<RequestLabels, Counter>,
+    /// By reason.
+    refusals: Family<Labels<1>, Counter>,
+    /// By limit.
+    limit_refusals: Family<Labels<1>, Counter>,
+    /// Open connections.
+    pub connections: Gauge,
+    /// See [`super::connections`].
+    pub evicted_connections: Counter,
+    pub limits: LimitMetrics,
+}
+
+/// Names and values of labels.
+type Labels<const N: usize> = [(&'static str, &'static str); N];
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RequestLabels {
+    route: String,
+    status: u16,
+}
+
+impl Default for Metrics {
+    fn default() -> Self {
+        let mut root = Registry::default();
+        let registry = root.sub_registry_with_prefix(PREFIX);
+        let calls = Family::default();
+        let durations = Family::new_with_constructor((|| Histogram::new(BUCKETS_SECONDS)) as fn() -> Histogram);
+        let (requests, refusals, connections) = (Family::default(), Family::default(), Gauge::default());
+        registry.register("tool_calls", "Tool calls by tool and outcome (ok, an error code, internal)", calls.clone());
+        let help = "Time from a tool call's arrival to its answer";
+        registry.register_with_unit("tool_call_duration", help, Unit::Seconds, durations.clone());
+        registry.register("http_requests", "HTTP requests by route and status", requests.clone());
+        registry.register("auth_refusals", "Requests refused by authentication, by reason", refusals.clone());
+        registry.register("http_connections", "Open HTTP connections", connections.clone());
+        let limit_refusals: Family<Labels<1>, Counter> = Family::default();
+        // Alerts need the value 0, too.
+        for limit in ["open_runs", "stored_bytes", "caller_rate", "organization_rate", "running_calls"] {
+            drop(limit_refusals.get_or_create(&[("limit", limit)]));
+        }
+        let help = "Requests refused because a caller or organization has reached a limit, by limit";
+        registry.register("limit_refusals", help, limit_refusals.clone());
+        let evicted_connections = Counter::default();
+        let help = "HTTP connections closed or refused because their client had too many";
+        registry.register("http_connections_evicted", help, evicted_connections.clone());
+        let limits = LimitMetrics::default();
+        registry.register_collector(Box::new(limits.clone()));
+        Self {
+            registry: Mutex::new(root),
+            calls,
+            durations,
+            requests,
+            refusals,
+            limit_refusals,
+            connections,
+            evicted_connections,
+            limits,
+        }
+    }
+}
+
+impl Metrics {
+    /// Adds metrics that are collected at each scrape, such as those of the Raft groups.
+    pub fn register(&self, collector: Box<dyn Collector>) {
+        self.register_with_prefix(PREFIX, collector);
+    }
+
+    pub fn register_with_prefix(&self, prefix: &str, collector: Box<dyn Collector>) {
+        let mut registry = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        registry.sub_registry_with_prefix(prefix).register_collector(collector);
+    }
+
+    /// `outcome` is `ok`, an error code, or `internal`. Names are static, so that callers cannot add time series.
+    pub fn count_tool_call(&self, tool: &'static str, outcome: &'static str, duration: Duration) {
+        self.calls.get_or_create(&[("tool", tool), ("outcome", outcome)]).inc();
+        self.durations.get_or_create(&[("tool", tool)]).observe(duration.as_secs_f64());
+    }
+
+    pub fn count_auth_refusal(&self, reason: &'static str) {
+        self.refusals.get_or_create(&[("reason", reason)]).inc();
+    }
+
+    pub fn count_limit_refusal(&self, limit: &'static str) {
+        self.limit_refusals.get_or_create(&[("limit", limit)]).inc();
+    }
+
+    /// The response to `GET /metrics`, in `OpenMetrics` text.
+    pub fn scrape(&self) -> Response {
+        let mut text = String::new();
+        let registry = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        // Only a collector can fail here.
+        if let Err(error) = prometheus_client::encoding::text::encode(&mut text, &registry) {
+            tracing::error!(%error, "cannot write metrics");
+        }
+        let content_type = HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
+        ([(header::CONTENT_TYPE, content_type)], text).into_response()
+    }
+}
+
+impl MetricsRegistry for Metrics {
+    fn register(&self, collector: Box<dyn Collector>) {
+        Self::register(self, collector);
+    }
+
+    fn limits(&self) -> &LimitMetrics {
+        &self.limits
+    }
+
+    fn count_limit_refusal(&self, limit: &'static str) {
+        Self::count_limit_refusal(self, limit);
+    }
+}
+
+/// The id of an HTTP request, in its extensions, its log lines and `X-Request-Id`.
+#[derive(Clone, Debug)]
+pub struct HttpRequestId(pub Arc<str>);
+
+/// Tells the log about a tool call. In the extensions of the response.
+#[derive(Clone, Copy, Debug)]
+pub struct ToolOutcome {
+    pub tool: &'static str,
+    /// `ok`, an error code, or `internal`.
+    pub outcome: &'static str,
+}
+
+/// Probes and scrapers call these all the time.
+const NOT_TRACED: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+
+/// The span of a request in its trace. It continues that of the client, if it has one.
+fn trace_span(request: &Request, route: &str) -> Span {
+    if NOT_TRACED.contains(&route) {
+        return Span::none();
+    }
+    let (method, name) = (request.method(), format!("{} {route}", request.method()));
+    let span = tracing::trace_span!(
+        "request", otel.kind = "server", otel.name = name, http.request.method = %method, http.route = route,
+        http.response.status_code = Empty, tool = Empty, outcome = Empty
+    );
+    if let Some(trace_parent) = request.headers().get(TRACE_PARENT).and_then(|header| header.to_str().ok()) {
+        continue_trace(&span, trace_parent);
+    }
+    span
+}
+
+/// Gives each request an id and a span, counts it, and logs it: failures as warnings, slow requests as info. Tells clients that have
+/// to try again when to do so.
+pub async fn observe(State(metrics): State<Arc<Metrics>>, mut request: Request, next: Next) -> Response {
+    let start = Instant::now();
+    let id = request_id(&request);
+    request.extensions_mut().insert(HttpRequestId(Arc::clone(&id)));
+    let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
+    let span = tracing::info_span!("request", id = &*id, method = %request.method(), route);
+    let trace_span = trace_span(&request, &route);
+    async move {
+        let mut response = next.run(request).instrument(trace_span.clone()).await;
+        log_response(&response, start.elapsed());
+        trace_span.record("http.response.status_code", response.status().as_u16());
+        if let Some(call) = response.extensions().get::<ToolOutcome>() {
+            trace_span.record("tool", call.tool).record("outcome", call.outcome);
+        }
+        metrics.requests.get_or_create(&RequestLabels { route, status: response.status().as_u16() }).inc();
+        if matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
+            response.headers_mut().entry(header::RETRY_AFTER).or_insert(RETRY_AFTER_S);
+        }
+        if let Ok(id) = HeaderValue::from_str(&id) {
+            response.headers_mut().insert(REQUEST_ID.clone(), id);
+        }
+        response
+    }
+    .instrument(span)
+    .await
+}
+
+fn log_response(response: &Response, duration: Duration) {
+    let (status, took_ms) = (response.status().as_u16(), duration.as_secs_f64() * 1e3);
+    let call = response.extensions().get::<ToolOutcome>();
+    let (tool, outcome) = (call.map(|call| call.tool), call.map(|call| call.outcome));
+    if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
+        tracing::warn!(status, tool, outcome, took_ms, "request failed");
+    } else if duration > SLOW {
+        tracing::info!(status, tool, outcome, took_ms, "slow request");
+    } else {
+        tracing::debug!(status, tool, outcome, took_ms, "request");
+    }
+}
+
+/// The client's own id if it is short and plain, else a new one.
+fn request_id(request: &Request) -> Arc<str> {
+    let is_plain = |id: &&str| {
+        !id.is_empty()
+            && id.len() <= REQUEST_ID_BYTES_MAX
+            && id.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.:".contains(&b))
+    };
+    let sent = request.headers().get(&REQUEST_ID).and_then(|id| id.to_str().ok()).filter(is_plain);
+    sent.map_or_else(|| uuid::Uuid::new_v4().to_string().into(), Into::into)
+}

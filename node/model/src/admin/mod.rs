@@ -1,0 +1,373 @@
+//! Request and response bodies of the administration API, shared with the command line.
+//!
+//! Doc comments here are the descriptions in the `OpenAPI` document.
+
+mod audit;
+mod backup;
+mod cluster;
+mod keys;
+mod queries;
+mod runs;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+pub use audit::*;
+pub use backup::*;
+pub use cluster::*;
+pub use keys::*;
+pub use queries::read_time;
+pub use runs::*;
+
+/// An error response.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ErrorBody {
+    pub error: ErrorDetails,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ErrorDetails {
+    /// `invalid`, `conflict`, `forbidden`, `not_found`, `retry` or `internal`.
+    pub code: String,
+    /// The error and how to fix it.
+    pub message: String,
+    /// All issues of the request or file, each with its location.
+    #[serde(default)]
+    pub issues: Vec<String>,
+}
+
+/// The error response for a missing or invalid token, or one without access to this server.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct TokenErrorBody {
+    /// `invalid_token` or `access_denied`.
+    pub error: String,
+    pub error_description: String,
+}
+
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct ImportQuery {
+    /// Name of the file's folder. It must be the name of the process. Omit it for a file without a folder.
+    pub folder: Option<String>,
+}
+
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct PageQuery {
+    /// The `next` value of the previous page.
+    pub after: Option<String>,
+    /// Maximum number of items: 1 to 100, 50 by default.
+    pub limit: Option<usize>,
+}
+
+/// An imported process that is not published yet.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Draft {
+    /// Name of the process.
+    pub process: String,
+    pub description: String,
+    /// The content hash that the published version will have.
+    pub hash: String,
+    /// The roles that need a group, with their groups in the latest version.
+    pub roles: Vec<RoleToBind>,
+    /// External systems that the process requires (`requires.systems`).
+    pub systems: Vec<String>,
+    /// Profiles that the process requires.
+    pub profiles: Vec<String>,
+    /// Requirements that this server does not support. The draft can be published only if there are none.
+    pub not_offered: Vec<String>,
+    /// Possible mistakes that do not prevent publishing.
+    pub warnings: Vec<String>,
+    /// Number of the latest published version, if there is one.
+    pub latest_version: Option<u32>,
+    /// Whether the latest version has the same content. Then publishing does not create a new version.
+    pub identical: bool,
+    /// Unified diff from the latest version's file.
+    pub difference: Option<String>,
+    /// Time of the import (RFC 3339).
+    pub imported_at: String,
+    /// The operator who imported it.
+    pub imported_by: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RoleToBind {
+    /// Name of the role.
+    pub role: String,
+    /// The role's group in the latest version, if it has one.
+    pub group: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DraftPage {
+    /// The drafts, sorted by process name.
+    pub items: Vec<Draft>,
+    /// The `after` value for the next page. `null` on the last page.
+    pub next: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PublishRequest {
+    /// Maps roles to groups. Other roles keep their group from the latest version.
+    #[serde(default)]
+    pub roles: BTreeMap<String, String>,
+    /// The group that decides escalations. Default: the organization's group in the settings, or the operators.
+    pub escalations: Option<String>,
+    /// The draft's hash. The request fails if another draft was imported since. Default: the current draft.
+    pub hash: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Published {
+    /// Whether this request created the version. If the latest version has the same content, nothing changes.
+    pub created: bool,
+    /// The published version.
+    pub version: Version,
+    /// Possible mistakes, such as groups without known members.
+    pub warnings: Vec<String>,
+}
+
+/// A published version. Its content never changes, but its roles can be bound to other groups.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Version {
+    /// Name of the process.
+    pub process: String,
+    /// Number of the version, starting at 1.
+    pub version: u32,
+    pub description: String,
+    /// Content hash: SHA-256 in lower-case hex.
+    pub hash: String,
+    /// Maps roles to groups.
+    pub roles: BTreeMap<String, String>,
+    /// The group that decides escalations. `null`: the operators.
+    pub escalations: Option<String>,
+    /// External systems that the process requires.
+    pub systems: Vec<String>,
+    /// Time of publication (RFC 3339).
+    pub published_at: String,
+    /// The operator who published it.
+    pub published_by: String,
+    /// Whether the process is retired.
+    pub retired: bool,
+}
+
+/// A published process.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ProcessItem {
+    /// Name of the process.
+    pub process: String,
+    pub latest_version: u32,
+    /// A retired process cannot be started and is hidden from agents. Its runs continue.
+    pub retired: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ProcessPage {
+    /// The processes, sorted by name.
+    pub items: Vec<ProcessItem>,
+    /// The `after` value for the next page. `null` on the last page.
+    pub next: Option<String>,
+}
+
+/// A process with a page of its versions.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct VersionPage {
+    /// Name of the process.
+    pub process: String,
+    pub latest_version: u32,
+    pub retired: bool,
+    /// The versions, newest first.
+    pub items: Vec<Version>,
+    /// The `after` value for the next page. `null` on the last page.
+    pub next: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MapRequest {
+    /// Maps roles to groups. Other roles keep their group. Existing work items keep theirs too.
+    pub roles: BTreeMap<String, String>,
+}
+
+/// The groups that roles can be bound to.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct GroupList {
+    /// Sorted by name.
+    pub items: Vec<Group>,
+    /// `true`: the settings list all groups, and roles can be bound to no other. `false`: any group can be used.
+    pub complete: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Group {
+    pub name: String,
+    /// Whether a member has signed in at this node since it started.
+    pub seen: bool,
+}
+
+/// A change made by an operator, to a process or to the cluster.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecordItem {
+    /// Time of the change (RFC 3339).
+    pub at: String,
+    /// The operator.
+    pub by: String,
+    /// For processes `imported`, `published`, `mapped`, `retired` or `restored`; for the cluster `drained`, `resumed`, `removed`,
+    /// `shards_added`, `join_token_created`, `key_added` or `key_withdrawn`.
+    pub what: String,
+    /// Name of the process.
+    pub process: Option<String>,
+    /// Number of the node, for `drained`, `resumed` and `removed`.
+    pub node: Option<u64>,
+    /// Number of shards after the change, for `shards_added`.
+    pub shards: Option<u16>,
+    /// Number of the signing key, for `key_added` and `key_withdrawn`.
+    pub key: Option<u32>,
+    /// Number of the version, for `published` and `mapped`.
+    pub version: Option<u32>,
+    /// The content hash, for `imported` and `published`.
+    pub hash: Option<String>,
+    /// Groups of all roles after the change, for `published` and `mapped`.
+    pub roles: Option<BTreeMap<String, String>>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RecordPage {
+    /// The changes, newest first.
+    pub items: Vec<RecordItem>,
+    /// The `after` value for the next page. `null` on the last page.
+    pub next: Option<String>,
+}
+
+/// The limits of an organization, and what it uses of them.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OrganizationLimits {
+    pub organization: String,
+    /// Runs that have not ended, without test runs.
+    pub open_runs: LimitStatus,
+    /// Size of uploaded files and of the journals of runs, which contain the run data.
+    pub stored_bytes: LimitStatus,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct LimitStatus {
+    pub used: u64,
+    /// `null`: no limit.
+    pub limit: Option<u64>,
+}
+
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct AuditQuery {
+    /// The first entries have this time or a later one (RFC 3339).
+    pub since: Option<String>,
+    /// The last entries have this time or an earlier one. Default: now.
+    pub until: Option<String>,
+    /// `next` of the last signature line of an earlier response. Continues after it, and needs `prev`. The response is empty if there
+    /// are no newer entries.
+    pub after: Option<String>,
+    /// SHA-256 hash of that signature line with its line feed, in hex. The new lines continue the chain.
+    pub prev: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AuditKeys {
+    /// Ed25519 public keys as in a PEM file, newest last.
+    pub keys: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HoldRequest {
+    /// The audit log and the run's record show it.
+    pub reason: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct LegalHold {
+    /// Id of the run.
+    pub run: String,
+    /// Whether the run has a legal hold now.
+    pub held: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct RemindRequest {
+    /// Ids of up to 1000 runs.
+    pub runs: Vec<String>,
+    /// Only says whom the request would remind.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Reminders {
+    pub dry_run: bool,
+    /// One for each run, in the order of the request.
+    pub runs: Vec<RunReminder>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RunReminder {
+    pub run: String,
+    /// Ids of the work items whose assignees were reminded, now or within the last day.
+    pub items: Vec<String>,
+    /// Why nobody was reminded of the run, or of some of its items.
+    pub reason: Option<String>,
+}
+
+/// A size as people read it, rounded down.
+pub fn size_text(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
+        Some((shift, unit)) => {
+            let tenths = (u128::from(bytes) * 10) >> shift;
+            format!("{}.{} {unit}", tenths / 10, tenths % 10)
+        }
+        None => format!("{bytes} B"),
+    }
+}
+
+/// How long runs are kept after their end. Their files and request ids are kept as long, and deleted with them.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RetentionTimes {
+    /// In days. `null`: for ever.
+    pub ended_runs_days: Option<u64>,
+    /// The same for single processes.
+    pub processes: BTreeMap<String, Option<u64>>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AdvanceClockRequest {
+    /// A duration: a number and `s`, `m`, `h` or `d`, such as `10m`.
+    pub advance: String,
+    /// `true`: fire all timers that become due. `false`: leave them to the next call, as if timers were late.
+    #[serde(default = "default_settle")]
+    pub settle: bool,
+}
+
+fn default_settle() -> bool {
+    true
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct TestClock {
+    /// The time of the test clock (RFC 3339).
+    pub now: String,
+}

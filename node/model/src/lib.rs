@@ -1,0 +1,4 @@
+//! Types and rules that the server, its pages and its commands share. No I/O.
+
+pub mod admin;
+pub mod settings;

@@ -1,0 +1,193 @@
+//! The interface to the groups of the cluster. Servers use [`RaftGroups`](crate::raft::RaftGroups), and tests use
+//! [`MemoryGroups`](crate::memory::MemoryGroups).
+//!
+//! To write, propose a command. To read a group with a replica on this node, get its state and call a read function of
+//! the state machine. To read other groups, send a [`Query`](quorate_proto::Query) to a node that leads them.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::json::{Value, canonical};
+use agentprocess::time::Timestamp;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_proto::{Code, Command, GroupId, Outcome, Refusal};
+use quorate_statemachine::shard::topics::Topic;
+use quorate_statemachine::store::{Fatal, Read, Row};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+/// The group did not answer in time. A proposed command may still take effect: the client repeats the call with the
+/// same request id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unavailable(pub String);
+
+/// The number of shards in the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shards {
+    /// The number of initial shards. It never changes. Only these shards are home shards of request ids.
+    pub initial: u16,
+    /// Includes shards that were added later.
+    pub total: u16,
+}
+
+impl Shards {
+    pub fn groups(self) -> impl Iterator<Item = GroupId> {
+        (0..self.total).map(GroupId::Shard)
+    }
+}
+
+/// The home shard of a request id. It never changes, so it is one of the initial shards.
+pub fn home_shard(org: &str, request: &str, shards: Shards) -> u16 {
+    remainder(hash(org, request).0, shards.initial)
+}
+
+/// The shard of a new run. This is the home shard of the request id, since one commit is enough there. If shards were
+/// added later, some runs go to those instead, so that each shard gets an equal number of runs.
+pub fn new_run_shard(org: &str, request: &str, shards: Shards) -> u16 {
+    let (first, second) = hash(org, request);
+    match remainder(second, shards.total) {
+        added if added >= shards.initial => added,
+        _ => remainder(first, shards.initial),
+    }
+}
+
+fn hash(org: &str, request: &str) -> (u64, u64) {
+    // Canonical JSON keeps ("a", "bc") and ("ab", "c") apart.
+    let pair = canonical(&Value::Array(vec![org.into(), request.into()]));
+    let hash = Sha256::digest(pair.as_bytes());
+    let (mut first, mut second) = ([0; 8], [0; 8]);
+    first.copy_from_slice(&hash[..8]);
+    second.copy_from_slice(&hash[8..16]);
+    (u64::from_be_bytes(first), u64::from_be_bytes(second))
+}
+
+fn remainder(hash: u64, shards: u16) -> u16 {
+    u16::try_from(hash % u64::from(shards.max(1))).unwrap_or(0)
+}
+
+/// The state of a group at one moment. Later writes do not change it.
+#[derive(Clone)]
+pub struct GroupState {
+    rows: Arc<dyn Read + Send + Sync>,
+    /// The time of this state by the group's clock (CLOCK-ONE).
+    pub at: Timestamp,
+}
+
+impl GroupState {
+    pub fn new(rows: Arc<dyn Read + Send + Sync>, at: Timestamp) -> Self {
+        Self { rows, at }
+    }
+}
+
+impl Read for GroupState {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal> {
+        self.rows.get(key)
+    }
+
+    fn scan(&self, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>, Fatal> {
+        self.rows.scan(range, reverse, limit)
+    }
+}
+
+/// What has changed in a group since a log entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Changes {
+    /// The last log entry with a change.
+    pub index: u64,
+    /// `None`: anything may have changed.
+    pub topics: Option<BTreeSet<Topic>>,
+}
+
+/// The node that leads a group, as far as this node knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leader {
+    Here,
+    Node(u64),
+    Unknown,
+}
+
+/// The answer of a removed node to all calls.
+pub const REMOVED: &str = "the node that you called was removed from the cluster; call another one";
+
+/// The groups of a cluster, seen from one of its nodes.
+pub trait Groups: Send + Sync + 'static {
+    fn shards(&self) -> Shards;
+
+    /// Returns the outcome once a majority has stored the command and this group has applied it.
+    fn propose(&self, group: GroupId, command: Command) -> impl Future<Output = Result<Outcome, Unavailable>> + Send;
+
+    /// The current state of a group with a replica on this node. The read is linearizable: the state contains every
+    /// write that was answered before this call, on any node (READ-FRESH).
+    fn state(&self, group: GroupId) -> impl Future<Output = Result<GroupState, Unavailable>> + Send;
+
+    /// A state of a group with a replica on this node that contains all answered writes of this node, but maybe not
+    /// those of others. Cheaper than [`Groups::state`], since it needs no message to other nodes.
+    fn state_with_own_writes(&self, group: GroupId) -> impl Future<Output = Result<GroupState, Unavailable>> + Send {
+        self.state(group)
+    }
+
+    /// Waits for changes after a log entry. Returns at once if `after` is `None`, or if this node no longer knows the changes
+    /// since then.
+    fn changes(&self, _: GroupId, _after: Option<u64>) -> impl Future<Output = Changes> + Send {
+        std::future::pending()
+    }
+
+    fn leader(&self, _: GroupId) -> Leader {
+        Leader::Here
+    }
+
+    /// Returns once other nodes refuse this one because it was removed from the cluster. It never reaches a leader again.
+    fn removed(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
+
+    /// Remembers the leader of a group that another node has named.
+    fn learn_leader(&self, _: GroupId, _: Option<u64>) {}
+
+    /// Sends a request to the API of another node that leads `group`, and returns the response. Fails early if the
+    /// group gets another leader.
+    fn ask(&self, node: u64, _: GroupId, _: Vec<u8>) -> impl Future<Output = Result<Vec<u8>, Unavailable>> + Send {
+        std::future::ready(Err(Unavailable(format!("node {node} cannot be reached"))))
+    }
+}
+
+/// How often to check whether shards were added.
+const ADDED_SHARDS_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Runs a task for each shard until this future is dropped. Also starts tasks for shards that are added later. The
+/// tasks must not end.
+pub async fn for_each_shard<G: Groups, F: Future<Output = ()>>(groups: &G, task: impl Fn(GroupId) -> F) {
+    let (mut running, mut started) = (FuturesUnordered::new(), 0);
+    loop {
+        let total = groups.shards().total;
+        (started..total).for_each(|shard| running.push(task(GroupId::Shard(shard))));
+        started = total;
+        tokio::select! {
+            biased;
+            _ = running.next() => {}
+            () = tokio::time::sleep(ADDED_SHARDS_CHECK_INTERVAL) => {}
+        }
+    }
+}
+
+/// Runs long work on a thread of its own, so that it does not block other tasks.
+pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Unavailable> {
+    quorate_env::task::spawn_blocking(work).await.map_err(|e| Unavailable(format!("a read failed: {e}")))
+}
+
+/// The outcome of the call is unknown. The client repeats it with the same request id (ERR-RETRY).
+pub fn retry(why: &str) -> Refusal {
+    Refusal::new(
+        Code::Retry,
+        format!("the server could not answer ({why}); send the same call with the same requestId again"),
+    )
+}
+
+impl From<Unavailable> for Refusal {
+    fn from(e: Unavailable) -> Self {
+        retry(&e.0)
+    }
+}

@@ -1,0 +1,210 @@
+//! Moves leadership between nodes. [`quorate_cluster::cluster::control`] decides about it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::raft::TransferLeaderRequest;
+use quorate_proto::GroupId;
+
+use super::group::Group;
+use super::groups::RaftGroups;
+use super::message::{Request, Response};
+use super::transport::call_peer;
+use super::type_config::{LogId, name};
+
+/// A new leader may lack at most this number of entries.
+const LAG_ENTRIES_MAX: u64 = 64;
+/// A new leader must have answered a heartbeat within this time.
+const SILENCE_MAX: Duration = Duration::from_millis(500);
+const CALL_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long to wait until another node leads.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Longer than openraft gives the new leader to flush the last entries.
+const TRANSFER_RETRY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeHealth {
+    /// Why this node should not lead.
+    pub unfit: Option<String>,
+    /// Why clients should call other nodes. Part of `unfit`.
+    pub unavailable: Option<String>,
+    /// Why groups that this node leads start no runs and accept no uploads.
+    pub no_space: Option<String>,
+    /// Free space on its disk, if known.
+    pub disk_free_bytes: Option<u64>,
+    /// Set once other nodes refuse this one because it was removed from the cluster. What operators can do with it.
+    pub removed: Option<String>,
+}
+
+impl RaftGroups {
+    pub fn set_health(&self, health: NodeHealth) {
+        let is_removed = health.removed.is_some();
+        *self.health.write().unwrap_or_else(PoisonError::into_inner) = health;
+        if is_removed {
+            self.removed.notify_waiters();
+        }
+    }
+
+    pub fn health(&self) -> NodeHealth {
+        self.health.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Whether other nodes refuse this one because it was removed from the cluster.
+    pub fn is_refused(&self) -> bool {
+        self.health.read().unwrap_or_else(PoisonError::into_inner).removed.is_some()
+    }
+
+    /// The groups in which this node has received no heartbeat and granted no vote for this time. Includes groups that it
+    /// leads.
+    pub async fn without_heartbeat(&self, silence: Duration) -> BTreeSet<GroupId> {
+        let mut leaderless = BTreeSet::new();
+        for group in self.all() {
+            // Heartbeats and granted votes update this time. An error means that the replica has stopped, and cannot
+            // vote anyway.
+            let heard = group.raft().with_raft_state(openraft::RaftState::vote_last_modified).await.ok().flatten();
+            if heard.is_some_and(|at| openraft::Instant::elapsed(&at) >= silence) {
+                leaderless.insert(group.id);
+            }
+        }
+        leaderless
+    }
+
+    /// Sets whether this node asks others for their votes. Unlike [`Self::set_candidate`], this also stops elections that have begun,
+    /// such as the one that openraft starts in each new group.
+    pub fn set_electable(&self, electable: bool) {
+        for group in self.all() {
+            group.shared.unelectable.store(!electable, Ordering::Relaxed);
+        }
+    }
+
+    /// Sets whether this node may start elections in a group.
+    pub fn set_candidate(&self, group: GroupId, candidate: bool) {
+        if let Ok(group) = self.group(group) {
+            group.set_candidate(candidate);
+        }
+    }
+
+    /// Elects another leader before the lease of the present one ends, because its process has ended. Succeeds once a majority of
+    /// the voters has called this.
+    pub async fn replace_leader(&self, group: GroupId, exited: u64, is_candidate: bool) {
+        let Ok(group) = self.group(group) else { return };
+        let raft = group.raft();
+        let Ok(vote) = raft.with_raft_state(|state| *state.vote_ref()).await else { return };
+        if vote.leader_id.node_id != exited {
+            return;
+        }
+        // Called again and again while there is no majority.
+        tracing::debug!(group = %name(group.id), leader = exited, "the process of the leader has ended; electing another");
+        // If a leader transfers its leadership to another node, openraft ends the lease.
+        let lease_ended = raft.handle_transfer_leader(TransferLeaderRequest::new(vote, exited, None)).await;
+        if lease_ended.is_ok() && is_candidate {
+            // Asks first whether the others would vote for this node.
+            drop(raft.trigger().elect(true).await);
+        }
+    }
+
+    /// Transfers the leadership of a group that this node leads, if the new leader is ready for it, and waits for the result.
+    pub async fn transfer_leader(&self, group: GroupId, to: u64) {
+        if let Ok(group) = self.group(group)
+            && self.is_ready_to_lead(&group, to).await
+        {
+            transfer(&group, to).await;
+        }
+    }
+
+    /// Transfers the leadership of a group that this node leads to any voter that is ready for it, and waits for the
+    /// result.
+    pub async fn transfer_leader_to_any(&self, group: GroupId) {
+        let Ok(group) = self.group(group) else { return };
+        for voter in group.voters().into_iter().filter(|voter| *voter != self.context.node) {
+            if self.is_ready_to_lead(&group, voter).await {
+                return transfer(&group, voter).await;
+            }
+        }
+    }
+
+    /// Before a shutdown: transfers the leadership of all groups, and accepts no leadership from now on.
+    pub async fn stop_leading(&self) {
+        self.stopping.store(true, Ordering::Relaxed);
+        let led =
+            self.all().into_iter().filter(|group| group.leads()).map(|group| self.transfer_leader_to_any(group.id));
+        futures_util::future::join_all(led).await;
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
+    async fn is_ready_to_lead(&self, group: &Group, voter: u64) -> bool {
+        if !group.in_sync().contains(&voter) {
+            return false;
+        }
+        let called = call_peer(self.context.transport.as_ref(), voter, group.id, &Request::AcceptsLeadership);
+        matches!(tokio::time::timeout(CALL_TIMEOUT, called).await, Ok(Ok(Response::AcceptsLeadership(true))))
+    }
+
+    pub(super) fn accepts_leadership(&self, group: &Group) -> bool {
+        !self.is_stopping() && self.health().unfit.is_none() && group.is_electable() && group.running().is_ok()
+    }
+}
+
+impl Group {
+    pub(super) fn is_electable(&self) -> bool {
+        !self.shared.unelectable.load(Ordering::Relaxed)
+    }
+
+    /// The other members that answer heartbeats and have almost the whole log. Empty if this replica does not lead.
+    pub(super) fn in_sync(&self) -> BTreeSet<u64> {
+        let metrics = self.raft().metrics();
+        let answers = |member: &u64| {
+            let metrics = metrics.borrow_watched();
+            let answered_at = metrics.heartbeat.as_ref().and_then(|times| times.get(member)?.as_ref());
+            answered_at.is_some_and(|at| openraft::Instant::elapsed(&**at) <= SILENCE_MAX)
+        };
+        let lag = self.lag().into_iter();
+        lag.filter(|(member, lag)| *lag <= LAG_ENTRIES_MAX && answers(member)).map(|(member, _)| member).collect()
+    }
+
+    /// How many log entries each other member lacks. Empty if this replica does not lead.
+    pub(super) fn lag(&self) -> BTreeMap<u64, u64> {
+        let metrics = self.raft().metrics();
+        let metrics = metrics.borrow_watched();
+        let last = metrics.last_log_index.unwrap_or(0);
+        let lag = |matching: &Option<LogId>| last.saturating_sub(matching.as_ref().map_or(0, LogId::index));
+        let others = metrics.replication.iter().flatten().filter(|(member, _)| **member != metrics.id);
+        others.map(|(member, matching)| (*member, lag(matching))).collect()
+    }
+}
+
+/// Asks the new leader again if it does not lead soon. Openraft's new leader gives up if it cannot flush the last entries in time, and
+/// this node accepts no more writes.
+async fn transfer(group: &Group, to: u64) {
+    let _running = group.transfer.lock().await;
+    if !group.leads() {
+        return;
+    }
+    tracing::info!(group = %name(group.id), to, "transferring leadership");
+    let transferred = async {
+        while group.leads() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let ask = async {
+        loop {
+            if let Err(e) = group.raft().trigger().transfer_leader(to).await {
+                return tracing::warn!(group = %name(group.id), to, reason = %e, "cannot transfer leadership");
+            }
+            tokio::time::sleep(TRANSFER_RETRY).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = transferred => {}
+        () = ask => {}
+        () = tokio::time::sleep(TRANSFER_TIMEOUT) => {}
+    }
+}

@@ -1,0 +1,92 @@
+//! Changes the members of groups. [`quorate_cluster::cluster::control`] decides about them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use openraft::ChangeMembers;
+use openraft::impls::EmptyNode;
+use quorate_env::clock::Clock;
+use quorate_proto::GroupId;
+use serde::{Deserialize, Serialize};
+
+use super::group::Group;
+use super::groups::RaftGroups;
+use super::message::{LeaderResponse, ReadIndex};
+use super::type_config::{Vote, name};
+
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberChange {
+    AddLearner(u64),
+    /// Makes a learner a voter.
+    Promote(u64),
+    /// Makes a voter a learner.
+    Demote(u64),
+    Remove(u64),
+    /// Leaves a joint configuration. The group stays in it if the leader fails between the two entries of a change.
+    LeaveJoint,
+}
+
+/// The members of a group, confirmed by a majority.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ConfirmedMembers {
+    pub(super) leader_vote: Vote,
+    /// Voters and learners.
+    pub(super) members: BTreeSet<u64>,
+}
+
+impl RaftGroups {
+    /// Sets the nodes that should have a replica of each group.
+    pub fn set_hosts<'a>(&self, hosts: impl IntoIterator<Item = (GroupId, &'a BTreeSet<u64>)>) {
+        for (group, hosts) in hosts {
+            if let Ok(group) = self.group(group) {
+                group.set_hosts(hosts, self.context.node);
+            }
+        }
+    }
+
+    /// Changes the members of a group that this node leads.
+    pub async fn change_members(&self, group: GroupId, change: MemberChange) {
+        let Ok(group) = self.group(group) else { return };
+        let (members, keep_as_learners) = match change {
+            MemberChange::AddLearner(node) => (ChangeMembers::AddNodes([(node, EmptyNode {})].into()), false),
+            MemberChange::Promote(node) => (ChangeMembers::AddVoterIds(BTreeSet::from([node])), false),
+            MemberChange::Demote(node) => (ChangeMembers::RemoveVoters(BTreeSet::from([node])), true),
+            MemberChange::Remove(node) if group.voters().contains(&node) => {
+                (ChangeMembers::RemoveVoters(BTreeSet::from([node])), false)
+            }
+            MemberChange::Remove(node) => (ChangeMembers::RemoveNodes(BTreeSet::from([node])), false),
+            // Any change leaves the joint configuration. This one adds nobody.
+            MemberChange::LeaveJoint => (ChangeMembers::AddVoterIds(BTreeSet::new()), true),
+        };
+        let group_name = name(group.id);
+        match tokio::time::timeout(CHANGE_TIMEOUT, group.raft().change_membership(members, keep_as_learners)).await {
+            Ok(Ok(_)) => tracing::info!(group = %group_name, ?change, "changed the members"),
+            Ok(Err(e)) => tracing::warn!(group = %group_name, ?change, reason = %e, "cannot change the members yet"),
+            Err(_) => tracing::warn!(group = %group_name, ?change, "timed out while changing the members"),
+        }
+    }
+}
+
+impl Group {
+    /// The members, if this replica leads, a majority confirms it, and their last change is committed.
+    pub(super) async fn confirm_members(&self, clock: &Clock, node: u64) -> LeaderResponse {
+        let response = self.read_index(clock).await;
+        let LeaderResponse::ReadIndex(ReadIndex { log_id, .. }) = response else { return response };
+        // Not from the metrics, which may be outdated.
+        let raft = self.raft();
+        let confirmed = raft.with_raft_state(move |state| {
+            let (leader_vote, effective) = (*state.vote_ref(), state.membership_state.effective());
+            let leads = leader_vote.committed && leader_vote.leader_id.node_id == node;
+            let committed = *effective.log_id() <= Some(log_id);
+            let members = effective.nodes().map(|(member, _)| *member).collect();
+            (leads && committed).then_some(ConfirmedMembers { leader_vote, members })
+        });
+        match confirmed.await {
+            Ok(Some(confirmed)) => LeaderResponse::Members(confirmed),
+            Ok(None) => LeaderResponse::NotLeader(None),
+            Err(e) => LeaderResponse::Unknown(self.stop_reason(&e)),
+        }
+    }
+}

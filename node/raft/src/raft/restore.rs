@@ -1,0 +1,144 @@
+//! Restores a group in an empty data folder: a state, and then the log entries after it
+//! (`docs/adr/backup-and-recovery.md`).
+
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use quorate_env::engine::keys::MetaKey;
+use quorate_env::engine::{Batch, Engine, EngineRead, Table};
+use quorate_proto::{Command, Entry, GroupId, codec};
+use quorate_statemachine::Machine;
+use quorate_statemachine::store::{Fatal, Overlay, ShardCache};
+
+use super::archive::ArchivedEntry;
+use super::snapshot::SnapshotWriter;
+use super::state_rows::{AppliedState, StateRows};
+use super::stored;
+use super::type_config::Membership;
+use crate::groups::GroupState;
+
+/// Maximum number of entries in one batch.
+const BATCH_ENTRIES_MAX: usize = 64;
+/// A restored state is the first one in its data folder.
+const GENERATION: u32 = 0;
+
+/// A group whose state is being received. See [`GroupRestore::finish_state`].
+pub struct GroupRestore {
+    engine: Arc<dyn Engine>,
+    group: GroupId,
+    writer: SnapshotWriter,
+}
+
+/// A restored group, to which the entries after its state are applied.
+pub struct Restored {
+    engine: Arc<dyn Engine>,
+    group: GroupId,
+    machine: Machine,
+    rows: StateRows,
+    cache: ShardCache,
+    term: u64,
+    index: u64,
+    /// The time of the last entry.
+    at: Timestamp,
+}
+
+impl GroupRestore {
+    pub fn new(engine: Arc<dyn Engine>, group: GroupId) -> Self {
+        Self { writer: SnapshotWriter::new(Arc::clone(&engine), group, GENERATION), engine, group }
+    }
+
+    /// Writes the next chunk of [`quorate_statemachine::transfer`].
+    pub fn write_chunk(&mut self, chunk: &[u8]) -> Result<(), Fatal> {
+        self.writer.write_chunk(chunk)
+    }
+
+    /// `term`, `index` and `at`: those of the last entry that the state contains. Fails if a chunk is missing.
+    pub fn finish_state(self, term: u64, index: u64, at: Timestamp) -> Result<Restored, Fatal> {
+        let generation = self.writer.finish()?.install();
+        let rows: Arc<dyn EngineRead> = Arc::clone(&self.engine) as _;
+        let rows = StateRows::new(rows, self.group, generation);
+        let (engine, group, machine, cache) = (self.engine, self.group, Machine::default(), ShardCache::default());
+        Ok(Restored { engine, group, machine, rows, cache, term, index, at })
+    }
+}
+
+impl Restored {
+    /// A group without a backup.
+    pub fn empty(engine: Arc<dyn Engine>, group: GroupId) -> Self {
+        let rows: Arc<dyn EngineRead> = Arc::clone(&engine) as _;
+        let rows = StateRows::new(rows, group, GENERATION);
+        let (machine, cache) = (Machine::default(), ShardCache::default());
+        Self { engine, group, machine, rows, cache, term: 0, index: 0, at: Timestamp(0) }
+    }
+
+    /// The present state.
+    pub fn rows(&self) -> GroupState {
+        GroupState::new(Arc::new(self.rows.clone()), self.at)
+    }
+
+    /// Changes the state. `None` deletes a row.
+    pub fn write(&self, changes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) -> Result<(), Fatal> {
+        let mut batch = Batch::default();
+        self.rows.write(&mut batch, changes);
+        Ok(self.engine.write(batch)?)
+    }
+
+    pub fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// The time of the last entry.
+    pub fn at(&self) -> Timestamp {
+        self.at
+    }
+
+    /// Applies entries that start with `first`, except those that the state contains already. Stops before the first entry that
+    /// is later than `until`, and returns whether there was one.
+    pub fn apply(&mut self, first: u64, entries: &[ArchivedEntry], until: Option<Timestamp>) -> Result<bool, Fatal> {
+        let known = (self.index + 1).checked_sub(first).ok_or_else(|| Fatal("log entries are missing".to_owned()))?;
+        let new = entries.get(usize::try_from(known).unwrap_or(usize::MAX)..).unwrap_or_default();
+        for batch in new.chunks(BATCH_ENTRIES_MAX) {
+            let mut overlay = Overlay::with_cache(&self.rows, self.cache);
+            let mut is_later = false;
+            for ArchivedEntry { term, content } in batch {
+                if let Some(content) = content {
+                    let entry = Entry::decode(content)?;
+                    is_later = until.is_some_and(|until| entry.at > until);
+                    if is_later {
+                        break;
+                    }
+                    // Such an entry does not advance the group's clock.
+                    if entry.command != Command::ComputeDigest {
+                        self.at = self.at.max(entry.at);
+                    }
+                    self.machine.apply(&mut overlay, &entry)?.ok();
+                }
+                (self.term, self.index) = (*term, self.index + 1);
+            }
+            let (writes, cache) = overlay.into_writes();
+            self.write(writes)?;
+            self.cache = cache;
+            if is_later {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Completes the group, with an empty log after its last entry. Call [`force_single_voter`](super::force_single_voter) next.
+    pub fn finish(self) -> Result<(), Fatal> {
+        let last = stored::LogId { term: self.term, leader: 0, index: self.index };
+        let applied =
+            AppliedState { last_log_id: Some(last.into()), membership: Membership::default(), generation: GENERATION };
+        let mut batch = Batch::default();
+        applied.write(&mut batch, self.group);
+        batch.put(Table::Meta, MetaKey::Purged(self.group).encode(), codec::encode(&last));
+        Ok(self.engine.write(batch)?)
+    }
+}
+
+/// The state of a group in the data folder of a stopped node.
+pub fn stored_state(engine: &dyn Engine, group: GroupId) -> Result<GroupState, Fatal> {
+    let (rows, _) = StateRows::current(engine.view()?, group)?;
+    Ok(GroupState::new(Arc::new(rows), Timestamp(0)))
+}

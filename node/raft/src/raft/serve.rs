@@ -1,0 +1,100 @@
+//! Handles the requests of peers.
+
+use std::future::Future;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use quorate_env::task::unconstrained;
+use quorate_proto::{GroupId, codec};
+
+use super::group::Group;
+use super::groups::RaftGroups;
+use super::message::{Request, Response};
+use super::type_config::name;
+
+impl RaftGroups {
+    /// Handles a request to a group. Call this in the order in which the requests of a peer arrive: it passes an append
+    /// to openraft before it returns, since the next append needs it. The returned future can run in any task.
+    pub fn serve(self: &Arc<Self>, group: GroupId, request: &[u8]) -> impl Future<Output = Vec<u8>> + Send + use<> {
+        let groups = Arc::clone(self);
+        let request = codec::decode::<Request>(request);
+        let is_append = matches!(request, Ok(Request::AppendEntries(_)));
+        let response = async move {
+            let response = match (groups.group(group), request) {
+                (Ok(group), Ok(request)) => groups.handle(&group, request).await,
+                (Err(e), _) => Response::Failed(e.0),
+                (_, Err(e)) => Response::Failed(format!("invalid request to {}: {e}", name(group))),
+            };
+            codec::encode(&response)
+        };
+        // If the caller's task had used up its coop budget, the first poll would return before it passes the append on.
+        let mut response = Box::pin(unconstrained(response));
+        let ready = if is_append { response.as_mut().now_or_never() } else { None };
+        async move {
+            match ready {
+                Some(bytes) => bytes,
+                None => response.await,
+            }
+        }
+    }
+
+    async fn handle(&self, group: &Group, request: Request) -> Response {
+        let raft = group.raft();
+        match request {
+            Request::AppendEntries(append) => {
+                if let Some(why) = group.shared.fatal.get() {
+                    // Openraft would log an error for each heartbeat.
+                    return Response::Failed(why.clone());
+                }
+                let appended = raft.append_entries(append).await;
+                group.purge_log_if_due().await;
+                appended.map_or_else(|e| Response::Failed(e.to_string()), Response::AppendEntries)
+            }
+            Request::Vote(vote) | Request::PreVote(vote) if !group.covers_deleted_log(&vote) => Response::Failed(
+                format!("the replica of {} on this node had more entries before it was deleted", name(group.id)),
+            ),
+            Request::Vote(vote) => {
+                raft.vote(vote).await.map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
+            }
+            Request::PreVote(vote) => {
+                raft.pre_vote(vote).await.map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
+            }
+            Request::SnapshotChunk { first, bytes } => {
+                let new_writer = || group.state_machine().snapshot_writer();
+                let written = group.incoming_snapshot.write_chunk(first, &bytes, new_writer);
+                written.map_or_else(|e| Response::Failed(e.to_string()), |()| Response::Done)
+            }
+            Request::SnapshotProgress(meta) => Response::SnapshotProgress(group.incoming_snapshot.last_checksum(&meta)),
+            Request::InstallSnapshot { vote, meta } => match group.incoming_snapshot.finish(&meta) {
+                Ok(snapshot) => {
+                    let installed = raft.install_full_snapshot(vote, snapshot).await;
+                    installed.map_or_else(|e| Response::Failed(group.stop_reason(&e)), Response::SnapshotInstalled)
+                }
+                Err(e) => Response::Failed(e.to_string()),
+            },
+            Request::TransferLeader(transfer) => {
+                let transferred = raft.handle_transfer_leader(transfer).await;
+                transferred.map_or_else(|e| Response::Failed(group.stop_reason(&e)), Response::TransferLeader)
+            }
+            Request::Leader(request) => Response::Leader(self.handle_as_leader(group, request).await),
+            Request::AcceptsLeadership => Response::AcceptsLeadership(self.accepts_leadership(group)),
+            Request::Status => Response::Status(self.status().await),
+            Request::Digest(digest) => {
+                self.receive_digest(group, digest).await;
+                Response::Done
+            }
+            Request::Acknowledged { vote, last } => {
+                self.check_acknowledged(group, vote, last).await;
+                Response::Done
+            }
+            Request::BackUp => {
+                self.backup_requested.notify_one();
+                Response::Done
+            }
+            Request::Api(request) => match self.api.get() {
+                Some(api) => Response::Api(api(request).await),
+                None => Response::Failed("the node is starting".to_owned()),
+            },
+        }
+    }
+}

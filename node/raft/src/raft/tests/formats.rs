@@ -1,0 +1,101 @@
+//! The messages between the replicas of a group keep their form.
+
+use std::collections::BTreeSet;
+
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+};
+use openraft::{EntryPayload, Membership, StoredMembership};
+use quorate_proto::{Code, Entry, Refusal, codec};
+use quorate_testing::samples::{Sample, check_messages};
+
+use super::super::consistency_check::StateDigest;
+use super::super::membership::ConfirmedMembers;
+use super::super::message::{LeaderRequest, LeaderResponse, ReadIndex, Request, Response};
+use super::super::status::{NodeStats, Problems, ReplicaStats};
+use super::super::type_config::{EncodedEntry, LogEntry, LogId, SnapshotMeta, Vote};
+use super::*;
+
+fn vote() -> Vote {
+    Vote::new_committed(3, 2)
+}
+
+fn log_id() -> LogId {
+    LogId::new(vote().leader_id, 9)
+}
+
+fn requests() -> Vec<(&'static str, Request)> {
+    let command = || store_chunk(1, b"abc".to_vec());
+    let proposal = EncodedEntry::new(Entry { level: 1, at: Timestamp(5), origin: 1, command: command() });
+    let members = || Membership::new_with_defaults(vec![BTreeSet::from([1, 2])], [3]);
+    let entries = [EntryPayload::Blank, EntryPayload::Normal(proposal), EntryPayload::Membership(members())];
+    let entries = entries.into_iter().map(|payload| LogEntry { log_id: log_id(), payload }).collect();
+    let append =
+        AppendEntriesRequest { vote: vote(), prev_log_id: Some(log_id()), entries, leader_commit: Some(log_id()) };
+    let meta = || SnapshotMeta {
+        last_log_id: Some(log_id()),
+        last_membership: StoredMembership::new(Some(log_id()), members()),
+    };
+    vec![
+        ("AppendEntries", Request::AppendEntries(append)),
+        ("Vote", Request::Vote(VoteRequest::new(vote(), Some(log_id())))),
+        ("PreVote", Request::PreVote(VoteRequest::new(vote(), None))),
+        ("SnapshotChunk", Request::SnapshotChunk { first: Some(meta()), bytes: vec![7] }),
+        ("SnapshotProgress", Request::SnapshotProgress(meta())),
+        ("InstallSnapshot", Request::InstallSnapshot { vote: vote(), meta: meta() }),
+        ("TransferLeader", Request::TransferLeader(TransferLeaderRequest::new(vote(), 3, Some(log_id())))),
+        ("Propose", Request::Leader(LeaderRequest::Propose(command()))),
+        ("ReadIndex", Request::Leader(LeaderRequest::ReadIndex)),
+        ("Members", Request::Leader(LeaderRequest::Members)),
+        ("AcceptsLeadership", Request::AcceptsLeadership),
+        ("Status", Request::Status),
+        ("Digest", Request::Digest(StateDigest { node: 1, index: 9, digest: [7; 32] })),
+        ("Api", Request::Api(vec![7])),
+        ("Acknowledged", Request::Acknowledged { vote: vote(), last: log_id() }),
+        ("BackUp", Request::BackUp),
+    ]
+}
+
+fn responses() -> Vec<(&'static str, Response)> {
+    let refusal = Refusal::new(Code::Conflict, "why");
+    let members = ConfirmedMembers { leader_vote: vote(), members: [1, 2].into() };
+    let status = NodeStats {
+        clock: Timestamp(5),
+        problems: Problems { blocking: vec!["a".to_owned()], warnings: vec!["b".to_owned()] },
+        groups: vec![ReplicaStats::empty(SHARD), ReplicaStats::empty(GroupId::Catalog)],
+        disk_free_bytes: Some(1 << 30),
+        flush_us: 300,
+    };
+    let leader = Response::Leader;
+    vec![
+        ("AppendEntries", Response::AppendEntries(AppendEntriesResponse::Success)),
+        ("PartialSuccess", Response::AppendEntries(AppendEntriesResponse::PartialSuccess(Some(log_id())))),
+        ("Conflict", Response::AppendEntries(AppendEntriesResponse::Conflict)),
+        ("HigherVote", Response::AppendEntries(AppendEntriesResponse::HigherVote(vote()))),
+        ("Vote", Response::Vote(VoteResponse::new(vote(), Some(log_id()), true))),
+        ("Done", Response::Done),
+        ("SnapshotProgress", Response::SnapshotProgress(Some([7; 32]))),
+        ("SnapshotInstalled", Response::SnapshotInstalled(SnapshotResponse::new(vote()))),
+        ("TransferLeader", Response::TransferLeader(Ok(()))),
+        ("Proposed", leader(LeaderResponse::Proposed(Ok(Reply::Done), log_id()))),
+        ("ProposalRefused", leader(LeaderResponse::Proposed(Err(refusal), log_id()))),
+        ("ReadIndex", leader(LeaderResponse::ReadIndex(ReadIndex { log_id: log_id(), at: Timestamp(5) }))),
+        ("Members", leader(LeaderResponse::Members(members))),
+        ("NotLeader", leader(LeaderResponse::NotLeader(Some(2)))),
+        ("Unknown", leader(LeaderResponse::Unknown("why".to_owned()))),
+        ("Refused", leader(LeaderResponse::Refused("why".to_owned()))),
+        ("AcceptsLeadership", Response::AcceptsLeadership(true)),
+        ("Status", Response::Status(status)),
+        ("Api", Response::Api(vec![7])),
+        ("Failed", Response::Failed("why".to_owned())),
+    ]
+}
+
+#[test]
+fn raft_messages_of_each_feature_level_keep_their_form() {
+    let requests = requests().into_iter().map(|(name, request)| ("request", name, codec::encode(&request)));
+    let responses = responses().into_iter().map(|(name, response)| ("response", name, codec::encode(&response)));
+    let sample = |(kind, name, bytes): (&str, &str, _)| (kind.to_owned(), name.as_bytes().to_vec(), bytes);
+    let messages: Vec<Sample> = requests.chain(responses).map(sample).collect();
+    check_messages("raft-messages", &messages);
+}

@@ -1,0 +1,82 @@
+//! The envelope around every answer (§4, ERR-ENVELOPE).
+
+use agentprocess::json::{self, Object, Value};
+use quorate_proto::{Code, Refusal};
+use quorate_statemachine::store::Fatal;
+use serde::{Deserialize, Serialize};
+
+pub use quorate_raft::groups::retry;
+
+/// JSON Schema of an envelope.
+pub const ENVELOPE_SCHEMA: &str = include_str!("../../../../schemas/shared/envelope.json");
+
+/// The text before `data`.
+const DATA_START: &str = r#"{"ok":true,"data":"#;
+
+/// The `data` of an answer.
+pub(crate) type ToolResult = Result<Value, ToolError>;
+
+/// Why a tool has no result.
+pub(crate) enum ToolError {
+    Refused(Refusal),
+    /// An earlier try of the same call chose this shard. Repeat the call there.
+    RetryInShard(u16),
+}
+
+impl<E: Into<Refusal>> From<E> for ToolError {
+    fn from(error: E) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
+/// An answer as JSON: `{ "ok": true, "data": … }` or `{ "ok": false, "error": { code, message, issues? } }`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Envelope {
+    pub text: String,
+    /// `None` if the call succeeded.
+    pub error_code: Option<Code>,
+}
+
+impl Envelope {
+    /// The JSON text of `data`. Empty if the call was refused.
+    pub fn data(&self) -> &str {
+        self.text.strip_prefix(DATA_START).and_then(|rest| rest.strip_suffix('}')).unwrap_or_default()
+    }
+
+    /// Why the call was refused.
+    pub fn refusal(&self) -> Option<Refusal> {
+        let answer = json::parse(self.text.as_bytes(), json::DEPTH_MAX).unwrap_or(Value::Null);
+        let error = answer.as_object().and_then(|answer| answer.get("error")?.as_object());
+        let message = error.and_then(|error| error.get("message")?.as_str()).unwrap_or_default();
+        let issues = error.and_then(|error| error.get("issues")?.as_array()).unwrap_or_default();
+        let issues = issues.iter().filter_map(|issue| issue.as_str().map(str::to_owned)).collect();
+        self.error_code.map(|code| Refusal::new(code, message).with_issues(issues))
+    }
+
+    /// `ok` or the error code.
+    pub fn code(&self) -> &'static str {
+        self.error_code.map_or("ok", Code::as_str)
+    }
+}
+
+pub fn ok(data: &Value) -> Envelope {
+    Envelope { text: format!("{DATA_START}{data}}}"), error_code: None }
+}
+
+pub fn refused(refusal: &Refusal) -> Envelope {
+    let mut error = Object::new();
+    error.set("code", refusal.code.as_str()).set("message", refusal.message.as_str());
+    if !refusal.issues.is_empty() {
+        error.set("issues", refusal.issues.iter().map(|i| i.as_str().into()).collect::<Vec<Value>>());
+    }
+    Envelope { text: format!(r#"{{"ok":false,"error":{error}}}"#), error_code: Some(refusal.code) }
+}
+
+pub fn invalid(issues: Vec<String>) -> Refusal {
+    Refusal::new(Code::Invalid, "the arguments are not valid; fix every issue and call again").with_issues(issues)
+}
+
+/// For a read that failed. Another node may answer the repeated call.
+pub(crate) fn storage_error(e: &Fatal) -> Refusal {
+    retry(&format!("storage: {e}"))
+}

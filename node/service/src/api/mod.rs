@@ -1,0 +1,226 @@
+//! The tools of §4, independent of HTTP and MCP: takes a caller, a tool's name and its arguments, and returns the
+//! envelope.
+//!
+//! A call about one run is forwarded to the node that leads the run's shard ([`call`]). A list asks the leaders of all
+//! shards, and sends one query to each node ([`query`]). The state machine decides whether a call is allowed.
+
+mod arguments;
+mod audit_log;
+mod audit_page;
+mod call;
+mod changes;
+mod cited_files;
+mod cursor;
+pub mod envelope;
+mod evaluate;
+mod file;
+mod hold;
+mod inbox;
+mod item_page;
+mod join_token;
+mod keys;
+mod list;
+mod notices;
+mod page;
+mod query;
+pub mod resources;
+mod route;
+mod run_record;
+mod schema;
+mod search;
+mod session;
+mod settings;
+mod signed_text;
+pub mod subscriptions;
+#[cfg(test)]
+pub(crate) mod tests;
+mod token;
+mod tool;
+mod tools;
+mod upload_store;
+mod url;
+mod usage_limits;
+mod write;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_env::clock::Clock;
+use quorate_env::fair_semaphore::FairSemaphore;
+use quorate_env::limit_metrics::LimitGauge;
+use quorate_proto::{Caller, GroupId, Refusal, UsageLimit};
+use quorate_raft::groups::{GroupState, Groups, REMOVED, Unavailable};
+use quorate_statemachine::shard::Definitions;
+use quorate_statemachine::store::Fatal;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+pub use arguments::DEPTH_MAX;
+pub use audit_log::{AuditRange, ShowCatalogEntry};
+pub use audit_page::{AuditPage, AuditSearch, AuditSubject};
+pub use evaluate::Evaluate;
+pub use file::{FileBody, FileError};
+pub use item_page::FileInfos;
+pub use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
+pub use quorate_env::object_storage::{StoredPart, UploadStore};
+pub use search::{FoundRuns, RunQueries, StuckSteps};
+pub use session::Session;
+pub use settings::{CheckSettings, Settings};
+pub use subscriptions::Subscription;
+pub use tools::{EVALUATOR_TIMEOUT_MAX_S, Tool, ToolId, tools};
+pub use usage_limits::{AllUsageLimits, UsageLimits};
+
+use arguments::Arguments;
+use call::Call;
+use envelope::{Envelope, invalid, retry, storage_error};
+use subscriptions::Subscriptions;
+
+/// Whether a user group may have members. Arguments: organization and group.
+pub type HasMembers = Box<dyn Fn(&str, &str) -> bool + Send + Sync>;
+
+/// Is called when a call is refused because of a limit.
+pub type LimitReached = Box<dyn Fn(UsageLimit) + Send + Sync>;
+
+/// The tools of a server.
+pub struct Api<G> {
+    groups: Arc<G>,
+    settings: Settings,
+    clock: Arc<Clock>,
+    key_ring: keys::KeyRing,
+    definitions: Arc<Definitions>,
+    attempts: write::AttemptHints,
+    has_members: HasMembers,
+    subscriptions: Arc<Subscriptions>,
+    /// `None`: the profile `check-1` is not supported.
+    evaluator: Option<Arc<dyn Evaluate>>,
+    /// `None`: the shards store uploaded bytes.
+    upload_store: Option<Arc<dyn UploadStore>>,
+    evaluations: evaluate::RunningEvaluations,
+    usage_counts: usage_limits::UsageCounts,
+    limit_reached: LimitReached,
+    /// Limits reads that take much time or memory.
+    heavy_reads: Arc<Semaphore>,
+    /// Each is held until the client has received the file.
+    downloads: FairSemaphore,
+}
+
+const HEAVY_READS_MAX: usize = 2;
+/// Each takes the memory of one [`FilePart`](quorate_proto::FilePart).
+const DOWNLOADS_MAX: u32 = 64;
+const PERMIT_WAIT: Duration = Duration::from_secs(10);
+
+impl<G: Groups> Api<G> {
+    pub fn new(groups: Arc<G>, settings: Settings, clock: Arc<Clock>) -> Self {
+        Self {
+            attempts: write::AttemptHints::new(groups.shards().initial),
+            groups,
+            settings,
+            clock,
+            key_ring: keys::KeyRing::default(),
+            definitions: Arc::default(),
+            has_members: Box::new(|_, _| true),
+            subscriptions: Arc::default(),
+            evaluator: None,
+            upload_store: None,
+            evaluations: evaluate::RunningEvaluations::default(),
+            heavy_reads: Arc::new(Semaphore::new(HEAVY_READS_MAX)),
+            usage_counts: usage_limits::UsageCounts::default(),
+            limit_reached: Box::new(|_| {}),
+            downloads: FairSemaphore::new(DOWNLOADS_MAX),
+        }
+    }
+
+    /// Sets the function that says which user groups may have members (ESC-WHERE). Without it, all may.
+    #[must_use]
+    pub fn with_members(self, has_members: HasMembers) -> Self {
+        Self { has_members, ..self }
+    }
+
+    /// Sets the function that counts refused calls.
+    #[must_use]
+    pub fn with_limit_reached(self, limit_reached: LimitReached) -> Self {
+        Self { limit_reached, ..self }
+    }
+
+    /// Sets the evaluator for checks.
+    #[must_use]
+    pub fn with_evaluator(self, evaluator: Option<Arc<dyn Evaluate>>) -> Self {
+        Self { evaluator, ..self }
+    }
+
+    /// Sets where uploaded bytes are stored.
+    #[must_use]
+    pub fn with_upload_store(self, upload_store: Option<Arc<dyn UploadStore>>) -> Self {
+        Self { upload_store, ..self }
+    }
+
+    /// For metrics.
+    pub fn permits(&self) -> impl Fn() -> Vec<LimitGauge> + Send + Sync + use<G> {
+        let (reads, downloads) = (Arc::clone(&self.heavy_reads), self.downloads.usage("downloads"));
+        move || {
+            let used = HEAVY_READS_MAX.saturating_sub(reads.available_permits()) as u64;
+            vec![LimitGauge { limit: "large_reads", used, max: HEAVY_READS_MAX as u64 }, downloads()]
+        }
+    }
+
+    pub fn groups(&self) -> &Arc<G> {
+        &self.groups
+    }
+
+    pub fn clock(&self) -> &Arc<Clock> {
+        &self.clock
+    }
+
+    /// Calls a tool. `arguments` is the JSON text as it was sent. Returns `None` if there is no such tool.
+    pub async fn call(&self, caller: &Caller, tool: &str, arguments: impl AsRef<[u8]>) -> Option<Envelope> {
+        let tool = tools().iter().find(|known| known.name == tool)?;
+        let parsed = Arguments::parse(tool, &self.settings, arguments.as_ref());
+        // Free the text early: it can be as large as an upload.
+        drop(arguments);
+        Some(match parsed {
+            Ok(arguments) => {
+                let public_url = self.settings.public_url.clone();
+                let call = Call { caller: caller.clone(), tool: tool.id, arguments, public_url, shard: None };
+                self.unless_removed(self.route(call)).await.unwrap_or_else(|refusal| envelope::refused(&refusal))
+            }
+            Err(refusal) => envelope::refused(&refusal),
+        })
+    }
+
+    /// Does the work of a client's request, unless this node was removed from the cluster or is removed meanwhile.
+    async fn unless_removed<T>(&self, work: impl Future<Output = T>) -> Result<T, Refusal> {
+        tokio::select! {
+            biased;
+            () = self.groups.removed() => Err(retry(REMOVED)),
+            done = work => Ok(done),
+        }
+    }
+
+    /// The answer to a call that exceeds the size limit of a request.
+    pub fn too_large(&self, tool: &Tool) -> Envelope {
+        let issue = if tool.id == ToolId::Upload {
+            tool::too_large_issue(self.settings.upload_bytes_max)
+        } else {
+            format!("arguments: over {} bytes", arguments::bytes_max(&self.settings))
+        };
+        envelope::refused(&invalid(vec![issue]))
+    }
+
+    /// Reads the current state of a group.
+    async fn read<T>(&self, group: GroupId, read: impl FnOnce(&GroupState) -> Result<T, Fatal>) -> Result<T, Refusal> {
+        read(&self.groups.state(group).await?).map_err(|e| storage_error(&e))
+    }
+}
+
+/// Waits for a permit. Hold it until the result of the read is dropped.
+async fn acquire_permit(semaphore: &Semaphore) -> Result<SemaphorePermit<'_>, Refusal> {
+    match tokio::time::timeout(PERMIT_WAIT, semaphore.acquire()).await {
+        Ok(Ok(permit)) => Ok(permit),
+        Ok(Err(_)) | Err(_) => Err(retry("this node is busy with large reads")),
+    }
+}
+
+pub fn random_bytes<const N: usize>() -> Result<[u8; N], Unavailable> {
+    let mut bytes = [0; N];
+    quorate_env::random::fill(&mut bytes).map_err(|e| Unavailable(format!("no random bytes: {e}")))?;
+    Ok(bytes)
+}

@@ -1,0 +1,162 @@
+//! The messages between the APIs of two nodes keep their form.
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::shard::FileCheck;
+use quorate_proto::{
+    AuditKey, Code, FileId, FileInfo, FilePart, GroupId, Inbox, InboxEscalation, InboxItem, InboxQuery, JournalPart,
+    Page, PageSize, Query, QueryAnswer, RunFilter, RunId, RunListItem, RunSearch, RunState, RunsKey, ShardedId,
+    StuckCause, StuckList, Usage, WorkItemId, WorkKey, WorkListItem, codec,
+};
+use quorate_raft::groups::Changes;
+use quorate_statemachine::shard::topics::Topic;
+use quorate_testing::samples::{Sample, check_messages};
+
+use super::server::caller;
+use crate::api::arguments::Arguments;
+use crate::api::call::{Call, CallResponse, PeerRequest, PeerResponse};
+use crate::api::changes::ChangesQuery;
+use crate::api::envelope::Envelope;
+use crate::api::query::{GroupsQuery, QueryResponse};
+use crate::api::{Settings, ToolId, tools};
+
+const ID: ShardedId = ShardedId { shard: 1, random: [7; 10] };
+const RUN: RunId = RunId(ID);
+const FILE: FileId = FileId(ID);
+const AT: Timestamp = Timestamp(5);
+const ENTRY: AuditKey = AuditKey { at: AT, number: 3 };
+
+fn object() -> Object {
+    let mut object = Object::new();
+    object.set("text", "a").set("list", vec![Value::from("b"), Value::Null, Value::Bool(true)]);
+    object
+}
+
+fn queries() -> Vec<(&'static str, Query)> {
+    let (org, process, request) = (|| "demo".to_owned(), || "p".to_owned(), "r1".to_owned());
+    let size = PageSize { items: 10, bytes: 1000 };
+    let after = Some(WorkKey { since: AT, run: RUN, position: 2 });
+    let filter = RunFilter { process: Some(process()), state: Some(RunState::Waiting), inputs: Some(object()) };
+    let runs_after = Some(RunsKey { started: AT, run: RUN });
+    let search = RunSearch {
+        text: "a b".to_owned(),
+        process: Some(process()),
+        states: vec![RunState::Active],
+        outcome: Some("ok".to_owned()),
+        person: Some("mira".to_owned()),
+        since: Some(AT),
+        before: Some(AT),
+    };
+    vec![
+        ("Work", Query::Work { caller: caller("fin"), process: Some(process()), after, size }),
+        ("Runs", Query::Runs { org: org(), filter, after: runs_after, limit: 9 }),
+        ("Inputs", Query::Inputs { runs: vec![RUN] }),
+        ("Files", Query::Files { org: org(), files: vec![FILE], bytes_max: 9 }),
+        ("File", Query::File { org: org(), file: FILE, chunk: 1 }),
+        ("RequestUsed", Query::RequestUsed { org: org(), request }),
+        ("RoleMap", Query::RoleMap { org: org(), process: process(), version: 3 }),
+        ("Clock", Query::Clock),
+        ("Usage", Query::Usage { org: org() }),
+        ("Journal", Query::Journal { org: org(), run: RUN, revision: 3 }),
+        ("Audit", Query::Audit { org: org(), after: ENTRY, limit: 9 }),
+        ("FilesInUse", Query::FilesInUse { files: vec![FILE] }),
+        ("Inbox", Query::Inbox(InboxQuery { caller: caller("fin"), search: "north".to_owned(), seen: AT, limit: 9 })),
+        ("Search", Query::Search { org: org(), search, after: runs_after, limit: 9 }),
+        ("Run", Query::Run { org: org(), run: RUN }),
+        ("Stuck", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::Failing), after, limit: 9 }),
+        ("StuckGroup", Query::Stuck { org: org(), list: StuckList::Group("g".to_owned()), after, limit: 9 }),
+        ("StuckUnclaimed", Query::Stuck { org: org(), list: StuckList::Unclaimed { since: AT }, after, limit: 9 }),
+        ("GroupsWithWork", Query::GroupsWithWork { org: org() }),
+        ("LastChanges", Query::LastChanges { org: org(), run: RUN, before: Some(3), limit: 9 }),
+        ("AuditBefore", Query::AuditBefore { org: org(), before: ENTRY, limit: 9 }),
+        ("ClosedItem", Query::ClosedItem { org: org(), item: WorkItemId { run: RUN, number: 3 } }),
+        ("FileInfo", Query::FileInfo { org: org(), files: vec![FILE] }),
+    ]
+}
+
+fn answers() -> Vec<(&'static str, QueryAnswer)> {
+    let (work, runs) = (WorkKey { since: AT, run: RUN, position: 2 }, RunsKey { started: AT, run: RUN });
+    let work_item = WorkListItem { item: Value::Object(object()), bytes: 9 };
+    let run_item = RunListItem { item: object(), input_bytes: 9 };
+    let part = FilePart {
+        file_name: "a.txt".to_owned(),
+        content_type: "text/plain".to_owned(),
+        sha256: [7; 32],
+        bytes: vec![1, 2],
+        next: Some(1),
+    };
+    let info = FileInfo { name: "a.txt".to_owned(), content_type: "text/plain".to_owned(), bytes: 2 };
+    let (process, changes) = ("p".to_owned(), vec![object()]);
+    let journal = JournalPart { process, version: 2, changes, files: vec![FILE], next: Some(4) };
+    let inbox_item = InboxItem {
+        id: WorkItemId { run: RUN, number: 4 },
+        process: "p".to_owned(),
+        version: 2,
+        step: "ok".to_owned(),
+        subject: Some(("name".to_owned(), "Northwind".to_owned())),
+        since: AT,
+        due: Some(AT),
+        group: Some("g_finance".to_owned()),
+        escalation: Some(InboxEscalation { note: "n".to_owned(), by_check: true }),
+        is_again: true,
+        is_test: false,
+    };
+    let facts = [FileCheck::NotAFile, FileCheck::Missing, FileCheck::Mismatch, FileCheck::Verified([7; 32])];
+    vec![
+        ("Work", QueryAnswer::Work(Page { rows: vec![(work, work_item)], more: Some(work) })),
+        ("Runs", QueryAnswer::Runs(Page { rows: vec![(runs, run_item)], more: None })),
+        ("Inputs", QueryAnswer::Inputs(vec![(RUN, object())])),
+        ("Files", QueryAnswer::Files(Some((facts.map(|fact| (FILE, fact)).to_vec(), 9)))),
+        ("File", QueryAnswer::File(Some(part))),
+        ("RequestUsed", QueryAnswer::RequestUsed(true)),
+        ("RoleMap", QueryAnswer::RoleMap(Some(4))),
+        ("Clock", QueryAnswer::Clock(AT)),
+        ("Usage", QueryAnswer::Usage(Usage { open_runs: 2, stored_bytes: 900 })),
+        ("Journal", QueryAnswer::Journal(Some(journal))),
+        ("Audit", QueryAnswer::Audit(Page { rows: vec![(ENTRY, object())], more: Some(ENTRY) })),
+        ("FilesInUse", QueryAnswer::FilesInUse(vec![FILE])),
+        (
+            "Inbox",
+            QueryAnswer::Inbox(Inbox { items: vec![inbox_item], open: 3, new: 2, latest: AT, is_partial: false }),
+        ),
+        ("GroupsWithWork", QueryAnswer::GroupsWithWork(vec!["g".to_owned()])),
+        ("ClosedItem", QueryAnswer::ClosedItem(Some(object()))),
+        ("FileInfo", QueryAnswer::FileInfo(vec![(FILE, info)])),
+    ]
+}
+
+#[test]
+fn api_messages_of_each_feature_level_keep_their_form() {
+    let sample = |kind: &str, name: &str, bytes| -> Sample { (kind.to_owned(), name.as_bytes().to_vec(), bytes) };
+    let mut messages = Vec::new();
+    let describe = tools().iter().find(|tool| tool.id == ToolId::Describe).unwrap();
+    let arguments = Arguments::parse(describe, &Settings::new(""), b"{}").unwrap();
+    for tool in tools() {
+        let (arguments, public_url) = (arguments.clone(), "https://q.example".to_owned());
+        let call = Call { caller: caller("olga"), tool: tool.id, arguments, public_url, shard: Some(1) };
+        messages.push(sample("call", tool.name, codec::encode(&PeerRequest::Call(Box::new(call)))));
+    }
+    for (name, query) in queries() {
+        let query = GroupsQuery { groups: vec![GroupId::Catalog, GroupId::Shard(1)], query };
+        messages.push(sample("query", name, codec::encode(&PeerRequest::Query(Box::new(query)))));
+    }
+    let changes = ChangesQuery { shard: 1, after: Some(7) };
+    messages.push(sample("changes", "query", codec::encode(&PeerRequest::Changes(changes))));
+    let changes = Changes { index: 9, topics: Some([Topic(5)].into()) };
+    messages.push(sample("changes", "answer", codec::encode(&PeerResponse::Changes(changes))));
+    for (name, answer) in answers() {
+        let unanswered = [(GroupId::Shard(2), Some(3))].into();
+        let response = QueryResponse { answers: vec![answer], unanswered, shards: Some(3) };
+        messages.push(sample("answer", name, codec::encode(&PeerResponse::Query(Box::new(response)))));
+    }
+    let envelope = |error_code| CallResponse::Done(Envelope { text: "{}".to_owned(), error_code });
+    for (name, response) in [
+        ("Done", envelope(None)),
+        ("Refused", envelope(Some(Code::Retry))),
+        ("NotLeader", CallResponse::NotLeader(Some(2))),
+        ("RetryInShard", CallResponse::RetryInShard(1)),
+    ] {
+        messages.push(sample("response", name, codec::encode(&PeerResponse::Call(response))));
+    }
+    check_messages("api-messages", &messages);
+}

@@ -1,0 +1,25 @@
+//! Tests of the tools with groups in memory.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod arguments;
+mod audit;
+mod checks;
+mod document_schema;
+mod files;
+mod formats;
+mod limits;
+mod lists;
+mod logs;
+mod pages;
+mod requests;
+mod requests_per_call;
+#[path = "../../../../tests/support/results.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod results;
+mod retention;
+mod retries;
+mod schemas;
+pub(crate) mod server;
+mod stored_formats;
+mod supplier;
+mod usage_limits;

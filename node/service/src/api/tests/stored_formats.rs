@@ -1,0 +1,211 @@
+//! A release reads the data of the previous one, and computes the same rows from its log.
+
+use std::sync::Arc;
+
+use agentprocess::time::{Span, Timestamp};
+use quorate_env::engine::keys::MetaKey;
+use quorate_env::engine::memory::Memory;
+use quorate_env::engine::{EngineRead as _, Table};
+use quorate_proto::catalog::{CatalogCommand, ChangeId, KeyChange, Node, NodeCommand};
+use quorate_proto::shard::ShardCommand;
+use quorate_proto::{ClientInfo, Command, FeatureLevels, FileId, GroupId, ShardedId};
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::{Options, RaftGroups};
+use quorate_testing::samples::{Sample, TABLES, levels, memory_with, read, write};
+use tokio::runtime::Runtime;
+
+use super::server::{TestServer, simple, test_clock, text, wait};
+use super::supplier::run_supplier_process;
+
+const GROUPS: [GroupId; 3] = [GroupId::Catalog, GroupId::Shard(0), GroupId::Shard(1)];
+/// What the supplier process lacks: events and waits.
+const DELIVERY: &str = "---
+name: delivery
+description: Waits for a parcel.
+inputs: { order: string }
+steps:
+  - id: order
+    agent: Order it.
+    due: 1h
+  - id: parcel
+    wait_for: delivered
+  - id: pause
+    wait: 1m
+  - id: done
+    finish: done
+---
+Body.
+";
+
+type RaftServer = TestServer<RaftGroups>;
+
+/// A single node with these rows, some time after they were written.
+fn start(rows: &[Sample], hours: u64) -> (Arc<Memory>, RaftServer) {
+    let (engine, clock) = (memory_with(rows), Arc::new(test_clock()));
+    clock.advance(Span(hours * 3_600_000));
+    let groups = wait(RaftGroups::start(Options::alone(2, Arc::clone(&clock), Arc::clone(&engine) as _))).unwrap();
+    (engine, TestServer::over(groups, clock))
+}
+
+fn all_rows(engine: &Memory, table: Table, name: &str) -> Vec<Sample> {
+    let rows = engine.scan(table, vec![]..vec![0xff; 3], false, usize::MAX).unwrap();
+    rows.into_iter().map(|(key, value)| (name.to_owned(), key, value)).collect()
+}
+
+/// Starts a run of `delivery`, or returns the one that was started with this request id.
+fn start_run(server: &RaftServer, request: &str) -> String {
+    let arguments = format!(r#"{{"process":"delivery","inputs":{{"order":"A-1"}},"requestId":"{request}"}}"#);
+    text(&server.ok("mira", "start_run", &arguments), "run.id")
+}
+
+fn claim(server: &RaftServer, run: &str) -> String {
+    let arguments = format!(r#"{{"runId":"{run}","stepId":"order","requestId":"claim-{run}"}}"#);
+    text(&server.ok("a1", "claim", &arguments), "token")
+}
+
+fn send_event(server: &RaftServer, run: &str) {
+    let arguments =
+        format!(r#"{{"runId":"{run}","name":"delivered","data":{{"by":"van"}},"requestId":"event-{run}"}}"#);
+    server.ok("a1", "send_event", &arguments);
+}
+
+/// Completes the first step of a run that has got its event, and the pause after it.
+fn finish(server: &RaftServer, run: &str) {
+    let token = claim(server, run);
+    let arguments = format!(r#"{{"token":"{token}","output":{{}},"summary":"Ordered.","requestId":"submit-{run}"}}"#);
+    server.ok("a1", "submit", &arguments);
+    server.advance(1);
+    propose_to_shards(server, &Command::Shard(ShardCommand::Tick { run: None }));
+    let view = server.ok("mira", "get_run", &format!(r#"{{"runId":"{run}"}}"#));
+    assert_eq!(text(&view, "run.state"), "ended");
+}
+
+fn propose_to_shards(server: &RaftServer, command: &Command) {
+    for shard in 0..2 {
+        wait(server.groups.propose(GroupId::Shard(shard), command.clone())).unwrap().unwrap();
+    }
+}
+
+/// One command of each kind.
+fn node_commands() -> Vec<NodeCommand> {
+    let node = |number: u8| Node { address: format!("n{number}:7000"), instance: [number; 16], zone: None };
+    let all = [1, 2, 3];
+    vec![
+        NodeCommand::AddInitialNodes {
+            nodes: [1, 2, 3].map(|number| (u64::from(number), node(number))).into(),
+            replication_factor: 3,
+            shards: [(0, all.into()), (1, all.into())].into(),
+        },
+        NodeCommand::Join(node(4)),
+        NodeCommand::Update { node: 4, address: "n4:8000".to_owned(), zone: Some("a".to_owned()) },
+        NodeCommand::SetPlacement { shard: 0, from: all.into(), to: [1, 2, 4].into() },
+        NodeCommand::Drain { node: 2, by: "olga".to_owned(), catalog: all.into() },
+        NodeCommand::Resume { node: 2 },
+        NodeCommand::Drain { node: 3, by: "olga".to_owned(), catalog: all.into() },
+        NodeCommand::Remove { node: 2 },
+        NodeCommand::AddShards { from: 2, placement: vec![[1].into()] },
+        NodeCommand::CreateJoinToken { expires_at: Timestamp(9) },
+        NodeCommand::RaiseFeatureLevel { level: FeatureLevels::SUPPORTED.newest, nodes: [1, 3, 4].into() },
+        NodeCommand::RemoveChecked { node: 4, members: [1, 3, 4].into(), successor: Some(node(5)) },
+        NodeCommand::SetKey { node: 5, key: [5; 32] },
+    ]
+}
+
+/// Writes rows and log entries. Kinds that the data folders in `released/` lack must be among them.
+fn write_samples() {
+    let (engine, server) = start(&[], 0);
+    run_supplier_process(&server);
+    server.publish(DELIVERY);
+    let ended = start_run(&server, "ended");
+    send_event(&server, &ended);
+    finish(&server, &ended);
+    send_event(&server, &start_run(&server, "ready"));
+    let claimed = start_run(&server, "claimed");
+    let escalated = claim(&server, &start_run(&server, "escalated"));
+    server.ok("a1", "escalate", &format!(r#"{{"token":"{escalated}","note":"Stuck.","requestId":"escalate"}}"#));
+    let cancelled = start_run(&server, "cancelled");
+    server.ok("olga", "cancel", &format!(r#"{{"runId":"{cancelled}","reason":"r","requestId":"cancel"}}"#));
+    // Then the open steps are overdue, and there are notifications.
+    server.advance(60);
+    propose_to_shards(&server, &Command::Shard(ShardCommand::Tick { run: None }));
+    claim(&server, &claimed);
+
+    let file = FileId(ShardedId { shard: 0, random: [7; 10] });
+    propose_to_shards(
+        &server,
+        &Command::Shard(ShardCommand::StoreChunk { file, index: 0, bytes: b"incomplete".to_vec() }),
+    );
+    propose_to_shards(&server, &Command::Shard(ShardCommand::OutboxSent { sequences: vec![1] }));
+    propose_to_shards(&server, &Command::ComputeDigest);
+    let (runs, requests) = (vec![cancelled.parse().unwrap()], Vec::new());
+    for command in [
+        ShardCommand::DeleteRuns { runs: runs.clone(), ended_for: Span(u64::MAX) },
+        ShardCommand::ReleaseRequests { requests },
+        ShardCommand::EraseRuns { runs },
+        ShardCommand::DeleteFiles { files: vec![file] },
+    ] {
+        propose_to_shards(&server, &Command::Shard(command));
+    }
+
+    server.publish(&simple("old"));
+    let (org, by) = (|| "demo".to_owned(), || "olga".to_owned());
+    let roles = [("finance-approver".to_owned(), "g_ops".to_owned())].into();
+    let process = "supplier-onboarding".to_owned();
+    server.catalog(CatalogCommand::MapRoles { org: org(), process, version: 1, roles, by: by() });
+    let retire = CatalogCommand::Retire { org: org(), process: "old".to_owned(), retired: true, by: by() };
+    server.catalog(CatalogCommand::Once {
+        id: ChangeId { request: [7; 16], body: [8; 16] },
+        command: Box::new(retire),
+        client: ClientInfo::default(),
+    });
+    for command in node_commands() {
+        server.catalog(CatalogCommand::NodeByOperator { org: org(), by: by(), command });
+    }
+    for change in
+        [KeyChange::Rotate { secret: [2; 32] }, KeyChange::Rotate { secret: [3; 32] }, KeyChange::Withdraw { key: 2 }]
+    {
+        server.catalog(CatalogCommand::ChangeKeys { org: org(), by: by(), change });
+    }
+    let samples: Vec<_> = TABLES.into_iter().flat_map(|(table, name)| all_rows(&engine, table, name)).collect();
+    write("store", &samples);
+}
+
+#[test]
+fn the_data_of_each_feature_level_can_be_read() {
+    let runtime = Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    write_samples();
+    for level in levels() {
+        let rows = read(level, "store");
+        check_runs(&rows);
+        check_state(level, &rows);
+    }
+}
+
+/// The runs continue where they were.
+fn check_runs(rows: &[Sample]) {
+    let (_, server) = start(rows, 2);
+    let runs = server.ok("mira", "list_runs", "{}");
+    let mut states = [0, 1, 2, 3, 4, 5].map(|position| text(&runs, &format!("items.{position}.state")));
+    states.sort();
+    assert_eq!(states, ["active", "active", "cancelled", "ended", "ended", "waiting"]);
+    finish(&server, &start_run(&server, "ready"));
+}
+
+/// The log leads to the same state. Otherwise, replicas of two releases would differ.
+fn check_state(level: u32, rows: &[Sample]) {
+    let applied = GROUPS.map(|group| MetaKey::Applied(group).encode());
+    let (state, log): (Vec<_>, Vec<_>) = rows.iter().cloned().partition(|(table, ..)| table == "state");
+    let log: Vec<_> = log.into_iter().filter(|(_, key, _)| !applied.contains(key)).collect();
+    let (engine, server) = start(&log, 2);
+    for group in GROUPS {
+        wait(server.groups.state(group)).unwrap();
+    }
+    let computed = all_rows(&engine, Table::State, "state");
+    let differing =
+        computed.iter().find(|row| !state.contains(row)).or(state.iter().find(|row| !computed.contains(row)));
+    if let Some((_, key, _)) = differing {
+        let key = key.escape_ascii();
+        panic!("the row {key} differs from that of feature level {level}: see docs/compatibility.md");
+    }
+}

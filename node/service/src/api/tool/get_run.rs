@@ -1,0 +1,21 @@
+//! `get_run`.
+
+use quorate_raft::groups::Groups;
+use quorate_statemachine::shard::read;
+use quorate_statemachine::shard::refuse::run_not_found;
+
+use crate::api::Api;
+use crate::api::call::Call;
+use crate::api::envelope::{ToolResult, storage_error};
+use crate::api::route::group_of;
+
+impl<G: Groups> Api<G> {
+    pub(in crate::api) async fn get_run(&self, call: &Call) -> ToolResult {
+        let run = self.run_of(call).await?;
+        let state = self.state_after_timers(group_of(run), Some(run)).await?;
+        let view = read::get_run(&state, &self.definitions, &call.caller.org, run, state.at);
+        let mut view = view.map_err(|e| storage_error(&e))?.ok_or_else(run_not_found)?;
+        self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
+        Ok(view)
+    }
+}

@@ -1,0 +1,51 @@
+//! `list_processes` (PROC-PAGE).
+
+use agentprocess::json::{Object, Value};
+use quorate_proto::GroupId;
+use quorate_raft::groups::Groups;
+use quorate_statemachine::catalog::read::{self, VersionRow};
+use quorate_statemachine::store::{Fatal, Read};
+
+use crate::api::Api;
+use crate::api::call::Call;
+use crate::api::envelope::ToolResult;
+use crate::api::page::PAGE_BYTES_MAX;
+
+const PROCESSES_PER_PAGE: usize = 100;
+
+impl<G: Groups> Api<G> {
+    pub(in crate::api) async fn list_processes(&self, call: &Call) -> ToolResult {
+        let after: Option<String> = self.cursor(call).await?;
+        let (items, last) = self.read(GroupId::Catalog, |state| page(state, &call.caller.org, after)).await?;
+        self.page(call, items, last).await
+    }
+}
+
+/// The items after a name, and the last name if there are more. Reads one version at a time, since a version is much
+/// larger than its item.
+fn page(state: &dyn Read, org: &str, mut after: Option<String>) -> Result<(Vec<Value>, Option<String>), Fatal> {
+    let (mut items, mut bytes) = (Vec::new(), 0);
+    while let Some(row) = read::list(state, org, after.as_deref(), 1)?.pop() {
+        if items.len() == PROCESSES_PER_PAGE || bytes >= PAGE_BYTES_MAX {
+            return Ok((items, after));
+        }
+        after = Some(row.process.name.clone());
+        let item = item(row);
+        bytes += item.to_string().len() as u64;
+        items.push(item);
+    }
+    Ok((items, None))
+}
+
+fn item(row: VersionRow) -> Value {
+    let process = row.process;
+    let mut item = Object::new();
+    item.set("name", process.name).set("description", process.description).set("version", u64::from(row.number));
+    item.set("inputs", process.inputs.source.unwrap_or_default());
+    if !process.systems.is_empty() {
+        let mut requires = Object::new();
+        requires.set("systems", process.systems.into_iter().map(Value::from).collect::<Vec<_>>());
+        item.set("requires", requires);
+    }
+    item.into()
+}

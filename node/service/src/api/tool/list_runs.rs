@@ -1,0 +1,89 @@
+//! `list_runs`: the runs of all shards, newest first (RUNS-LIST, RUNS-MATCH).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::Object;
+use quorate_proto::{GroupId, PageSize, Query, QueryAnswer, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
+use quorate_raft::groups::Groups;
+
+use crate::api::Api;
+use crate::api::call::Call;
+use crate::api::envelope::{ToolResult, retry};
+use crate::api::list::{ListPage, Position};
+use crate::api::page::PAGE_BYTES_MAX;
+
+/// Each query scans a limited number of runs, so a filter with few matches needs several queries to fill a page. After
+/// this many, the call returns the runs it has found, and a cursor for the rest.
+const QUERIES_MAX: usize = 10;
+
+impl<G: Groups> Api<G> {
+    pub(in crate::api) async fn list_runs(&self, call: &Call) -> ToolResult {
+        let a = &call.arguments;
+        let filter = RunFilter {
+            process: a.string("process"),
+            state: a.str("state").and_then(RunState::parse),
+            inputs: a.object("inputs"),
+        };
+        let org = &call.caller.org;
+        let query = |after, limit| Query::Runs { org: org.clone(), filter: filter.clone(), after, limit };
+        let from = self.cursor(call).await?.unwrap_or_default();
+        let (rows, next) = self.read_runs(query, from, a.limit()).await?;
+        let mut inputs = self.large_inputs(&rows).await?;
+        let items = rows.into_iter().map(|(key, row)| {
+            let mut item = row.item;
+            if let Some(inputs) = inputs.remove(&key.run) {
+                item.set("inputs", inputs);
+            }
+            item.into()
+        });
+        self.page(call, items.collect(), next).await
+    }
+
+    /// At most `limit` runs after `from`, and the position after them unless they are the last ones.
+    pub(in crate::api) async fn read_runs(
+        &self,
+        query: impl Fn(Option<RunsKey>, usize) -> Query,
+        from: Position<RunsKey>,
+        limit: usize,
+    ) -> Result<ListPage<RunListItem>, Refusal> {
+        let mut next = Some(from);
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        for _ in 0..QUERIES_MAX {
+            let (items, left) = (limit - rows.len(), PAGE_BYTES_MAX.saturating_sub(bytes));
+            let Some(from) = next.as_ref().filter(|_| items > 0 && left > 0) else { break };
+            match self.list::<RunListItem>(|after| query(after, items), from, PageSize { items, bytes: left }).await {
+                Ok((found, after)) => {
+                    bytes += found.iter().map(|(_, row)| row.input_bytes).sum::<u64>();
+                    // Only the first row may exceed the size of a page.
+                    if bytes > PAGE_BYTES_MAX && !rows.is_empty() {
+                        break;
+                    }
+                    rows.extend(found);
+                    next = after;
+                    // Do not wait for a missing shard again.
+                    if next.as_ref().is_some_and(Position::is_partial) {
+                        break;
+                    }
+                }
+                // Return the rows so far, with a cursor for the rest.
+                Err(_) if !rows.is_empty() => break,
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        Ok((rows, next))
+    }
+
+    /// Reads the inputs that the rows lack because of their size.
+    async fn large_inputs(&self, rows: &[(RunsKey, RunListItem)]) -> Result<BTreeMap<RunId, Object>, Refusal> {
+        let runs_without_inputs = || rows.iter().filter(|(_, row)| row.lacks_inputs()).map(|(key, _)| key.run);
+        let mut inputs = BTreeMap::new();
+        for shard in runs_without_inputs().map(|run| run.0.shard).collect::<BTreeSet<_>>() {
+            let runs = runs_without_inputs().filter(|run| run.0.shard == shard).collect();
+            let QueryAnswer::Inputs(found) = self.query(GroupId::Shard(shard), Query::Inputs { runs }).await? else {
+                return Err(retry("unexpected answer of the shard"));
+            };
+            inputs.extend(found);
+        }
+        Ok(inputs)
+    }
+}

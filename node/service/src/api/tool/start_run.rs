@@ -1,0 +1,152 @@
+//! `start_run`.
+
+use quorate_proto::shard::{Action, InstallVersion, ShardCommand};
+use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, RunId, ShardedId, Usage};
+use quorate_raft::groups::Groups;
+use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
+use quorate_statemachine::shard::read::{self, InstalledVersion};
+
+use crate::api::call::Call;
+use crate::api::envelope::{ToolResult, retry, storage_error};
+use crate::api::{Api, random_bytes};
+
+impl<G: Groups> Api<G> {
+    pub(in crate::api) async fn start_run(&self, call: &Call) -> ToolResult {
+        let shard = call.shard.ok_or_else(|| retry("the call has no shard"))?;
+        let (a, org) = (&call.arguments, &call.caller.org);
+        let process = a.required_string("process")?;
+        let version = match self.find_version(org, &process, a.number("version")).await? {
+            Some(row) => {
+                self.install(GroupId::Shard(shard), org, &row).await?;
+                row.number
+            }
+            // Version 0 does not exist, so the state machine refuses the call with `not_found`. But if the call is a
+            // repetition, it returns the recorded reply, even if the process has been retired since.
+            None => 0,
+        };
+        let test = a.str("mode") == Some("test");
+        // Its size is not known yet. It only needs that the limit is not reached.
+        let added = Usage { open_runs: u64::from(!test), stored_bytes: 1 };
+        let admission = self.admit(org, added).await;
+        let action = Action::StartRun {
+            run: RunId(ShardedId { shard, random: random_bytes()? }),
+            process,
+            version,
+            // Do not write inputs to the log for a call that will be refused.
+            inputs: a.object("inputs").filter(|_| version > 0).unwrap_or_default(),
+            test,
+        };
+        self.write_new(&admission, call, shard, action).await
+    }
+
+    /// The given version, or the latest. `None` if the process is retired (VERSIONS).
+    async fn find_version(
+        &self,
+        org: &str,
+        process: &str,
+        version: Option<u64>,
+    ) -> Result<Option<VersionRow>, Refusal> {
+        let found = self.read(GroupId::Catalog, |state| match version.map(u32::try_from) {
+            None => catalog::latest(state, org, process),
+            Some(Ok(number)) => catalog::version(state, org, process, number),
+            Some(Err(_)) => Ok(None),
+        });
+        Ok(found.await?.filter(|row| !row.retired))
+    }
+
+    /// Copies a version with its role map from the catalog to a shard, unless the shard has it. A shard cannot read the
+    /// catalog while it applies an entry.
+    async fn install(&self, group: GroupId, org: &str, row: &VersionRow) -> Result<(), Refusal> {
+        let wanted = self.install_command(org, row);
+        // An outdated state is good enough: installing a version twice changes nothing.
+        let state = self.groups.state_with_own_writes(group).await?;
+        let installed = read::version(&state, org, &row.process.name, row.number).map_err(|e| storage_error(&e))?;
+        if !installed.is_some_and(|installed| is_up_to_date(&installed, &wanted)) {
+            self.propose_install(group, wanted).await?;
+        }
+        Ok(())
+    }
+
+    async fn propose_install(&self, group: GroupId, wanted: InstallVersion) -> Result<(), Refusal> {
+        let command = Command::Shard(ShardCommand::InstallVersion(Box::new(wanted)));
+        self.groups.propose(group, command).await??;
+        Ok(())
+    }
+
+    /// Sends the role map of a version to all shards that have the version. New work items then use the new groups
+    /// (ROLE-VERSIONS). Call this after the catalog has stored the new map.
+    pub async fn spread_roles(&self, org: &str, process: &str, version: u32) -> Result<(), Refusal> {
+        let row = self.read(GroupId::Catalog, |state| catalog::version(state, org, process, version)).await?;
+        let not_found = || Refusal::new(Code::NotFound, "no such process or version in this organization");
+        let row = row.ok_or_else(not_found)?;
+        for group in self.groups.shards().groups() {
+            let query = Query::RoleMap { org: org.to_owned(), process: process.to_owned(), version };
+            if let QueryAnswer::RoleMap(Some(installed)) = self.query(group, query).await?
+                && installed < row.mapping
+            {
+                self.propose_install(group, self.install_command(org, &row)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn install_command(&self, org: &str, row: &VersionRow) -> InstallVersion {
+        let operators = self.settings.operators.clone();
+        InstallVersion {
+            org: org.to_owned(),
+            version: row.number,
+            hash: row.hash.clone(),
+            roles: row.roles.clone(),
+            mapping: row.mapping,
+            escalations: row.escalations.clone().unwrap_or_else(|| operators.clone()),
+            operators,
+            process: row.process.clone(),
+            body: row.body.clone(),
+        }
+    }
+}
+
+/// Whether the shard has this role map or a newer one, and the current operator and escalation groups.
+///
+/// Compares the numbers of the role maps and not the roles. If two maps with equal roles count as the same, the shard
+/// keeps the lower number, and a delayed map with a number between the two would replace the newer one (ROLE-VERSIONS).
+fn is_up_to_date(installed: &InstalledVersion, wanted: &InstallVersion) -> bool {
+    installed.hash == wanted.hash
+        && installed.mapping >= wanted.mapping
+        && installed.escalations == wanted.escalations
+        && installed.operators == wanted.operators
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    #[test]
+    fn an_older_role_map_with_equal_roles_is_outdated() {
+        let source = "---\nname: p\ndescription: d\nsteps: [{ id: z, finish: ok }]\n---\n";
+        let document = agentprocess::Document::read(source.as_bytes()).unwrap();
+        let roles = BTreeMap::from([("reviewer".to_owned(), "g_a".to_owned())]);
+        let wanted = |mapping| InstallVersion {
+            org: "o".to_owned(),
+            version: 1,
+            hash: document.hash.clone(),
+            roles: roles.clone(),
+            mapping,
+            escalations: "g_ops".to_owned(),
+            operators: "g_ops".to_owned(),
+            process: document.process.clone(),
+            body: document.body.clone(),
+        };
+        let installed = |mapping| {
+            let InstallVersion { hash, roles, mapping, escalations, operators, .. } = wanted(mapping);
+            InstalledVersion { hash, roles, mapping, escalations, operators }
+        };
+        // Maps 1 and 3 are equal, but 2 is not. If 3 is not installed, a delayed 2 replaces 1.
+        assert!(!is_up_to_date(&installed(1), &wanted(3)));
+        assert!(is_up_to_date(&installed(3), &wanted(3)) && is_up_to_date(&installed(3), &wanted(2)));
+    }
+}

@@ -1,0 +1,109 @@
+//! `upload` (UPLOAD-LIMIT): stores the chunks of a file, then the file itself.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::{Capacity, Command, FileId, GroupId, Query, QueryAnswer, Refusal, ShardedId, Usage};
+use quorate_raft::groups::Groups;
+use sha2::{Digest, Sha256};
+
+use crate::api::call::Call;
+use crate::api::envelope::{ToolResult, invalid};
+use crate::api::keys::KeyUse;
+use crate::api::upload_store::unavailable;
+use crate::api::usage_limits::Admission;
+use crate::api::{Api, route};
+
+/// Each chunk is one log entry.
+const CHUNK_BYTES: usize = 256 * 1024;
+
+impl<G: Groups> Api<G> {
+    /// Stores the file in the home shard of the request id. The call is not forwarded, since a file can exceed the size
+    /// limit of a message between nodes. Instead, this node proposes each chunk.
+    pub(in crate::api) async fn upload(&self, call: &Call) -> ToolResult {
+        let (a, org) = (&call.arguments, &call.caller.org);
+        let content = a.str("contentBase64").unwrap_or_default();
+        let bytes = decode_base64(content, self.settings.upload_bytes_max).map_err(|issue| invalid(vec![issue]))?;
+        let request = a.required_string("requestId")?;
+        let shard = route::home_shard(org, &request, self.groups.shards());
+        let group = GroupId::Shard(shard);
+        let file = self.file_id(call, shard).await?;
+        // If the id is used, the call is a repetition or a conflict. Neither needs new chunks. If the other call is refused
+        // meanwhile, this one gets `retry`.
+        let used = self.query(group, Query::RequestUsed { org: org.clone(), request }).await?;
+        let (sha256, length) = (Sha256::digest(&bytes).into(), bytes.len() as u64);
+        let chunks = if self.upload_store.is_some() { 0 } else { bytes.chunks(CHUNK_BYTES).len() };
+        let mut admission = Admission::FREE;
+        if used != QueryAnswer::RequestUsed(true) {
+            admission = self.admit(org, Usage { open_runs: 0, stored_bytes: length }).await;
+            if admission.capacity == Capacity::Free {
+                match &self.upload_store {
+                    Some(store) => store.put(file, bytes).await.map_err(|error| unavailable(&error))?,
+                    None => self.store_chunks(group, file, &bytes).await?,
+                }
+            }
+        }
+        let action = Action::Upload {
+            file,
+            file_name: a.required_string("fileName")?,
+            content_type: a.required_string("contentType")?,
+            sha256,
+            bytes: length,
+            chunks: u32::try_from(chunks).unwrap_or(u32::MAX),
+        };
+        self.write_new(&admission, call, shard, action).await
+    }
+
+    async fn store_chunks(&self, group: GroupId, file: FileId, bytes: &[u8]) -> Result<(), Refusal> {
+        for (index, chunk) in (0..).zip(bytes.chunks(CHUNK_BYTES)) {
+            let chunk = ShardCommand::StoreChunk { file, index, bytes: chunk.to_vec() };
+            self.groups.propose(group, Command::Shard(chunk)).await??;
+        }
+        Ok(())
+    }
+
+    /// Computes the file id from the call, so that a repeated call overwrites its chunks and leaves no orphans. The id
+    /// is a MAC, so nobody can guess it.
+    async fn file_id(&self, call: &Call, shard: u16) -> Result<FileId, Refusal> {
+        let mac = self.signing_key().await?.sign(KeyUse::UPLOAD, &[call.caller.org.as_bytes(), &call.fingerprint()]);
+        let mut random = [0; 10];
+        random.copy_from_slice(&mac[..10]);
+        Ok(FileId(ShardedId { shard, random }))
+    }
+}
+
+pub(in crate::api) fn too_large_issue(max: u64) -> String {
+    format!("contentBase64: over {max} bytes")
+}
+
+/// Decodes at most `max` bytes of strict base64. Returns an issue if the text is invalid.
+fn decode_base64(text: &str, max: u64) -> Result<Vec<u8>, String> {
+    // Four characters encode three bytes, of which two can be padding. Check this before decoding, which needs memory.
+    if (text.len() as u64 / 4).saturating_mul(3).saturating_sub(2) > max {
+        return Err(too_large_issue(max));
+    }
+    let bytes = STANDARD
+        .decode(text)
+        .map_err(|_| "contentBase64: expected standard base64 with padding and without white space".to_owned())?;
+    if bytes.is_empty() {
+        return Err("contentBase64: must not be empty".to_owned());
+    }
+    if bytes.len() as u64 > max { Err(too_large_issue(max)) } else { Ok(bytes) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::decode_base64;
+
+    /// R/F-01
+    #[test]
+    fn only_strict_base64_within_the_limit() {
+        assert_eq!(decode_base64("AAEC", 3), Ok(vec![0, 1, 2]));
+        assert_eq!(decode_base64("AA==", 1), Ok(vec![0]));
+        for bad in ["", "A", "AAE", "AA", "AB==", "AAEC\n", " AAEC", "AA E", "-_-_", "AA==AA==", "====", "é==="] {
+            assert!(decode_base64(bad, 100).is_err(), "{bad:?}");
+        }
+        assert_eq!(decode_base64("AAECAw==", 3), Err("contentBase64: over 3 bytes".to_owned()));
+        assert_eq!(decode_base64(&"A".repeat(4000), 3), Err("contentBase64: over 3 bytes".to_owned()));
+    }
+}

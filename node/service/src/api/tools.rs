@@ -1,0 +1,190 @@
+//! The names, descriptions and schemas of the tools.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use agentprocess::json;
+use serde::{Deserialize, Serialize};
+
+use super::schema::Schema;
+
+/// The longest time limit of an evaluator, in seconds.
+pub const EVALUATOR_TIMEOUT_MAX_S: u64 = 30;
+
+#[derive(Debug)]
+pub struct Tool {
+    pub name: &'static str,
+    /// Tells an agent what the tool does and when to use it.
+    pub description: &'static str,
+    /// JSON Schema of the arguments, without references to other schemas.
+    pub input_schema: &'static str,
+    pub writes: bool,
+    /// Time limit of a call. It includes elections and waiting for permits.
+    pub time_limit: Duration,
+    pub(crate) id: ToolId,
+    pub(crate) schema: OnceLock<Schema>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ToolId {
+    Describe,
+    ListProcesses,
+    StartRun,
+    GetRun,
+    GetWork,
+    Claim,
+    Renew,
+    Upload,
+    Submit,
+    Escalate,
+    Decide,
+    Cancel,
+    SendEvent,
+    ListRuns,
+}
+
+impl ToolId {
+    pub(crate) fn name(self) -> &'static str {
+        // `TOOLS` has the order of `ToolId`. A test checks this.
+        TOOLS[self as usize].name
+    }
+
+    pub(crate) const fn time_limit(self) -> Duration {
+        // `upload` needs a log entry for each chunk. An evaluator may check submitted work.
+        let more = match self {
+            Self::Upload => 20,
+            Self::Submit | Self::Decide => EVALUATOR_TIMEOUT_MAX_S,
+            Self::Describe
+            | Self::ListProcesses
+            | Self::StartRun
+            | Self::GetRun
+            | Self::GetWork
+            | Self::Claim
+            | Self::Renew
+            | Self::Escalate
+            | Self::Cancel
+            | Self::SendEvent
+            | Self::ListRuns => 0,
+        };
+        Duration::from_secs(10 + more)
+    }
+}
+
+impl Tool {
+    pub const fn new(
+        id: ToolId,
+        name: &'static str,
+        description: &'static str,
+        input_schema: &'static str,
+        writes: bool,
+    ) -> Self {
+        Self { name, description, input_schema, writes, time_limit: id.time_limit(), id, schema: OnceLock::new() }
+    }
+
+    pub(crate) fn schema(&self) -> &Schema {
+        self.schema.get_or_init(|| {
+            let schema = json::parse(self.input_schema.as_bytes(), 100).ok();
+            #[expect(clippy::expect_used, reason = "embedded text; a test compiles every one")]
+            schema.and_then(|schema| Schema::compile(&schema)).expect("our own schemas compile")
+        })
+    }
+}
+
+macro_rules! tool {
+    ($id:ident, $name:literal, $writes:literal, $description:literal) => {
+        Tool::new(
+            ToolId::$id,
+            $name,
+            $description,
+            include_str!(concat!("../../../../schemas/tools/", $name, ".arguments.json")),
+            $writes,
+        )
+    };
+}
+
+static TOOLS: [Tool; 14] = [
+    tool!(
+        Describe,
+        "describe",
+        false,
+        "Returns the protocol version, profiles and limits of this server. Call it once, first."
+    ),
+    tool!(
+        ListProcesses,
+        "list_processes",
+        false,
+        "Lists the published processes: what each one does, when to start it, and its inputs."
+    ),
+    tool!(StartRun, "start_run", true, "Starts a run of a process with its inputs. Returns the run view."),
+    tool!(
+        GetRun,
+        "get_run",
+        false,
+        "Returns a run: its data, the state of each step, the open work items, and the body of the process document."
+    ),
+    tool!(
+        GetWork,
+        "get_work",
+        false,
+        "Lists your work, oldest first. Agents get ready steps, each with the claim call to make. People get open work items, each with the decide call to make."
+    ),
+    tool!(
+        Claim,
+        "claim",
+        true,
+        "Claims a ready agent step. Returns a token with its expiry time, the instructions, the required output, the run data, and the handoff of earlier attempts. Do the work, renew the claim before it expires, then submit or escalate."
+    ),
+    tool!(
+        Renew,
+        "renew",
+        true,
+        "Extends your claim and returns a new token. The old token is invalid from then on. You can add a progress note."
+    ),
+    tool!(Upload, "upload", true, "Stores a file and returns its id. Use the id as file evidence."),
+    tool!(
+        Submit,
+        "submit",
+        true,
+        "Submits the work of your claim: output, evidence and a summary. If the step has several routes, also send next and reason. If the answer is not_accepted, fix all issues and submit again. Your claim stays valid."
+    ),
+    tool!(
+        Escalate,
+        "escalate",
+        true,
+        "Gives your claimed step to a person if you cannot finish it. This ends your claim."
+    ),
+    tool!(
+        Decide,
+        "decide",
+        true,
+        "For people: completes, approves, rejects, returns or fails a work item. Copy the arguments from the decide call of the work item."
+    ),
+    tool!(Cancel, "cancel", true, "For operators: cancels a run. Needs a reason."),
+    tool!(
+        SendEvent,
+        "send_event",
+        true,
+        "For agents and operators: sends a named event to a run. A step that waits for the event receives it, now or later."
+    ),
+    tool!(
+        ListRuns,
+        "list_runs",
+        false,
+        "Lists the runs of the organization, newest first. You can filter by process, state and inputs."
+    ),
+];
+
+/// All tools, in the order of `describe`.
+pub fn tools() -> &'static [Tool] {
+    &TOOLS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tools_have_the_order_of_their_ids() {
+        assert!(TOOLS.iter().enumerate().all(|(at, tool)| tool.id as usize == at && tool.id.name() == tool.name));
+    }
+}

@@ -1,0 +1,76 @@
+//! Stores the whole state of a group, as of one log entry.
+
+use std::time::{Duration, Instant};
+
+use agentprocess::time::Timestamp;
+use quorate_proto::GroupId;
+use quorate_raft::groups::{Groups as _, run_blocking};
+use quorate_raft::raft::RaftGroups;
+use quorate_statemachine::transfer::{Position, export};
+
+use super::BackupError;
+use super::storage::{Base, Storage};
+
+/// Approximate size of a part, before compression.
+const PART_BYTES: usize = 8 << 20;
+/// Clients need the disk and the network, too.
+const BYTES_PER_SECOND_MAX: usize = 32 << 20;
+/// Ratio of the pause after reading a part to the duration of the reading.
+const PAUSE_FACTOR: u32 = 3;
+
+/// Writes a base, one part after another. Fails if this node does not lead the group any more. Returns the size, too.
+pub(super) async fn write_base(
+    storage: &Storage,
+    groups: &RaftGroups,
+    group: GroupId,
+) -> Result<(Base, u64), BackupError> {
+    let state = groups.confirmed_state(group).await?;
+    let mut base = Base {
+        index: state.index,
+        term: state.term,
+        at: state.rows.at,
+        node: groups.node(),
+        parts: 0,
+        feature_level: groups.feature_level(),
+        initial_shards: groups.shards().initial,
+    };
+    let (mut next, mut written) = (Some(Position::default()), 0);
+    while let Some(position) = next {
+        let (rows, start) = (state.rows.clone(), Instant::now());
+        let exported = run_blocking(move || export(&rows, &position, PART_BYTES)).await?;
+        let (part, after) = exported.map_err(|e| BackupError::Group(e.0))?;
+        let pause = (start.elapsed() * PAUSE_FACTOR)
+            .max(Duration::from_millis((part.len() * 1000 / BYTES_PER_SECOND_MAX) as u64));
+        written += storage.write_base_part(group, &base, base.parts, part).await?;
+        base.parts += 1;
+        next = after;
+        if next.is_some() {
+            tokio::time::sleep(pause.saturating_sub(start.elapsed())).await;
+        }
+        if !groups.leads(group) {
+            return Err(BackupError::Group("another node leads the group now, and stores its state".to_owned()));
+        }
+    }
+    storage.write_manifest(group, &base).await?;
+    Ok((base, written))
+}
+
+/// The oldest base that must stay, if older ones can be deleted: to restore each time since `keep_since`.
+pub(super) fn oldest_needed(bases: &[Base], keep_since: Timestamp) -> Option<&Base> {
+    bases.iter().skip(1).rfind(|base| base.at <= keep_since)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bases_are_kept_as_long_as_a_time_needs_them() {
+        let base =
+            |at| Base { index: 1, term: 1, at: Timestamp(at), node: 1, parts: 1, feature_level: 1, initial_shards: 1 };
+        let bases = [10, 20, 30].map(base);
+        let oldest = |since| oldest_needed(&bases, Timestamp(since)).map(|base| base.at.0);
+        assert_eq!([5, 10, 19, 20, 29, 30, 99].map(oldest), [None, None, None, Some(20), Some(20), Some(30), Some(30)]);
+        assert_eq!(oldest_needed(&bases[..1], Timestamp(99)), None);
+    }
+}

@@ -1,0 +1,146 @@
+//! Stores the log of a group that this node leads.
+
+use agentprocess::time::Timestamp;
+use quorate_env::clock::Clock;
+use quorate_proto::GroupId;
+use quorate_raft::raft::{ArchivedEntry, RaftGroups};
+
+use super::BackupError;
+use super::storage::{Base, GroupProgress, Segment, Storage, folder};
+
+/// Approximate size of the entries in one file.
+const SEGMENT_BYTES: usize = 4 << 20;
+
+/// What is stored of a group that this node leads.
+#[derive(Clone, Debug, Default)]
+pub(super) struct StoredGroup {
+    /// The term in which this node leads. In another term, another node may have stored more.
+    pub(super) term: u64,
+    /// All complete bases, oldest first.
+    pub(super) bases: Vec<Base>,
+    /// The stored log has no gap since this entry.
+    pub(super) start: u64,
+    /// The first entry that is not stored. `None`: nothing is stored yet.
+    pub(super) next: Option<u64>,
+    /// Up to when the group can be restored.
+    pub(super) progress: Option<GroupProgress>,
+}
+
+/// The segments that continue after the entry `index` without a gap, and the last entry. `segments` must be sorted.
+pub(super) fn continuous(index: u64, segments: &[Segment]) -> (Vec<Segment>, u64) {
+    let (mut chosen, mut end) = (Vec::new(), index);
+    for segment in segments {
+        if segment.first <= end + 1 && segment.last > end {
+            chosen.push(*segment);
+            end = segment.last;
+        }
+    }
+    (chosen, end)
+}
+
+/// Whether the log of this node continues the stored one, which ends with the entry `last` at `end`, or with `base`. After a start
+/// with an older copy of the data folder, it does not.
+async fn is_same_log(
+    groups: &RaftGroups,
+    group: GroupId,
+    end: u64,
+    base: &Base,
+    last: Option<ArchivedEntry>,
+) -> Result<bool, BackupError> {
+    if groups.confirmed_state(group).await?.index < end {
+        let group = folder(group);
+        return Err(BackupError::Group(format!(
+            "the backup of {group} has later data than this node, which was started with an older copy of its data folder; set \
+             another backup.url"
+        )));
+    }
+    let own = groups.archived_entries(group, (end, end), 1).await?.and_then(|mut entries| entries.pop());
+    Ok(own.is_some_and(|own| last.map_or(own.term == base.term, |last| last == own)))
+}
+
+impl StoredGroup {
+    /// Finds what earlier leaders have stored.
+    pub(super) async fn find(
+        storage: &Storage,
+        groups: &RaftGroups,
+        (group, term): (GroupId, u64),
+        progress: &[GroupProgress],
+    ) -> Result<Self, BackupError> {
+        let (bases, unreadable) = storage.bases(group).await?;
+        for error in unreadable {
+            tracing::warn!(%error, "ignoring a base of the backup");
+        }
+        let progress = progress.iter().find(|progress| progress.group == folder(group)).cloned();
+        let Some(newest) = bases.last() else { return Ok(Self { term, progress, ..Self::default() }) };
+        let (segments, end) = continuous(newest.index, &storage.segments(group, newest.index).await?);
+        let last = match segments.last() {
+            Some(segment) => storage.read_log(group, *segment).await?.pop(),
+            None => None,
+        };
+        let is_same_log = is_same_log(groups, group, end, newest, last).await?;
+        Ok(Self { term, start: newest.index + 1, next: is_same_log.then_some(end + 1), progress, bases })
+    }
+
+    /// Whether the newest base and the log after it have no gap.
+    pub(super) fn has_base(&self) -> bool {
+        self.bases.last().is_some_and(|base| base.index + 1 >= self.start)
+    }
+
+    /// Stores the new entries. Then every write that was answered before this call is stored.
+    pub(super) async fn store_log(
+        &mut self,
+        storage: &Storage,
+        groups: &RaftGroups,
+        clock: &Clock,
+        group: GroupId,
+    ) -> Result<u64, BackupError> {
+        let (called_at, state) = (clock.now(), groups.confirmed_state(group).await?);
+        let mut bytes = 0;
+        while self.next.is_none_or(|next| next <= state.index) {
+            let first = self.next.unwrap_or_default();
+            let entries = match self.next {
+                Some(_) => groups.archived_entries(group, (first, state.index), SEGMENT_BYTES).await?,
+                None => None,
+            };
+            if let Some(entries) = entries {
+                bytes += storage.write_log(group, first, &entries).await?;
+                self.next = Some(first + entries.len() as u64);
+            } else {
+                // The log was purged, or nothing is stored yet. Continue after a new base.
+                self.start = state.index + 1;
+                self.next = Some(self.start);
+            }
+        }
+        self.record_progress(group, state.index, called_at);
+        Ok(bytes)
+    }
+
+    fn record_progress(&mut self, group: GroupId, index: u64, through: Timestamp) {
+        if let Some(oldest) = self.bases.first().filter(|_| self.has_base()) {
+            self.progress = Some(GroupProgress { group: folder(group), index, through, since: oldest.at });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_segments_are_continuous_and_gaps_end_them() {
+        let check = |segments: &[(u64, u64)], chosen: &[(u64, u64)]| {
+            let mut segments: Vec<_> =
+                segments.iter().map(|(first, last)| Segment { last: *last, first: *first }).collect();
+            segments.sort();
+            let (found, end) = continuous(10, &segments);
+            let found: Vec<_> = found.iter().map(|segment| (segment.first, segment.last)).collect();
+            assert_eq!((found.as_slice(), end), (chosen, chosen.last().map_or(10, |(_, last)| *last)));
+        };
+        check(&[], &[]);
+        check(&[(12, 20)], &[]);
+        check(&[(5, 10), (11, 20), (21, 22), (24, 30)], &[(11, 20), (21, 22)]);
+        // Two leaders stored the same entries.
+        check(&[(8, 15), (14, 18), (11, 20), (16, 17)], &[(8, 15), (16, 17), (14, 18), (11, 20)]);
+        check(&[(15, 18), (11, 20), (21, 25)], &[(11, 20), (21, 25)]);
+    }
+}

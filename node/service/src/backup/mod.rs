@@ -1,0 +1,54 @@
+//! Backups of a running cluster in a folder or an S3-compatible store
+//! (`docs/adr/backup-and-recovery.md`).
+//!
+//! The leader of each group regularly stores the new log entries ([`log`]), and sometimes the whole state ([`base`]). A restore
+//! ([`restore`]) takes the last state before a time, and applies the entries up to that time.
+
+mod base;
+mod log;
+mod monitor;
+pub mod restore;
+mod restored_node;
+mod run;
+mod seal;
+mod storage;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use monitor::BackupMonitor;
+pub use restored_node::RestoredNode;
+pub use run::Backup;
+pub use seal::{SECRET_BYTES_MIN, Seal};
+pub use storage::{GroupProgress, Storage, StorageError, clusters, folder};
+
+/// Settings of the backup.
+#[derive(Clone)]
+pub struct BackupOptions {
+    /// `file:///folder` or `s3://bucket/prefix`.
+    pub url: String,
+    pub seal: Arc<Seal>,
+    /// How often new log entries are stored.
+    pub interval: Duration,
+    /// How often the whole state is stored.
+    pub base_every: Duration,
+    /// How long it is possible to restore an earlier time.
+    pub keep: Duration,
+}
+
+/// Why something was not backed up.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error("{0}")]
+    Group(String),
+}
+
+impl From<quorate_raft::groups::Unavailable> for BackupError {
+    fn from(error: quorate_raft::groups::Unavailable) -> Self {
+        Self::Group(error.0)
+    }
+}

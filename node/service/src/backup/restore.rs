@@ -1,0 +1,248 @@
+//! Restores the groups of a cluster from its backup, in the empty store of one node.
+
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use futures_util::{StreamExt as _, stream};
+use quorate_env::engine::{Batch, Engine, flush};
+use quorate_proto::{FeatureLevels, GroupId};
+use quorate_raft::groups::{Shards, Unavailable, home_shard, run_blocking};
+use quorate_raft::raft::{GroupRestore, OpenError, Restored, StoreInfo, force_single_voter};
+use quorate_statemachine::catalog::restore::{add_installed_versions, forget_nodes, total_shards};
+use quorate_statemachine::shard::restore::repair_request_ids;
+use quorate_statemachine::store::{Fatal, Overlay};
+
+use super::log::continuous;
+use super::seal::SealError;
+use super::storage::{Base, GroupProgress, Segment, Storage, StorageError, folder};
+
+/// Files to read in advance.
+const READ_AHEAD: usize = 4;
+/// The number of the only node.
+pub const NODE: u64 = 1;
+
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error("{0}")]
+    Impossible(String),
+    #[error("{group}: {why}")]
+    Group { group: String, why: String },
+    #[error(transparent)]
+    Open(#[from] OpenError),
+}
+
+impl From<Unavailable> for RestoreError {
+    fn from(error: Unavailable) -> Self {
+        Self::Impossible(error.0)
+    }
+}
+
+/// A restored group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupReport {
+    pub group: GroupId,
+    /// Its last log entry.
+    pub index: u64,
+    /// It contains every write that was answered before this time.
+    pub through: Timestamp,
+}
+
+/// What was restored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub groups: Vec<GroupReport>,
+    /// Shards without a backup. They are empty.
+    pub lost: Vec<u16>,
+    pub initial_shards: u16,
+    /// Damaged and missing files.
+    pub problems: Vec<String>,
+}
+
+impl Report {
+    /// Every write that was answered before this time is there, except those of lost shards.
+    pub fn through(&self) -> Timestamp {
+        self.groups.iter().map(|group| group.through).min().unwrap_or_default()
+    }
+}
+
+/// Restores all groups as of `until`, or their latest state. `restored` is called after each group.
+pub async fn restore(
+    storage: &Storage,
+    engine: &Arc<dyn Engine>,
+    until: Option<Timestamp>,
+    restored: impl Fn(&GroupReport),
+) -> Result<Report, RestoreError> {
+    let source = Source { storage, engine, until, progress: storage.progress().await? };
+    let (mut groups, mut lost, mut problems) = (Vec::new(), Vec::new(), Vec::new());
+    let catalog = source.restore_group(GroupId::Catalog, &mut problems).await?;
+    let (catalog, base, report) = catalog
+        .ok_or_else(|| RestoreError::Impossible("the backup has no catalog yet; it is incomplete".to_owned()))?;
+    restored(&report);
+    groups.push(report);
+    let total = total_shards(&catalog.rows(), base.initial_shards).map_err(group_error(GroupId::Catalog))?;
+    let mut shards = Vec::new();
+    for shard in 0..total {
+        let group = GroupId::Shard(shard);
+        if let Some((rows, _, report)) = source.restore_group(group, &mut problems).await? {
+            restored(&report);
+            groups.push(report);
+            shards.push(rows);
+        } else {
+            lost.push(shard);
+            shards.push(Restored::empty(Arc::clone(engine), group));
+        }
+    }
+    let initial_shards = base.initial_shards;
+    let finished = run_blocking(move || finish(catalog, shards, initial_shards)).await?;
+    finished.map_err(group_error(GroupId::Catalog))?;
+    create_node(engine, &base, total).await?;
+    Ok(Report { groups, lost, initial_shards, problems })
+}
+
+fn group_error(group: GroupId) -> impl Fn(Fatal) -> RestoreError {
+    move |e| RestoreError::Group { group: folder(group), why: e.0 }
+}
+
+/// Makes the groups consistent with each other, and with their new node.
+fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<(), Fatal> {
+    let rows = catalog.rows();
+    let mut overlay = Overlay::new(&rows);
+    forget_nodes(&mut overlay, NODE)?;
+    for shard in &shards {
+        add_installed_versions(&mut overlay, &shard.rows())?;
+    }
+    catalog.write(overlay.into_writes().0)?;
+    catalog.finish()?;
+    let all = Shards { initial, total: u16::try_from(shards.len()).unwrap_or(u16::MAX) };
+    let rows: Vec<_> = shards.iter().map(Restored::rows).collect();
+    let repaired = repair_request_ids(&rows, |_, used| home_shard(&used.org, &used.id, all))?;
+    for (shard, changes) in shards.into_iter().zip(repaired) {
+        shard.write(changes)?;
+        shard.finish()?;
+    }
+    Ok(())
+}
+
+/// Makes the node the only voter of all groups.
+async fn create_node(engine: &Arc<dyn Engine>, base: &Base, shards: u16) -> Result<(), OpenError> {
+    let mut batch = Batch::default();
+    let groups = std::iter::once(GroupId::Catalog).chain((0..shards).map(GroupId::Shard));
+    force_single_voter(engine, NODE, groups, &mut batch).await?;
+    StoreInfo::restored(NODE, base.initial_shards, base.feature_level).put(&mut batch);
+    engine.write(batch)?;
+    Ok(flush(engine.as_ref()).await?)
+}
+
+/// What is restored, and where to.
+struct Source<'a> {
+    storage: &'a Storage,
+    engine: &'a Arc<dyn Engine>,
+    until: Option<Timestamp>,
+    progress: Vec<GroupProgress>,
+}
+
+impl Source<'_> {
+    /// Returns `None` if the backup does not have the group.
+    async fn restore_group(
+        &self,
+        group: GroupId,
+        problems: &mut Vec<String>,
+    ) -> Result<Option<(Restored, Base, GroupReport)>, RestoreError> {
+        let Some(base) = choose_base(self.storage, group, self.until, problems).await? else { return Ok(None) };
+        let state = self.read_base(group, &base).await?;
+        let (restored, has_later) = self.apply_log(group, &base, state).await?;
+        let through = if let Some(until) = self.until.filter(|_| has_later) {
+            until
+        } else {
+            let (through, missing) = self.known_through(group, &restored).await?;
+            problems.extend(missing);
+            through
+        };
+        let through = self.until.map_or(through, |until| through.min(until));
+        let report = GroupReport { group, index: restored.index(), through };
+        Ok(Some((restored, base, report)))
+    }
+
+    async fn read_base(&self, group: GroupId, base: &Base) -> Result<Restored, RestoreError> {
+        let mut state = GroupRestore::new(Arc::clone(self.engine), group);
+        let parts = stream::iter(0..base.parts).map(|part| self.storage.read_base_part(group, base, part));
+        let mut parts = parts.buffered(READ_AHEAD);
+        while let Some(part) = parts.next().await {
+            let part = part?;
+            let written = run_blocking(move || state.write_chunk(&part).map(|()| state)).await?;
+            state = written.map_err(group_error(group))?;
+        }
+        state.finish_state(base.term, base.index, base.at).map_err(group_error(group))
+    }
+
+    /// Also returns whether the log has entries after `until`.
+    async fn apply_log(
+        &self,
+        group: GroupId,
+        base: &Base,
+        mut restored: Restored,
+    ) -> Result<(Restored, bool), RestoreError> {
+        let (segments, _) = continuous(base.index, &self.storage.segments(group, base.index).await?);
+        let read = async |segment: Segment| (segment.first, self.storage.read_log(group, segment).await);
+        let (mut entries, until) = (stream::iter(segments).map(read).buffered(READ_AHEAD), self.until);
+        while let Some((first, entries)) = entries.next().await {
+            let entries = entries?;
+            let applied = run_blocking(move || {
+                let has_later = restored.apply(first, &entries, until)?;
+                Ok((restored, has_later))
+            });
+            let has_later;
+            (restored, has_later) = applied.await?.map_err(group_error(group))?;
+            if has_later {
+                return Ok((restored, true));
+            }
+        }
+        Ok((restored, false))
+    }
+
+    /// Up to when a group is complete that was restored to the end of its backup, and which log entries are missing there. Nothing
+    /// was written between the last entry and the time that the leader has recorded.
+    async fn known_through(
+        &self,
+        group: GroupId,
+        restored: &Restored,
+    ) -> Result<(Timestamp, Option<String>), RestoreError> {
+        let (index, at) = (restored.index(), restored.at());
+        let recorded = self.progress.iter().find(|progress| progress.group == folder(group));
+        let later = self.storage.segments(group, index).await?;
+        let next = later.first().map(|segment| segment.first - 1).max(recorded.map(|progress| progress.index));
+        if next.is_some_and(|next| next > index) {
+            let group = folder(group);
+            return Ok((at, Some(format!("{group}/log: the entries after {index} are missing, which is since {at}"))));
+        }
+        Ok((recorded.map_or(at, |progress| progress.through.max(at)), None))
+    }
+}
+
+/// The last base that is not later than `until`. Reports damaged ones.
+async fn choose_base(
+    storage: &Storage,
+    group: GroupId,
+    until: Option<Timestamp>,
+    problems: &mut Vec<String>,
+) -> Result<Option<Base>, RestoreError> {
+    let (bases, unreadable) = storage.bases(group).await?;
+    let Some(first) = bases.first() else {
+        // Maybe only the key is missing.
+        return unreadable.into_iter().next().map_or(Ok(None), |error| Err(error.into()));
+    };
+    let is_damaged = |error: &StorageError| matches!(error, StorageError::Seal(SealError::Damaged(_)));
+    let damaged = unreadable.iter().filter(|error| is_damaged(error));
+    problems.extend(damaged.map(|error| format!("{error}; restored from another base")));
+    let Some(chosen) = bases.iter().rfind(|base| until.is_none_or(|until| base.at <= until)) else {
+        let group = folder(group);
+        return Err(RestoreError::Impossible(format!(
+            "the backup of {group} starts at {}; choose a later time",
+            first.at
+        )));
+    };
+    FeatureLevels::SUPPORTED.check(chosen.feature_level, "this machine").map_err(RestoreError::Impossible)?;
+    Ok(Some(chosen.clone()))
+}

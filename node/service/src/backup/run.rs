@@ -1,0 +1,235 @@
+//! Backs up the groups that this node leads, again and again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::time::Timestamp;
+use futures_util::{StreamExt as _, stream};
+use quorate_env::clock::{Clock, system_time};
+use quorate_env::object_storage::OpenStore;
+use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::GroupId;
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::RaftGroups;
+
+use super::base::{oldest_needed, write_base};
+use super::log::StoredGroup;
+use super::storage::{Base, NodeProgress, Storage, folder};
+use super::{BackupError, BackupMonitor, BackupOptions, GroupProgress};
+
+/// Number of groups whose logs are stored at the same time. Each needs memory for one file.
+const CONCURRENT_GROUPS: usize = 4;
+/// If the store does not answer, each replica keeps this much of its log for the backup. After that, the group needs a new base.
+const KEPT_LOG_BYTES_MAX: u64 = 512 << 20;
+
+/// The backup of this node.
+pub struct Backup {
+    pub groups: Arc<RaftGroups>,
+    pub clock: Arc<Clock>,
+    pub options: BackupOptions,
+    pub open_store: OpenStore,
+    /// Id of the cluster in the store.
+    pub cluster: String,
+    pub monitor: BackupMonitor,
+}
+
+/// What the loop keeps between rounds.
+#[derive(Default)]
+struct LoopState {
+    storage: Option<Storage>,
+    /// The groups that this node leads.
+    led: BTreeMap<GroupId, StoredGroup>,
+    /// The last stored entry of each group, and [`RaftGroups::log_bytes`] when that became known.
+    stored: BTreeMap<GroupId, (u64, u64)>,
+}
+
+/// Writes bases of several groups, one after another. Returns all bases that a group has then.
+type BasesTask = AbortOnDropHandle<Vec<(GroupId, Result<Vec<Base>, BackupError>)>>;
+
+impl Backup {
+    /// Runs until it is dropped.
+    pub async fn run(self) {
+        let (backup, mut state) = (Arc::new(self), LoopState::default());
+        let mut bases: Option<BasesTask> = None;
+        loop {
+            match backup.store_logs(&mut state).await {
+                Ok(()) if bases.is_none() => bases = backup.write_needed_bases(&state),
+                Ok(()) => {}
+                Err(error) => backup.monitor.failed(&error.to_string()),
+            }
+            let written = async {
+                match &mut bases {
+                    Some(task) => task.await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                written = written => {
+                    bases = None;
+                    backup.add_bases(&mut state, written.unwrap_or_default());
+                }
+                () = backup.groups.backup_requested() => {}
+                () = tokio::time::sleep(until_next(backup.options.interval)) => {}
+            }
+        }
+    }
+
+    pub async fn open(&self) -> Result<Storage, BackupError> {
+        let store = (self.open_store)(self.options.url.clone()).await;
+        let store = store.map_err(|e| BackupError::Group(format!("{e:#}")))?;
+        Ok(Storage::new(store, Arc::clone(&self.options.seal), self.cluster.clone()))
+    }
+
+    /// Stores the new log entries of all groups that this node leads.
+    async fn store_logs(&self, state: &mut LoopState) -> Result<(), BackupError> {
+        self.keep_logs(state);
+        // Opened each time, so that a missing mount is noticed.
+        let storage = state.storage.insert(self.open().await?).clone();
+        let progress = storage.progress().await?;
+        let leads: BTreeMap<_, _> = self
+            .groups
+            .stats()
+            .into_iter()
+            .filter(|group| group.leads)
+            .map(|group| (group.group, group.term))
+            .collect();
+        state.led.retain(|group, stored| leads.get(group) == Some(&stored.term));
+        let known = std::mem::take(&mut state.led);
+        let stored = stream::iter(leads).map(|(group, term)| {
+            let (known, storage, progress) = (known.get(&group).cloned(), &storage, &progress);
+            async move { (group, self.store_log(storage, (group, term), known, progress).await) }
+        });
+        let mut failed = None;
+        for (group, (stored, result)) in stored.buffer_unordered(CONCURRENT_GROUPS).collect::<Vec<_>>().await {
+            state.led.extend(stored.map(|stored| (group, stored)));
+            failed = failed.or(result.err());
+        }
+        self.write_progress(state, &storage, &progress).await?;
+        if let Some(error) = failed {
+            return Err(error);
+        }
+        self.monitor.succeeded();
+        Ok(())
+    }
+
+    /// Also returns what is stored if it fails later.
+    async fn store_log(
+        &self,
+        storage: &Storage,
+        (group, term): (GroupId, u64),
+        known: Option<StoredGroup>,
+        progress: &[GroupProgress],
+    ) -> (Option<StoredGroup>, Result<(), BackupError>) {
+        let mut stored = match known {
+            Some(known) => known,
+            None => match StoredGroup::find(storage, &self.groups, (group, term), progress).await {
+                Ok(found) => found,
+                Err(error) => return (None, Err(error)),
+            },
+        };
+        let result = stored.store_log(storage, &self.groups, &self.clock, group).await;
+        let result = result.map(|bytes| {
+            self.monitor.bytes.inc_by(bytes);
+        });
+        (Some(stored), result)
+    }
+
+    async fn write_progress(
+        &self,
+        state: &mut LoopState,
+        storage: &Storage,
+        others: &[GroupProgress],
+    ) -> Result<(), BackupError> {
+        let through = |stored: &StoredGroup| stored.progress.as_ref().map(|progress| progress.through);
+        self.monitor.set_stored(state.led.iter().map(|(group, stored)| (*group, through(stored))));
+        let groups = state.led.values().filter_map(|stored| stored.progress.clone()).collect();
+        storage.write_progress(&NodeProgress { node: self.groups.node(), groups }).await?;
+        for group in std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()) {
+            let index = match state.led.get(&group) {
+                Some(stored) => stored.next.map_or(0, |next| next - 1),
+                None => others.iter().find(|other| other.group == folder(group)).map_or(0, |other| other.index),
+            };
+            if state.stored.get(&group).is_none_or(|(before, _)| *before < index) {
+                state.stored.insert(group, (index, self.groups.log_bytes(group)));
+            }
+        }
+        self.keep_logs(state);
+        Ok(())
+    }
+
+    /// Keeps the last stored entry of each log, and those after it. All replicas do so, because each may lead next.
+    fn keep_logs(&self, state: &LoopState) {
+        for group in std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()) {
+            let (index, bytes) = state.stored.get(&group).copied().unwrap_or_default();
+            let is_too_much = self.groups.log_bytes(group) - bytes > KEPT_LOG_BYTES_MAX;
+            self.groups.keep_log_from(group, if is_too_much { 0 } else { index.max(1) });
+        }
+    }
+
+    /// Starts to write bases of the groups that need one.
+    fn write_needed_bases(self: &Arc<Self>, state: &LoopState) -> Option<BasesTask> {
+        let old = Timestamp(self.clock.now().0.saturating_sub(milliseconds(self.options.base_every)));
+        let needs_base = |stored: &StoredGroup| {
+            let newest = stored.bases.last();
+            !stored.has_base() || newest.is_some_and(|base| base.at <= old && Some(base.index + 1) < stored.next)
+        };
+        let needed: Vec<_> = state
+            .led
+            .iter()
+            .filter(|(_, stored)| needs_base(stored))
+            .map(|(group, stored)| (*group, stored.bases.clone()))
+            .collect();
+        let storage = state.storage.clone().filter(|_| !needed.is_empty())?;
+        let backup = Arc::clone(self);
+        Some(AbortOnDropHandle::new(tokio::spawn(async move {
+            let mut written = Vec::new();
+            for (group, older) in needed {
+                written.push((group, backup.write_base(&storage, group, older).await));
+            }
+            written
+        })))
+    }
+
+    /// Writes a base, and deletes those that are too old. Returns the others.
+    async fn write_base(
+        &self,
+        storage: &Storage,
+        group: GroupId,
+        mut bases: Vec<Base>,
+    ) -> Result<Vec<Base>, BackupError> {
+        let (base, bytes) = write_base(storage, &self.groups, group).await?;
+        self.monitor.bytes.inc_by(bytes);
+        tracing::info!(group = folder(group), index = base.index, bytes, "stored a new base of the backup");
+        bases.push(base);
+        let now = self.clock.now();
+        let keep_since = Timestamp(now.0.saturating_sub(milliseconds(self.options.keep)));
+        if let Some(oldest) = oldest_needed(&bases, keep_since).cloned() {
+            let files = storage.delete_before(group, &oldest, now).await?;
+            tracing::info!(group = folder(group), files, before = %oldest.at, "deleted old files of the backup");
+            bases.retain(|base| base.index >= oldest.index);
+        }
+        Ok(bases)
+    }
+
+    fn add_bases(&self, state: &mut LoopState, written: Vec<(GroupId, Result<Vec<Base>, BackupError>)>) {
+        for (group, bases) in written {
+            match (bases, state.led.get_mut(&group)) {
+                (Ok(bases), Some(stored)) => stored.bases = bases,
+                (Ok(_), None) => {}
+                (Err(error), _) => self.monitor.failed(&format!("{}: {error}", folder(group))),
+            }
+        }
+    }
+}
+
+/// All nodes store their groups at the same moments, so that a restore gets all groups as of nearly the same time.
+fn until_next(interval: Duration) -> Duration {
+    let interval = milliseconds(interval).max(1);
+    Duration::from_millis(u64::try_from(interval - system_time().0.rem_euclid(interval)).unwrap_or(1))
+}
+
+fn milliseconds(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}

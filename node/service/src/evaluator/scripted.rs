@@ -1,0 +1,59 @@
+//! The built-in evaluator of `quorate dev`. It uses no model: a word in the summary of the work decides.
+
+use agentprocess::json::{Number, Value};
+use agentprocess::{Question, QuestionKind};
+use futures_util::future::{BoxFuture, ready};
+use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
+use quorate_proto::Answer;
+
+use super::{Endpoint, EvaluatorError};
+
+/// Fails work whose summary contains `[fail]`, is unsure about `[unsure]`, and passes all other work.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Scripted;
+
+#[derive(Clone, Copy)]
+enum Wanted {
+    Pass,
+    Fail,
+    Unsure,
+}
+
+impl Endpoint for Scripted {
+    fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>> {
+        let submission = request.json.get("submission").and_then(Value::as_object);
+        let summary = submission.and_then(|work| work.get("summary")).and_then(Value::as_str).unwrap_or_default();
+        let wanted = if summary.contains("[fail]") {
+            Wanted::Fail
+        } else if summary.contains("[unsure]") {
+            Wanted::Unsure
+        } else {
+            Wanted::Pass
+        };
+        let answers = request.questions.iter().map(|question| answer(question, wanted)).collect();
+        Box::pin(ready(Ok(Evaluated { model: "scripted".to_owned(), answers, tokens: 0 })))
+    }
+}
+
+/// An answer with the wanted result, if the question has one.
+fn answer(question: &Question, wanted: Wanted) -> Answer {
+    let confidence = Number::from(u64::from(!matches!(wanted, Wanted::Unsure)));
+    match &question.kind {
+        QuestionKind::YesNo { fail, .. } => Answer::YesNo(match wanted {
+            Wanted::Pass => Number::from(1),
+            Wanted::Fail => Number::from(0),
+            // Unsure is from `fail` to `pass`. Without `fail`, the answer fails.
+            Wanted::Unsure => fail.clone().unwrap_or_else(|| Number::from(0)),
+        }),
+        QuestionKind::Choice { one_of, pass, unsure, .. } => {
+            let fails = |name: &&String| !pass.contains(name) && !unsure.contains(name);
+            let failing = one_of.iter().map(|(name, _)| name).find(fails);
+            let name = if matches!(wanted, Wanted::Fail) { failing } else { None }.or(pass.first());
+            Answer::Choice { name: name.cloned().unwrap_or_default(), confidence }
+        }
+        QuestionKind::Rubric { levels, .. } => {
+            let level = if matches!(wanted, Wanted::Fail) { 0 } else { levels.len().saturating_sub(1) };
+            Answer::Rubric { level, confidence }
+        }
+    }
+}

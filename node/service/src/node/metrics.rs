@@ -1,0 +1,196 @@
+//! Metrics of the Raft groups, the store and the connections to peers. Collected at each scrape.
+
+use std::fmt;
+use std::sync::{Arc, PoisonError};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::Unit;
+use quorate_cluster::cluster::control::SharedUnfit;
+use quorate_cluster::cluster::fitness::UnfitReason;
+use quorate_cluster::peers::{PeerStats, Peers};
+use quorate_env::live::Live;
+use quorate_proto::GroupId;
+use quorate_raft::raft::{RaftGroups, ReplicaStats};
+
+/// Name, help text and value of a metric for each group or peer.
+type MetricOf<T> = (&'static str, &'static str, fn(&T) -> u64);
+
+const GROUP_GAUGES: [MetricOf<ReplicaStats>; 8] = [
+    ("group_term", "Term of the group", |stats| stats.term),
+    ("group_log_last", "Index of the last entry of the group's log", |stats| stats.last),
+    ("group_log_applied", "Index of the last applied entry of the group's log", |stats| stats.applied),
+    ("group_stopped", "Whether this node's replica of the group has stopped because of an error", |stats| {
+        u64::from(stats.stopped.is_some())
+    }),
+    ("group_last_verified", "Index of the last log entry at which the replica's state matched the majority", |stats| {
+        stats.checked
+    }),
+    ("group_state_mismatch", "Whether the replica's state differs from other replicas and may be wrong", |stats| {
+        u64::from(stats.differs)
+    }),
+    ("group_checked", "Deprecated: use quorate_group_last_verified", |stats| stats.checked),
+    ("group_differs", "Deprecated: use quorate_group_state_mismatch", |stats| u64::from(stats.differs)),
+];
+
+const PEER_GAUGES: [MetricOf<PeerStats>; 5] = [
+    ("peer_connected", "Whether this node is connected to the peer", |stats| u64::from(stats.disconnected.is_none())),
+    ("peer_waiting_bytes", "Size of the requests that wait to be sent to the peer", |stats| {
+        u64::try_from(stats.queued_bytes).unwrap_or(u64::MAX)
+    }),
+    ("peer_waiting_requests", "Requests that wait for a response of the peer", |stats| {
+        u64::try_from(stats.pending_requests).unwrap_or(u64::MAX)
+    }),
+    ("peer_connects", "Deprecated: use quorate_peer_connections_total", |stats| stats.connects),
+    ("peer_sent_bytes", "Deprecated: use quorate_peer_sent_bytes_total", |stats| stats.sent_bytes),
+];
+
+/// The group's name in metrics and in the administration API.
+pub(super) fn group_name(group: GroupId) -> String {
+    match group {
+        GroupId::Catalog => "catalog".to_owned(),
+        GroupId::Shard(number) => number.to_string(),
+    }
+}
+
+pub(super) struct NodeMetrics {
+    groups: Arc<RaftGroups>,
+    /// `None` for a single node.
+    peers: Option<Arc<Peers>>,
+    unfit: SharedUnfit,
+    /// The setting `watch.disk_free_bytes_min`.
+    disk_free_min: u64,
+    settings_problems: Live<Vec<String>>,
+}
+
+impl NodeMetrics {
+    pub(super) fn new(
+        groups: &Arc<RaftGroups>,
+        peers: Option<&Arc<Peers>>,
+        unfit: &SharedUnfit,
+        disk_free_min: u64,
+        settings_problems: Live<Vec<String>>,
+    ) -> Self {
+        Self {
+            groups: Arc::clone(groups),
+            peers: peers.cloned(),
+            unfit: Arc::clone(unfit),
+            disk_free_min,
+            settings_problems,
+        }
+    }
+}
+
+impl fmt::Debug for NodeMetrics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("NodeMetrics")
+    }
+}
+
+impl Collector for NodeMetrics {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let encoder = &mut encoder;
+        let groups = self.groups.stats();
+        for (name, help, value) in GROUP_GAUGES {
+            let values = groups.iter().map(|stats| (group_name(stats.group), saturate(value(stats))));
+            encode_gauges(encoder, name, help, "group", values)?;
+        }
+        let leads =
+            groups.iter().map(|stats| (group_name(stats.group), self.groups.leads_majority(stats.group).into()));
+        let help = "Whether this node leads the group and reaches a majority of its voters";
+        encode_gauges(encoder, "group_leads", help, "group", leads)?;
+        let behind = self.groups.largest_lags().into_iter().map(|(group, lag)| (group_name(group), saturate(lag)));
+        let help = "Log entries that the slowest replica lacks, by group that this node leads";
+        encode_gauges(encoder, "group_lag_entries", help, "group", behind)?;
+        let (store, seconds) = (self.groups.store_health(), Some(&Unit::Seconds));
+        encode_metric(
+            encoder,
+            "store_flushes",
+            "Flushes of the store to disk",
+            None,
+            &ConstCounter::new(store.flush_count),
+        )?;
+        let help = "Total duration of all flushes of the store";
+        encode_metric(encoder, "store_flushing", help, seconds, &ConstCounter::new(store.flush_total.as_secs_f64()))?;
+        let help = "Average duration of recent flushes of the store";
+        encode_metric(encoder, "store_flush", help, seconds, &ConstGauge::new(store.flush_duration.as_secs_f64()))?;
+        if let Some(free) = self.groups.health().disk_free_bytes {
+            let help = "Free space on the disk of the data folder";
+            encode_metric(encoder, "disk_free", help, Some(&Unit::Bytes), &ConstGauge::new(saturate(free)))?;
+        }
+        let help = "Minimum free space for new runs and uploads (watch.disk_free_bytes_min)";
+        let min = ConstGauge::new(saturate(self.disk_free_min));
+        encode_metric(encoder, "disk_free_min", help, Some(&Unit::Bytes), &min)?;
+        let help = "Changes of the settings file that are not applied, as /readyz explains";
+        let problems = saturate(u64::try_from(self.settings_problems.get().len()).unwrap_or(u64::MAX));
+        encode_metric(encoder, "settings_problems", help, None, &ConstGauge::new(problems))?;
+        let unfit = self.unfit.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let reasons = UnfitReason::ALL.map(|reason| (reason.name().to_owned(), i64::from(unfit.contains_key(&reason))));
+        encode_gauges(encoder, "node_aside", "Deprecated: use quorate_node_unfit", "matter", reasons.clone())?;
+        encode_gauges(encoder, "node_unfit", "Whether this node should not lead, by reason", "reason", reasons)?;
+        self.peers.as_ref().map_or(Ok(()), |peers| encode_peers(encoder, peers, &self.groups.all_stats()))
+    }
+}
+
+fn encode_peers(encoder: &mut DescriptorEncoder, peers: &Peers, groups: &[ReplicaStats]) -> fmt::Result {
+    let all = peers.stats();
+    for (name, help, value) in PEER_GAUGES {
+        let values = all.iter().map(|stats| (stats.peer.to_string(), saturate(value(stats))));
+        encode_gauges(encoder, name, help, "peer", values)?;
+    }
+    let help = "How often this node has connected to the peer";
+    let mut family = encoder.encode_descriptor("peer_connections", help, None, MetricType::Counter)?;
+    for stats in &all {
+        ConstCounter::new(stats.connects).encode(family.encode_family(&[("peer", stats.peer)])?)?;
+    }
+    // A counter without its type: OpenMetrics forbids a counter `x_total` beside a gauge `x`, and both names are released.
+    let help = "Size of the requests that were sent to the peer";
+    let mut family = encoder.encode_descriptor("peer_sent_bytes_total", help, None, MetricType::Unknown)?;
+    for stats in &all {
+        ConstGauge::new(saturate(stats.sent_bytes)).encode(family.encode_family(&[("peer", stats.peer)])?)?;
+    }
+    let help = "How far the peer's clock is ahead of this node's, in milliseconds";
+    let skews = peers.skews().into_iter().map(|(peer, skew)| (peer.to_string(), skew.ahead_ms));
+    encode_gauges(encoder, "peer_clock_ahead_ms", help, "peer", skews)?;
+    if let Some(ahead) = peers.clock_ahead_ms(groups) {
+        let help = "How far this node's clock is ahead of the majority's, in milliseconds";
+        encode_metric(encoder, "clock_ahead_ms", help, None, &ConstGauge::new(ahead))?;
+    }
+    if let Some(at) = peers.certificate_expiry() {
+        let help = "When other nodes stop accepting the certificate of this node, in seconds since 1970";
+        encode_metric(encoder, "certificate_expiry_seconds", help, None, &ConstGauge::new(saturate(at)))?;
+    }
+    Ok(())
+}
+
+/// Encodes a gauge with one value for each value of a label.
+pub fn encode_gauges(
+    encoder: &mut DescriptorEncoder,
+    name: &str,
+    help: &str,
+    label: &str,
+    values: impl IntoIterator<Item = (String, i64)>,
+) -> fmt::Result {
+    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    for (label_value, value) in values {
+        ConstGauge::new(value).encode(family.encode_family(&[(label, label_value.as_str())])?)?;
+    }
+    Ok(())
+}
+
+pub fn encode_metric(
+    encoder: &mut DescriptorEncoder,
+    name: &str,
+    help: &str,
+    unit: Option<&Unit>,
+    metric: &impl EncodeMetric,
+) -> fmt::Result {
+    metric.encode(encoder.encode_descriptor(name, help, unit, metric.metric_type())?)
+}
+
+pub fn saturate(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}

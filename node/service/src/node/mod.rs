@@ -1,0 +1,174 @@
+//! Starts and stops a node. `quorate serve`, `quorate dev` and the simulation all use [`Node::start`].
+
+mod backlog_metrics;
+mod backup;
+mod cluster_node;
+mod key_ring;
+pub mod metrics;
+mod options;
+mod organization_metrics;
+mod problems;
+mod readiness;
+mod shutdown;
+mod status;
+mod store;
+mod tasks;
+
+use std::sync::Arc;
+
+use anyhow::bail;
+use quorate_cluster::cluster::bootstrap::is_cluster_node;
+use quorate_cluster::cluster::control::{Control, SharedUnfit};
+use quorate_env::metrics::MetricsRegistry;
+use quorate_env::task::AbortOnDropHandle;
+use quorate_raft::raft::{self, ApiHandler, RaftGroups};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::api::Api;
+use crate::evaluator::Evaluator;
+use crate::timers;
+
+pub use backup::ClusterBackup;
+use cluster_node::ClusterNode;
+use metrics::NodeMetrics;
+pub use options::{MemberOptions, NodeOptions, Ports};
+use organization_metrics::OrganizationMetrics;
+pub use readiness::Readiness;
+pub use shutdown::prepare_to_rejoin;
+pub use status::{Cluster, Plan};
+use store::explain;
+use tasks::{check_consistency, spawn_until, start_backup, start_notices, start_tasks};
+
+/// A running node.
+pub struct Node {
+    pub api: Arc<Api<RaftGroups>>,
+    pub groups: Arc<RaftGroups>,
+    pub readiness: Readiness,
+    pub status: Cluster,
+    pub plan: Plan,
+    pub backup: Option<Arc<dyn ClusterBackup>>,
+    cluster: Option<ClusterNode>,
+    timers: AbortOnDropHandle<()>,
+    stop: CancellationToken,
+    tasks: Vec<AbortOnDropHandle<()>>,
+}
+
+impl Node {
+    /// Returns once the node has opened its groups. Until then, `waiting_for` says what it is waiting for.
+    pub async fn start(
+        options: NodeOptions,
+        ports: Ports,
+        waiting_for: &watch::Sender<String>,
+    ) -> anyhow::Result<Self> {
+        let (clock, metrics, limits) = (&ports.clock, &ports.metrics, options.health_limits);
+        let engine = store::open(&*ports.volume, &limits, waiting_for).await?;
+        let mut alone = raft::Options::alone(options.shards, Arc::clone(clock), engine);
+        alone.snapshot_entries = options.snapshot_entries.unwrap_or(alone.snapshot_entries);
+        let (groups, cluster) = match options.cluster {
+            None => (start_single_node(alone).await?, None),
+            Some(member) => {
+                let node = ClusterNode::start(alone, member, waiting_for).await?;
+                (Arc::clone(&node.groups), Some(node))
+            }
+        };
+        let api = Api::new(Arc::clone(&groups), options.settings.clone(), Arc::clone(clock));
+        let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
+        let api = start_api(api, options.evaluator, metrics);
+        if let Some(cluster) = &cluster {
+            cluster.accept_new_nodes(&api);
+        }
+
+        let (unfit, problems) = (SharedUnfit::default(), options.settings_problems);
+        let peers = cluster.as_ref().map(|cluster| Arc::clone(&cluster.member.peers));
+        metrics.register(Box::new(NodeMetrics::new(
+            &groups,
+            peers.as_ref(),
+            &unfit,
+            limits.disk_free_bytes_min,
+            problems.clone(),
+        )));
+
+        let stop = CancellationToken::new();
+        let (backup, backup_task) =
+            start_backup(&groups, &ports, cluster.as_ref(), options.backup, &stop).await?.unzip();
+        let control = Control {
+            groups: Arc::clone(&groups),
+            clock: Arc::clone(clock),
+            folder: Arc::clone(&ports.volume),
+            health_limits: limits.clone(),
+            member: cluster.as_ref().map(|cluster| cluster.member.clone()),
+            unfit,
+            upgrade_after: options.upgrade_after,
+        };
+        let mut tasks = Vec::from_iter(backup_task);
+        tasks.push(spawn_until(&stop, control.run()));
+        tasks.push(spawn_until(&stop, check_consistency(Arc::clone(&groups), limits.digest_every_s)));
+        tasks.extend(start_tasks(&api, &ports, options.retention, &stop));
+        tasks.push(start_notices(&api, &ports, options.settings, options.organizations, &stop));
+        Ok(Self {
+            timers: AbortOnDropHandle::new(tokio::spawn(timers::run(Arc::clone(&groups), Arc::clone(clock)))),
+            readiness: readiness::readiness(
+                &groups,
+                peers.as_ref(),
+                limits.behind_entries_max,
+                problems,
+                backup.as_ref(),
+            ),
+            status: status::cluster(Arc::clone(&groups), peers, options.upgrade_after, limits.behind_entries_max),
+            plan: status::plan(Arc::clone(&groups)),
+            backup: backup.map(|backup| backup as _),
+            api,
+            groups,
+            cluster,
+            stop,
+            tasks,
+        })
+    }
+}
+
+async fn start_single_node(options: raft::Options) -> anyhow::Result<Arc<RaftGroups>> {
+    if is_cluster_node(options.engine.as_ref()).map_err(explain)? {
+        bail!("the data folder belongs to a node of a cluster; start it with its cluster settings");
+    }
+    RaftGroups::start(options).await.map_err(explain)
+}
+
+/// Adds the evaluator and the metrics to the API, and lets it answer forwarded requests.
+fn start_api(
+    api: Api<RaftGroups>,
+    evaluator: Option<Evaluator>,
+    metrics: &Arc<dyn MetricsRegistry>,
+) -> Arc<Api<RaftGroups>> {
+    if let Some(evaluator) = &evaluator {
+        evaluator.register(&**metrics);
+    }
+    let api = measure_limits(api, metrics).with_evaluator(evaluator.map(|evaluator| Arc::new(evaluator) as _));
+    let api = Arc::new(api);
+    api.groups().set_api(api_handler(&api));
+    metrics.limits().add(api.permits());
+    api
+}
+
+/// Lets the metrics show what organizations use, and which limits they reach.
+fn measure_limits(api: Api<RaftGroups>, metrics: &Arc<dyn MetricsRegistry>) -> Api<RaftGroups> {
+    let limits = api.usage_limits().clone();
+    metrics.register(Box::new(OrganizationMetrics { groups: Arc::clone(api.groups()), limits }));
+    let metrics = Arc::clone(metrics);
+    api.with_limit_reached(Box::new(move |limit| metrics.count_limit_refusal(limit.name())))
+}
+
+/// Processes requests that other nodes forward.
+fn api_handler(api: &Arc<Api<RaftGroups>>) -> ApiHandler {
+    // The API owns the groups, and the groups own this handler.
+    let api = Arc::downgrade(api);
+    Box::new(move |request| {
+        let api = api.upgrade();
+        Box::pin(async move {
+            match api {
+                Some(api) => api.serve(&request).await,
+                None => Vec::new(),
+            }
+        })
+    })
+}

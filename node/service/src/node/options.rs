@@ -1,0 +1,64 @@
+//! The settings of a node, and its ports.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use agentprocess::time::Span;
+use quorate_cluster::cluster::bootstrap::BootstrapSettings;
+use quorate_cluster::cluster::fitness::HealthLimits;
+use quorate_cluster::peers::Connector;
+use quorate_env::clock::Clock;
+use quorate_env::delivery::{NoticeSender, NotificationSender};
+use quorate_env::live::Live;
+use quorate_env::metrics::MetricsRegistry;
+use quorate_env::network::Accept;
+use quorate_env::object_storage::{OpenStore, RecordArchive, UploadStore};
+use quorate_env::volume::Volume;
+
+use crate::api::{HasMembers, Settings};
+use crate::backup::BackupOptions;
+use crate::evaluator::Evaluator;
+use crate::organization::Organization;
+use crate::retention::Rules;
+
+pub struct NodeOptions {
+    /// Number of shards of a new single node. Default: 1.
+    pub shards: Option<u16>,
+    /// `None` for a single node.
+    pub cluster: Option<MemberOptions>,
+    pub settings: Settings,
+    pub organizations: Live<BTreeMap<String, Organization>>,
+    /// Changes of the settings file that are not applied, and what to do.
+    pub settings_problems: Live<Vec<String>>,
+    pub has_members: HasMembers,
+    pub retention: Rules,
+    /// `None`: the profile `check-1` is not supported.
+    pub evaluator: Option<Evaluator>,
+    pub backup: Option<BackupOptions>,
+    pub health_limits: HealthLimits,
+    /// A new feature level is used this long after the last node was upgraded.
+    pub upgrade_after: Span,
+    /// A group builds a snapshot after this number of entries. `None`: the default.
+    pub snapshot_entries: Option<u64>,
+}
+
+/// For a member of a cluster.
+pub struct MemberOptions {
+    pub settings: BootstrapSettings,
+    pub connector: Arc<Connector>,
+    pub accept: Accept,
+}
+
+/// The machine of a node, and the services around it.
+pub struct Ports {
+    pub clock: Arc<Clock>,
+    pub volume: Arc<dyn Volume>,
+    pub metrics: Arc<dyn MetricsRegistry>,
+    pub notifications: Live<dyn NotificationSender>,
+    pub notices: Live<dyn NoticeSender>,
+    pub open_store: OpenStore,
+    /// `None`: the shards store uploaded bytes.
+    pub upload_store: Option<Arc<dyn UploadStore>>,
+    /// `None`: runs are deleted without storing their records.
+    pub archive: Option<Arc<dyn RecordArchive>>,
+}

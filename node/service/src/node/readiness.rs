@@ -1,0 +1,65 @@
+//! Whether clients should call this node, and what else is wrong with it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use quorate_cluster::cluster::topology::Topology;
+use quorate_cluster::peers::Peers;
+use quorate_env::live::Live;
+use quorate_proto::GroupId;
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::{Problems, RaftGroups};
+
+use super::backup::NodeBackup;
+use super::problems::{lag_problems, lost_shards, missing_logs, peer_problems};
+
+/// Checks whether the node is ready for requests.
+pub type Readiness = Arc<dyn Fn() -> BoxFuture<'static, Problems> + Send + Sync>;
+
+/// Shorter than the time-out of most probes.
+const CATALOG_READ_LIMIT: Duration = Duration::from_millis(800);
+
+/// Every call reads the catalog on the node that receives it. So a node that returns after a long time is not ready
+/// before it has the catalog's log.
+pub(super) fn readiness(
+    groups: &Arc<RaftGroups>,
+    peers: Option<&Arc<Peers>>,
+    behind_max: u64,
+    settings_problems: Live<Vec<String>>,
+    backup: Option<&Arc<NodeBackup>>,
+) -> Readiness {
+    let (groups, peers, backup) = (Arc::clone(groups), peers.cloned(), backup.map(|backup| backup.monitor.clone()));
+    let caught_up = Arc::new(AtomicBool::new(false));
+    Arc::new(move || {
+        let (groups, peers, of_settings, backup) =
+            (Arc::clone(&groups), peers.clone(), settings_problems.get(), backup.clone());
+        let caught_up = Arc::clone(&caught_up);
+        Box::pin(async move {
+            let mut problems = groups.problems().await;
+            if problems.blocking.is_empty()
+                && !matches!(tokio::time::timeout(CATALOG_READ_LIMIT, groups.state(GroupId::Catalog)).await, Ok(Ok(_)))
+            {
+                let problem = "this node cannot read the catalog yet; it may still receive its log";
+                problems.blocking.push(problem.to_owned());
+            }
+            if problems.blocking.is_empty() && !caught_up.load(Ordering::Relaxed) {
+                problems.blocking = missing_logs(groups.node(), &groups.statuses([]).await);
+                caught_up.store(problems.blocking.is_empty(), Ordering::Relaxed);
+            }
+            let peers = peers.filter(|_| !groups.is_refused());
+            if let Some((peers, topology)) = peers.as_ref().zip(Topology::read_local(&groups)) {
+                problems.warnings.extend(lost_shards(&topology, groups.node(), &peers.disconnected()));
+            }
+            let has_problems = !problems.blocking.is_empty() || !problems.warnings.is_empty();
+            if let Some(peers) = peers {
+                problems.warnings.extend(peer_problems(&peers, has_problems));
+                problems.warnings.extend(lag_problems(&groups, &peers, behind_max));
+            }
+            problems.warnings.extend(backup.and_then(|backup| backup.problem()));
+            problems.warnings.extend(of_settings.iter().cloned());
+            problems
+        })
+    })
+}

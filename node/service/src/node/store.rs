@@ -1,0 +1,74 @@
+//! Opens the store in the data folder.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use quorate_cluster::cluster::fitness::HealthLimits;
+use quorate_env::engine::{Engine, EngineError};
+use quorate_env::task::spawn_blocking;
+use quorate_env::volume::{Store, Volume};
+use quorate_raft::format1;
+use quorate_raft::raft::OpenError;
+use tokio::sync::watch;
+
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) async fn open(
+    data: &dyn Volume,
+    limits: &HealthLimits,
+    waiting_for: &watch::Sender<String>,
+) -> anyhow::Result<Arc<dyn Engine>> {
+    wait_for_space(data, limits, waiting_for).await;
+    let engine = data.open(Store::Current).await.map_err(explain)?;
+    let (old, waiting_for) = (Arc::clone(&engine), waiting_for.clone());
+    let migration = spawn_blocking(move || {
+        format1::migrate(&old, &|progress| {
+            tracing::info!("{progress}");
+            waiting_for.send_replace(progress);
+        })
+    });
+    let mut interruption = CloseOnDrop(Some(Arc::clone(&engine)));
+    migration.await?.with_context(|| format!("cannot migrate {data} from data format 1; the next start continues"))?;
+    interruption.0 = None;
+    Ok(engine)
+}
+
+/// Ends a migration if the node is told to stop.
+struct CloseOnDrop(Option<Arc<dyn Engine>>);
+
+impl Drop for CloseOnDrop {
+    fn drop(&mut self) {
+        drop(self.0.take().map(|engine| engine.close()));
+    }
+}
+
+/// Adds instructions for the operator to an error of the data folder.
+pub(super) fn explain(error: impl Into<OpenError>) -> anyhow::Error {
+    match error.into() {
+        OpenError::Engine(error @ EngineError::InUse(_)) => error.into(),
+        OpenError::Other { what: "shards", stored, asked } => anyhow!(
+            "the data folder was created with `shards: {stored}`, but the setting is {asked} now; remove it, and add shards with \
+             quorate cluster add-shards"
+        ),
+        error @ (OpenError::Engine(_)
+        | OpenError::Other { .. }
+        | OpenError::Shards(_)
+        | OpenError::Release(_)
+        | OpenError::Damaged(_)) => anyhow::Error::new(error).context("the data folder"),
+    }
+}
+
+/// Waits for half of the space that new runs need. With less, the store would soon fail again.
+async fn wait_for_space(folder: &dyn Volume, limits: &HealthLimits, waiting_for: &watch::Sender<String>) {
+    let required = limits.disk_free_bytes_min / 2;
+    while let Some(free) = folder.free_bytes().filter(|free| *free < required) {
+        let (free, required) = (free >> 20, required >> 20);
+        let reason = format!("waiting for disk space: {folder} has {free} MiB left, but {required} MiB are required");
+        if *waiting_for.borrow() != reason {
+            tracing::warn!(%reason, "cannot open the store yet");
+            waiting_for.send_replace(reason);
+        }
+        tokio::time::sleep(SPACE_CHECK_INTERVAL).await;
+    }
+}

@@ -1,0 +1,96 @@
+//! Background tasks of a node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_env::live::Live;
+use quorate_env::task::AbortOnDropHandle;
+use quorate_raft::raft::RaftGroups;
+use tokio_util::sync::CancellationToken;
+
+use super::backlog_metrics::BacklogMetrics;
+use super::backup::NodeBackup;
+use super::cluster_node::ClusterNode;
+use super::{Ports, key_ring};
+use crate::api::{Api, Settings};
+use crate::backup::BackupOptions;
+use crate::notices::{self, NoticeMetrics};
+use crate::organization::Organization;
+use crate::outbox::{self, OutboxMetrics};
+use crate::retention::{Retention, RetentionMetrics, Rules};
+
+/// Starts notifications and retention, and follows changes on other nodes.
+pub(super) fn start_tasks(
+    api: &Arc<Api<RaftGroups>>,
+    ports: &Ports,
+    rules: Rules,
+    stop: &CancellationToken,
+) -> [AbortOnDropHandle<()>; 4] {
+    let (metrics, archive) = (&ports.metrics, ports.archive.clone());
+    metrics.register(Box::new(BacklogMetrics(Arc::clone(api))));
+    let leader = Arc::clone(api.groups());
+    let leads = move |group| leader.leads(group);
+    let (destination, outbox_metrics) = (ports.notifications.clone(), OutboxMetrics::default());
+    metrics.register(Box::new(outbox_metrics.clone()));
+    let outbox = outbox::run(Arc::clone(api.groups()), destination, outbox_metrics, leads.clone(), stop.clone());
+    let retention = Retention { api: Arc::clone(api), rules, archive, metrics: RetentionMetrics::default() };
+    metrics.register(Box::new(retention.metrics.clone()));
+    let followed = Arc::clone(api);
+    [
+        AbortOnDropHandle::new(tokio::spawn(outbox)),
+        spawn_until(stop, async move { retention.run(leads).await }),
+        spawn_until(stop, async move { followed.follow_changes().await }),
+        spawn_until(stop, key_ring::follow(Arc::clone(api))),
+    ]
+}
+
+/// Tells people about their work.
+pub(super) fn start_notices(
+    api: &Arc<Api<RaftGroups>>,
+    ports: &Ports,
+    Settings { public_url, operators, .. }: Settings,
+    organizations: Live<BTreeMap<String, Organization>>,
+    stop: &CancellationToken,
+) -> AbortOnDropHandle<()> {
+    let context = notices::Context {
+        public_url: public_url.trim_end_matches('/').to_owned(),
+        operators,
+        organizations,
+        delivery: ports.notices.clone(),
+        metrics: NoticeMetrics::default(),
+    };
+    ports.metrics.register(Box::new(context.metrics.clone()));
+    let (groups, leader) = (Arc::clone(api.groups()), Arc::clone(api.groups()));
+    let notices = notices::run(groups, context, move |group| leader.leads(group), stop.clone());
+    AbortOnDropHandle::new(tokio::spawn(notices))
+}
+
+/// Starts the backup, if the settings have one.
+pub(super) async fn start_backup(
+    groups: &Arc<RaftGroups>,
+    ports: &Ports,
+    cluster: Option<&ClusterNode>,
+    options: Option<BackupOptions>,
+    stop: &CancellationToken,
+) -> anyhow::Result<Option<(Arc<NodeBackup>, AbortOnDropHandle<()>)>> {
+    let Some(options) = options else { return Ok(None) };
+    let identity = cluster.map(|cluster| &cluster.member.identity);
+    let backup =
+        Arc::new(NodeBackup::new(groups, &ports.clock, identity, options, Arc::clone(&ports.open_store)).await?);
+    ports.metrics.register(Box::new(backup.monitor.clone()));
+    let task = spawn_until(stop, backup.run());
+    Ok(Some((backup, task)))
+}
+
+pub(super) async fn check_consistency(groups: Arc<RaftGroups>, every_s: u64) {
+    groups.run_consistency_checks(Duration::from_secs(every_s)).await;
+}
+
+pub(super) fn spawn_until(
+    stop: &CancellationToken,
+    task: impl Future<Output = ()> + Send + 'static,
+) -> AbortOnDropHandle<()> {
+    let task = stop.clone().run_until_cancelled_owned(task);
+    AbortOnDropHandle::new(tokio::spawn(async { task.await.unwrap_or_default() }))
+}

@@ -1,0 +1,171 @@
+//! Sends the planned messages of a shard. Each attempt is a task, so a slow receiver delays no other one.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use agentprocess::time::{Span, Timestamp};
+use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_env::delivery::{DeliveryError, is_channel};
+use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::GroupId;
+use quorate_proto::shard::{LastMessage, NoticeReceiver};
+use quorate_raft::groups::{GroupState, Groups};
+use quorate_statemachine::shard::data::hex;
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, timeout};
+
+use super::directory::is_address_of;
+use super::letter::write_letter;
+use super::plan::Audience;
+use super::{BACKOFF, Notices, POLL_INTERVAL};
+
+/// How many e-mails, and how many messages to channels, are started before their outcomes are stored.
+const MESSAGES_MAX: usize = 50;
+/// Connections to the mail server. Channels do not count: each has at most one attempt at a time.
+pub(super) const CONCURRENT_MAX: usize = 8;
+/// An address that the mail server refuses is given up after this time. It may be a mistake in the settings.
+const GIVE_UP_AFTER: Span = Span(3_600_000);
+
+/// The outcome of one message.
+pub(super) type Outcome = Result<Sent, DeliveryError>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sent {
+    Accepted,
+    /// All of its work was done meanwhile.
+    Needless,
+}
+
+impl<G: Groups> Notices<'_, G> {
+    /// Starts the messages that are due. Waits at most [`POLL_INTERVAL`] for free connections to the mail server.
+    pub(super) async fn send_due(&mut self, audiences: &[Audience]) -> Result<(), String> {
+        let (channels, mails): (Vec<_>, Vec<_>) =
+            self.due_messages().into_iter().partition(|(receiver, _)| is_channel(&receiver.address));
+        if channels.is_empty() && (mails.is_empty() || !self.may_start_mail()) {
+            return Ok(());
+        }
+        // Right before sending, so that nobody is asked for something that was decided.
+        let state = self.groups.state(GroupId::Shard(self.shard)).await.map_err(|e| e.0)?;
+        for (receiver, message) in channels.into_iter().take(MESSAGES_MAX) {
+            self.start(&state, audiences, receiver, message);
+        }
+        let deadline = Instant::now() + POLL_INTERVAL;
+        for (receiver, message) in mails.into_iter().take(MESSAGES_MAX) {
+            while !self.may_start_mail() {
+                if !timeout(deadline - Instant::now(), self.record_next(state.at)).await.unwrap_or(Ok(false))? {
+                    return Ok(());
+                }
+            }
+            self.start(&state, audiences, receiver, message);
+        }
+        Ok(())
+    }
+
+    /// First attempts come first, so that failing receivers cannot keep all connections.
+    fn due_messages(&self) -> Vec<(NoticeReceiver, LastMessage)> {
+        let now = Instant::now();
+        let retry_at = |receiver: &NoticeReceiver| self.retries.get(receiver).map(|(at, _)| *at);
+        let due = self.last_messages.iter().flatten().filter(|(receiver, message)| {
+            !message.is_sent && !self.in_flight.contains(receiver) && retry_at(receiver).is_none_or(|at| at <= now)
+        });
+        let mut due: Vec<_> = due.map(|(receiver, message)| (receiver.clone(), *message)).collect();
+        due.sort_by_key(|(receiver, _)| retry_at(receiver));
+        due
+    }
+
+    /// An unavailable mail server gets one message per pause.
+    fn may_start_mail(&self) -> bool {
+        let (at, delay) = self.mail_retry;
+        let running = self.in_flight.iter().filter(|receiver| !is_channel(&receiver.address)).count();
+        at <= Instant::now() && running < if delay.is_zero() { CONCURRENT_MAX } else { 1 }
+    }
+
+    fn start(&mut self, state: &GroupState, audiences: &[Audience], receiver: NoticeReceiver, message: LastMessage) {
+        let mine = audiences.iter().filter(|audience| audience.receivers.contains(&receiver));
+        let sequences: BTreeSet<_> =
+            mine.flat_map(|audience| &audience.notices).filter(|n| (message.from..message.until).contains(n)).collect();
+        let notices: Vec<_> = sequences.into_iter().filter_map(|n| self.waiting.get(n)).cloned().collect();
+        let people = self.people.get(&receiver.org).map_or(&[][..], |(_, people)| people);
+        let person = people.iter().find(|(_, person)| is_address_of(person, &receiver.address));
+        let zone = person.and_then(|(_, person)| person.choices.zone.as_deref());
+        let (public_url, delivery) = (self.context.public_url.clone(), self.context.delivery.get());
+        let letter = write_letter(state, self.definitions, &notices, (&public_url, zone));
+        let id = message_id(self.shard, &receiver, message);
+        self.in_flight.insert(receiver.clone());
+        let attempt = tokio::spawn(async move {
+            let outcome = match letter {
+                Ok(Some(letter)) => {
+                    delivery.send(&receiver.address, &id, &letter, &public_url).await.map(|()| Sent::Accepted)
+                }
+                Ok(None) => Ok(Sent::Needless),
+                Err(error) => Err(DeliveryError::Failed(error.0)),
+            };
+            (receiver, message, outcome)
+        });
+        self.attempts.push(AbortOnDropHandle::new(attempt));
+    }
+
+    /// Waits until an attempt ends. `false`: none is running.
+    pub(super) async fn record_next(&mut self, now: Timestamp) -> Result<bool, String> {
+        let Some(ended) = self.attempts.next().await else { return Ok(false) };
+        let (receiver, message, outcome) = ended.map_err(|e| e.to_string())?;
+        self.record(receiver, message, outcome, now);
+        Ok(true)
+    }
+
+    pub(super) fn record_finished(&mut self, now: Timestamp) -> Result<(), String> {
+        while let Some(ended) = self.attempts.next().now_or_never().flatten() {
+            let (receiver, message, outcome) = ended.map_err(|e| e.to_string())?;
+            self.record(receiver, message, outcome, now);
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, receiver: NoticeReceiver, message: LastMessage, outcome: Outcome, now: Timestamp) {
+        self.in_flight.remove(&receiver);
+        let (metrics, is_mail) = (&self.context.metrics, !is_channel(&receiver.address));
+        let is_done = match outcome {
+            Ok(sent) => {
+                if sent == Sent::Accepted {
+                    metrics.sent.inc();
+                }
+                true
+            }
+            Err(error) => {
+                metrics.failed.inc();
+                let gives_up = error.is_refusal() && message.at.plus(GIVE_UP_AFTER) <= now;
+                let address = if is_mail { &receiver.address } else { "a channel" };
+                tracing::warn!(self.shard, address, %error, gives_up, "cannot send a notice");
+                let (_, delay) = self.retries.get(&receiver).copied().unwrap_or((Instant::now(), Duration::ZERO));
+                let delay = if error.is_refusal() { BACKOFF.max } else { BACKOFF.next(delay) };
+                self.retries.insert(receiver.clone(), (Instant::now() + delay, delay));
+                if error.is_server_unavailable() && is_mail {
+                    // Attempts that fail together count once.
+                    if self.mail_retry.0 <= Instant::now() {
+                        let delay = BACKOFF.next(self.mail_retry.1);
+                        self.mail_retry = (Instant::now() + delay, delay);
+                    }
+                    return;
+                }
+                gives_up
+            }
+        };
+        if is_mail {
+            self.mail_retry.1 = Duration::ZERO;
+        }
+        if is_done {
+            self.retries.remove(&receiver);
+            if let Some(message) = self.last_messages.get_or_insert_default().get_mut(&receiver) {
+                message.is_sent = true;
+            }
+            self.sent.insert(receiver);
+        }
+    }
+}
+
+/// The same for each attempt, so that receivers can ignore duplicates. Contains the time, since a restored shard can use a sequence
+/// number again.
+fn message_id(shard: u16, NoticeReceiver { org, address }: &NoticeReceiver, message: LastMessage) -> String {
+    let receiver = hex(&Sha256::digest(format!("{org}\n{address}"))[..8]);
+    format!("{shard}.{}.{:x}.{receiver}", message.until, message.at.0)
+}

@@ -1,0 +1,201 @@
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::Mutex;
+
+use agentprocess::json::Value;
+use agentprocess::time::Timestamp;
+use axum::Router;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::routing::post;
+use hmac::{Hmac, KeyInit, Mac};
+use quorate_adapters::outbox::{Destination, Webhook};
+use quorate_env::clock::Clock;
+use quorate_proto::{RunId, ShardedId};
+use quorate_raft::memory::MemoryGroups;
+use quorate_statemachine::shard::keys::Key;
+use quorate_statemachine::store::{MemoryStore, Store};
+use sha2::Sha256;
+
+use super::*;
+
+const SECRET: &[u8] = b"0123456789abcdef";
+
+/// Headers and body of each request.
+type Requests = Arc<Mutex<Vec<(HeaderMap, String)>>>;
+
+/// A webhook that fails the first `failures` requests.
+async fn receiver(failures: usize) -> (String, Requests) {
+    let answer = move |count, _: &str| {
+        if count <= failures { StatusCode::INTERNAL_SERVER_ERROR } else { StatusCode::NO_CONTENT }
+    };
+    receiver_with(answer).await
+}
+
+/// A webhook. `answer` gets the number of the request, starting at 1, and its body.
+async fn receiver_with(
+    answer: impl Fn(usize, &str) -> StatusCode + Clone + Send + Sync + 'static,
+) -> (String, Requests) {
+    let requests = Requests::default();
+    let handler = async move |State(requests): State<Requests>, headers: HeaderMap, body: String| {
+        let mut requests = requests.lock().unwrap();
+        let status = answer(requests.len() + 1, &body);
+        requests.push((headers, body));
+        status
+    };
+    let router = Router::new().route("/hook", post(handler)).with_state(Arc::clone(&requests));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/hook", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    (url, requests)
+}
+
+/// `count` notifications in shard 0.
+fn groups(count: u64) -> MemoryGroups {
+    let groups = MemoryGroups::new(1, Arc::new(Clock::system()));
+    let mut store = MemoryStore::default();
+    for sequence in 1..=count {
+        let notification = Notification {
+            kind: "step_overdue".to_owned(),
+            at: Timestamp(1_700_000_000_000),
+            org: "demo".to_owned(),
+            run: RunId(ShardedId { shard: 0, random: [7; 10] }),
+            process: "p".to_owned(),
+            step: format!("s{sequence}"),
+            groups: vec!["g_ops".to_owned()],
+            people: vec![],
+            details: Value::Null,
+        };
+        store.put(Key::Outbox { sequence }.encode(), quorate_proto::codec::encode(&notification));
+    }
+    groups.set_store(GroupId::Shard(0), store);
+    groups
+}
+
+fn waiting(groups: &MemoryGroups) -> usize {
+    read::outbox(&groups.store(GroupId::Shard(0)), 0, 20_000).unwrap().len()
+}
+
+fn webhook(url: &str) -> Live<dyn NotificationSender> {
+    Live::fixed(Destination::Webhook(Webhook::new(url, SECRET, true).unwrap()))
+        .map(|destination| Arc::new(destination.clone()) as _)
+}
+
+const SHORT: Backoff = Backoff { initial: Duration::from_millis(5), max: Duration::from_millis(10) };
+const MINUTE: Backoff = Backoff { initial: Duration::from_mins(1), max: Duration::from_mins(1) };
+
+/// Runs the outbox until only `rows` notifications wait.
+async fn run_until(groups: &MemoryGroups, outbox: &mut Outbox<'_, MemoryGroups>, rows: usize) {
+    let done = async {
+        while waiting(groups) > rows {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(20), async {
+        tokio::select! { () = outbox.run(&|_| true) => {}, () = done => {} }
+    })
+    .await
+    .unwrap();
+}
+
+/// The metrics in text format, as in `/metrics`.
+fn encode(metrics: &OutboxMetrics) -> String {
+    let mut registry = prometheus_client::registry::Registry::default();
+    registry.register_collector(Box::new(metrics.clone()));
+    let mut text = String::new();
+    prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+    text
+}
+
+#[tokio::test]
+async fn requests_are_signed_and_retried() {
+    let (url, requests) = receiver(2).await;
+    let groups = groups(2);
+    let (destination, metrics) = (webhook(&url), OutboxMetrics::default());
+    run_until(&groups, &mut Outbox::new(&groups, 0, &destination, &metrics, SHORT), 0).await;
+
+    let requests = requests.lock().unwrap();
+    let ids: Vec<_> = requests.iter().map(|(headers, _)| headers["x-quorate-id"].to_str().unwrap()).collect();
+    assert_eq!(ids, ["n_0_1", "n_0_2", "n_0_1", "n_0_2"], "retries have the same id");
+    for (headers, body) in requests.iter() {
+        let mut mac = Hmac::<Sha256>::new_from_slice(SECRET).unwrap();
+        mac.update(format!("{}.{body}", headers["x-quorate-timestamp"].to_str().unwrap()).as_bytes());
+        let sent = headers["x-quorate-signature"].to_str().unwrap().strip_prefix("sha256=").unwrap();
+        let byte = |at: usize| u8::from_str_radix(&sent[at..at + 2], 16).unwrap();
+        let sent: Vec<u8> = (0..sent.len()).step_by(2).map(byte).collect();
+        mac.verify_slice(&sent).unwrap();
+        assert!(body.contains(r#""kind":"step_overdue""#) && body.contains(r#""organization":"demo""#), "{body}");
+    }
+}
+
+#[tokio::test]
+async fn accepted_notifications_are_removed_when_another_fails() {
+    let (url, _) = receiver(1).await;
+    let (groups, destination, metrics) = (groups(3), webhook(&url), OutboxMetrics::default());
+    let mut outbox =
+        Outbox::new(&groups, 0, &destination, &metrics, Backoff { initial: Duration::ZERO, max: Duration::ZERO });
+    assert_eq!(outbox.poll().await, Ok(true));
+    assert_eq!(waiting(&groups), 1);
+    assert_eq!(outbox.poll().await, Ok(true));
+    assert_eq!((waiting(&groups), outbox.poll().await), (0, Ok(false)));
+}
+
+/// 60 refused notifications, more than a batch, do not block the last one.
+#[tokio::test]
+async fn refused_notifications_do_not_block_others() {
+    let is_accepted = |body: &str| body.contains(r#""step":"s61""#);
+    let answer = move |_, body: &str| if is_accepted(body) { StatusCode::NO_CONTENT } else { StatusCode::BAD_REQUEST };
+    let (url, requests) = receiver_with(answer).await;
+    let (groups, destination, metrics) = (groups(61), webhook(&url), OutboxMetrics::default());
+    let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, MINUTE);
+    run_until(&groups, &mut outbox, 60).await;
+    assert_eq!(requests.lock().unwrap().len(), 61, "one attempt each: the retries are not due yet");
+    let text = encode(&metrics);
+    for line in ["notifications_sent_total 1", "notifications_failed_total 60"] {
+        assert!(text.contains(line), "{line} is not in {text}");
+    }
+}
+
+#[tokio::test]
+async fn an_unavailable_receiver_gets_one_request_per_pause() {
+    let status = |count| if count > 3 { StatusCode::NO_CONTENT } else { StatusCode::SERVICE_UNAVAILABLE };
+    let (url, requests) = receiver_with(move |count, _| status(count)).await;
+    let (groups, destination, metrics) = (groups(40), webhook(&url), OutboxMetrics::default());
+    let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, SHORT);
+    assert_eq!(outbox.poll().await, Ok(false));
+    assert_eq!(requests.lock().unwrap().len(), 1, "the first 503 ends the batch");
+    run_until(&groups, &mut outbox, 0).await;
+    assert_eq!(requests.lock().unwrap().len(), 43);
+}
+
+#[tokio::test]
+async fn notifications_wait_for_an_unreachable_receiver() {
+    // Nothing listens on port 9.
+    let (groups, destination, metrics) = (groups(1), webhook("http://127.0.0.1:9/"), OutboxMetrics::default());
+    let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, SHORT);
+    assert_eq!(outbox.poll().await, Ok(false));
+    assert_eq!(waiting(&groups), 1);
+}
+
+#[tokio::test]
+async fn a_full_outbox_drops_the_oldest_notifications() {
+    let rows = u64::try_from(ROWS_MAX).unwrap() + 3;
+    let (groups, destination, metrics) = (groups(rows), webhook("http://127.0.0.1:9/"), OutboxMetrics::default());
+    let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, MINUTE);
+    for _ in 0..=rows / u64::try_from(READ_ROWS_MAX).unwrap() {
+        outbox.poll().await.unwrap();
+    }
+    let first = read::outbox(&groups.store(GroupId::Shard(0)), 0, 1).unwrap()[0].0;
+    assert_eq!((waiting(&groups), first), (ROWS_MAX, 4));
+    assert!(encode(&metrics).contains("notifications_dropped_total 3"), "{}", encode(&metrics));
+}
+
+#[tokio::test]
+async fn a_former_leader_clears_its_queue() {
+    let (groups, destination, metrics) = (groups(2), webhook("http://127.0.0.1:9/"), OutboxMetrics::default());
+    let mut outbox = Outbox::new(&groups, 0, &destination, &metrics, SHORT);
+    outbox.poll().await.unwrap();
+    assert_eq!(outbox.queue.len(), 2);
+    drop(tokio::time::timeout(Duration::from_millis(50), outbox.run(&|_| false)).await);
+    assert_eq!((outbox.queue.len(), outbox.queue.next_unread()), (0, 0));
+}

@@ -1,0 +1,180 @@
+//! Who did what, when and from where, in the operator's organization.
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use askama::Template;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Query, State};
+use axum::http::{Method, Request, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::admin::{AuditItem, AuditItemPage};
+use serde::Deserialize;
+
+use super::Web;
+use super::error::PageError;
+use super::frame::{Frame, Section, html};
+use super::time::{Clock, Moment};
+use super::visitor::Visitor;
+
+/// Ids and names stay readable in addresses.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new().route("/audit", get(show)).route("/audit/export", get(export))
+}
+
+/// The form. Empty fields do not matter.
+#[derive(Deserialize)]
+#[serde(default)]
+#[derive(Default)]
+struct Filter {
+    q: String,
+    about: String,
+    /// Days at the person's place.
+    from: String,
+    to: String,
+    /// `next` of the page before.
+    after: String,
+}
+
+#[derive(Template)]
+#[template(path = "audit.html")]
+struct Page {
+    frame: Frame,
+    filter: Filter,
+    rows: Vec<Row>,
+    /// The address of older entries.
+    older: Option<String>,
+    searched_to: Option<Moment>,
+    export: String,
+}
+
+struct Row {
+    at: Moment,
+    by: String,
+    /// Such as `approved`.
+    act: String,
+    /// What it was about, with the address of its page.
+    subject: Option<(String, String)>,
+    details: String,
+    from: String,
+}
+
+impl Filter {
+    /// The times of the first and the last day, for the administration API.
+    fn range(&self, clock: &Clock) -> Vec<(&'static str, String)> {
+        let since = clock.midnight(&self.from, false);
+        let until = clock.midnight(&self.to, true).map(|end| Timestamp(end.0 - 1));
+        let range = [("since", since), ("until", until)];
+        range.into_iter().filter_map(|(name, time)| Some((name, time?.to_string()))).collect()
+    }
+
+    fn address(&self, path: &str, after: &str) -> String {
+        let fields =
+            [("q", &*self.q), ("about", &self.about), ("from", &self.from), ("to", &self.to), ("after", after)];
+        with_query(path, fields)
+    }
+}
+
+/// Without empty values.
+fn with_query<'a>(path: &str, fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
+    let fields: Vec<_> =
+        fields.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ENCODED))).collect();
+    format!("{path}?{}", fields.join("&"))
+}
+
+async fn show(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Query(filter): Query<Filter>,
+) -> Result<Response, PageError> {
+    let range = filter.range(&visitor.clock);
+    let fields = [("text", filter.q.trim()), ("about", &filter.about), ("after", &filter.after)];
+    let fields = fields.into_iter().chain(range.iter().map(|(name, time)| (*name, time.as_str())));
+    let path = with_query("/admin/v1/audit/entries", fields);
+    let page: AuditItemPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+    let moment = |time: &str| visitor.clock.moment(Timestamp::parse(time).unwrap_or_default());
+    Ok(html(&Page {
+        frame: visitor.frame("Audit", Section::Audit),
+        older: page.next.as_deref().map(|next| filter.address("/audit", next)),
+        export: filter.address("/audit/export", ""),
+        searched_to: page.searched_to.as_deref().map(moment),
+        rows: page.items.into_iter().map(|item| row(moment(&item.at), item)).collect(),
+        filter,
+    }))
+}
+
+fn row(at: Moment, item: AuditItem) -> Row {
+    let process = item.process.clone().unwrap_or_default();
+    let link = |folder, id: &str| format!("/{folder}/{}", utf8_percent_encode(id, ENCODED));
+    let subject = match (item.run, item.node) {
+        (Some(run), _) => Some((link("runs", &run), run)),
+        (None, Some(node)) => Some(("/cluster".to_owned(), format!("node {node}"))),
+        (None, None) => (!process.is_empty()).then(|| (link("processes", &process), process.clone())),
+    };
+    let number = |name: &str, number: Option<u64>| number.map(|number| format!("{name} {number}"));
+    let details = [
+        subject.as_ref().filter(|(_, text)| *text != process).and((!process.is_empty()).then_some(process)),
+        item.step,
+        number("version", item.version.map(Into::into)),
+        number("key", item.key.map(Into::into)),
+        number("shards now:", item.shards.map(Into::into)),
+    ];
+    let from = item.from.map_or_else(Vec::new, |from| [from.client, from.address].into_iter().flatten().collect());
+    Row {
+        at,
+        by: item.by,
+        act: act(&item.what),
+        subject,
+        details: details.into_iter().flatten().collect::<Vec<_>>().join(", "),
+        from: from.join(", "),
+    }
+}
+
+/// What somebody did, before its object.
+fn act(what: &str) -> String {
+    let text = match what {
+        "completed" => "completed work in",
+        "submitted" => "submitted work in",
+        "approved" => "approved a step of",
+        "rejected" => "rejected a step of",
+        "returned" => "gave back a step of",
+        "failed" => "ended as failed",
+        "event_sent" => "sent an event to",
+        "hold_set" => "set a legal hold on",
+        "hold_released" => "released the legal hold on",
+        "imported" => "imported a draft of",
+        "mapped" => "changed the roles of",
+        "shards_added" => "added shards",
+        "join_token_created" => "created a token for new nodes",
+        "key_added" => "added a signing key",
+        "key_withdrawn" => "withdrew a signing key",
+        other => return other.replace('_', " "),
+    };
+    text.to_owned()
+}
+
+/// Downloads the signed log of these days. It has all entries, whatever the other fields are.
+async fn export(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Query(filter): Query<Filter>,
+) -> Result<Response, PageError> {
+    let range = filter.range(&visitor.clock);
+    let path = with_query("/admin/v1/audit", range.iter().map(|(name, time)| (*name, time.as_str())));
+    let response = web.admin_response(&visitor.caller, Request::get(&path), Body::empty()).await?;
+    if !response.status().is_success() {
+        // The page shows the same error to people.
+        return show(State(web), visitor, Query(filter)).await;
+    }
+    let name = "attachment; filename=\"quorate-audit.jsonl\"";
+    Ok(([(header::CONTENT_DISPOSITION, name)], response).into_response())
+}

@@ -1,0 +1,153 @@
+//! The pages for operators, used as a browser does, with groups in memory. `node/tests/cli/pages.rs` has a real cluster.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::{Request, StatusCode, header};
+use http_body_util::BodyExt;
+use quorate_proto::{Caller, CallerKind, ClientInfo};
+use serde_json::{Value, json};
+use tower::ServiceExt;
+
+use crate::test_support::admin::TestCaller::{self, Operator, OtherOperator, Person};
+use crate::test_support::admin::{BASE, TestServer};
+use crate::{Web, browser, pages};
+
+const SCRIPT: &str = "<script>alert(1)</script>";
+
+struct Browser {
+    server: TestServer,
+    router: Router,
+}
+
+fn web(server: &TestServer) -> Web {
+    browser::web(Arc::clone(&server.api) as _, server.inner.clone(), server.authenticator.clone())
+}
+
+impl Browser {
+    /// With a process, and two runs that a caller with a hostile name has started.
+    async fn new() -> Self {
+        let server = TestServer::new();
+        server.import_and_publish(BASE, json!({})).await;
+        let browser = Self { router: pages(web(&server)), server };
+        for request in ["one", "two"] {
+            browser.start_run(SCRIPT, request).await;
+        }
+        browser
+    }
+
+    async fn start_run(&self, id: &str, request: &str) -> String {
+        let caller = Caller {
+            org: "demo".to_owned(),
+            kind: CallerKind::Human,
+            id: id.to_owned(),
+            person: None,
+            groups: [].into(),
+            operator: false,
+            processes: None,
+            client: ClientInfo { address: Some("192.0.2.7".to_owned()), id: Some(SCRIPT.to_owned()) },
+        };
+        let start = json!({ "process": "p", "inputs": {}, "requestId": request });
+        let answer = self.server.api.call(&caller, "start_run", start.to_string()).await.unwrap();
+        let answer: Value = serde_json::from_str(&answer.text).unwrap();
+        answer["data"]["run"]["id"].as_str().unwrap().to_owned()
+    }
+
+    async fn open(&self, who: TestCaller, path: &str) -> (StatusCode, String) {
+        let caller = self.server.authenticator.get().authenticate(self.server.token(who)).await.unwrap();
+        let cookie = browser::sign_in(&web(&self.server), caller).await;
+        let request = Request::get(path).header(header::COOKIE, cookie).body(Body::empty()).unwrap();
+        let response = self.router.clone().oneshot(request).await.unwrap();
+        let status = response.status();
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        (status, String::from_utf8(body.to_vec()).unwrap())
+    }
+
+    async fn show(&self, path: &str) -> String {
+        let (status, text) = self.open(Operator, path).await;
+        assert_eq!(status, StatusCode::OK, "{path}: {text}");
+        text
+    }
+}
+
+fn entries(page: &str) -> usize {
+    page.matches("<td class=\"nowrap\"><time").count()
+}
+
+#[tokio::test]
+async fn only_operators_see_their_own_organization() {
+    let browser = Browser::new().await;
+    for path in ["/cluster", "/cluster/nodes/1/drain", "/audit", "/audit/export"] {
+        let (status, text) = browser.open(Person, path).await;
+        assert_eq!(status, StatusCode::FORBIDDEN, "{path}: {text}");
+    }
+    let (status, log) = browser.open(OtherOperator, "/audit").await;
+    assert!(status == StatusCode::OK && entries(&log) == 0 && log.contains("Nothing was found."), "{log}");
+    let (_, log) = browser.open(OtherOperator, "/audit/export").await;
+    assert!(!log.contains("192.0.2.7"), "{log}");
+    // The nodes belong to the organization `demo`. Each organization sees its own limits.
+    let (status, cluster) = browser.open(OtherOperator, "/cluster").await;
+    assert!(status == StatusCode::OK && cluster.contains("managed by another organization"), "{cluster}");
+    assert!(cluster.contains("<p>Of other</p>") && !cluster.contains("aria-label=\"Nodes\""), "{cluster}");
+    assert_eq!(browser.open(OtherOperator, "/cluster/nodes/1/remove").await.0, StatusCode::FORBIDDEN);
+    assert!(browser.show("/cluster").await.contains("aria-label=\"Nodes\""));
+}
+
+#[tokio::test]
+async fn names_and_search_texts_cannot_run_scripts() {
+    let browser = Browser::new().await;
+    let log = browser.show("/audit?q=%22%3E%3Cscript%3Ealert(1)%3C/script%3E&from=%22%3E%3Cscript%3E").await;
+    assert!(log.contains("type=\"search\" name=\"q\" value=\"&#34;&#62;&#60;script&#62;"), "{log}");
+    assert!(!log.contains("<script>"), "{log}");
+    let log = browser.show("/audit").await;
+    assert!(log.contains("<td>&#60;script&#62;alert(1)&#60;/script&#62;</td>") && !log.contains("<script>"), "{log}");
+}
+
+#[tokio::test]
+async fn the_log_is_searched_from_the_newest_entry() {
+    let browser = Browser::new().await;
+    let last = browser.start_run("olga", "three").await;
+    let log = browser.show("/audit").await;
+    assert_eq!(entries(&log), 5, "{log}");
+    assert!(log.contains(&format!("started <a href=\"/runs/{last}\">{last}</a>")), "{log}");
+    assert!(log.contains("published <a href=\"/processes/p\">p</a>") && log.contains("version 1"), "{log}");
+    for (query, found) in [
+        ("q=OLGA", 1),
+        ("q=192.0.2", 3),
+        ("about=runs", 3),
+        ("about=changes", 2),
+        ("about=changes&q=olga", 0),
+        ("from=2000-01-01&to=2000-01-02", 0),
+        ("from=2000-01-01", 5),
+        ("to=2000-01-02", 0),
+        ("from=nonsense&to=", 5),
+    ] {
+        assert_eq!(entries(&browser.show(&format!("/audit?{query}")).await), found, "{query}");
+    }
+    assert_eq!(browser.open(Operator, "/audit?about=else").await.0, StatusCode::UNPROCESSABLE_ENTITY);
+    let (_, export) = browser.open(Operator, "/audit/export").await;
+    assert!(export.lines().last().unwrap().contains("\"signature\""), "{export}");
+}
+
+/// Pages of one entry each have all entries once, although they come from several groups.
+#[tokio::test]
+async fn pages_of_the_log_have_each_entry_once() {
+    let browser = Browser::new().await;
+    for request in ["three", "four", "five"] {
+        browser.start_run("olga", request).await;
+    }
+    let (mut found, mut after) = (Vec::new(), String::new());
+    loop {
+        let path = format!("/audit/entries?limit=1{after}");
+        let page = browser.server.ok("GET", &path, "").await;
+        found.extend(page["items"].as_array().unwrap().iter().cloned());
+        let Some(next) = page["next"].as_str() else { break };
+        after = format!("&after={next}");
+        assert!(found.len() < 20, "{found:?}");
+    }
+    let runs: std::collections::BTreeSet<_> = found.iter().filter_map(|item| item["run"].as_str()).collect();
+    assert_eq!((found.len(), runs.len()), (7, 5), "{found:?}");
+    assert!(found.is_sorted_by(|a, b| a["at"].as_str() >= b["at"].as_str()), "{found:?}");
+}

@@ -1,0 +1,220 @@
+//! What the page shows of the cluster.
+
+use quorate_model::admin::{ClusterPlan, ClusterStatus, GroupStatus, NodeStatus, size_text};
+
+use super::with_commas;
+
+/// A replica that is further behind its leader is marked. A few entries are always on their way.
+const BEHIND_MAX: u64 = 100;
+
+pub(super) struct Overview {
+    pub(super) summary: String,
+    /// The node that has answered.
+    pub(super) answered_by: u64,
+    pub(super) problems: Vec<String>,
+    /// The planner's next step, and its reason.
+    pub(super) next: Option<(String, String)>,
+    pub(super) nodes: Vec<Node>,
+    pub(super) groups: Vec<Group>,
+}
+
+pub(super) struct Node {
+    pub(super) number: u64,
+    pub(super) state: &'static str,
+    /// Class and icon of the state.
+    pub(super) mark: (&'static str, &'static str),
+    pub(super) reason: Option<String>,
+    pub(super) zone: String,
+    pub(super) leads: usize,
+    pub(super) clock: String,
+    pub(super) disk: String,
+    pub(super) flush: String,
+    pub(super) address: String,
+    /// The path and the name of each action.
+    pub(super) actions: Vec<(&'static str, &'static str)>,
+}
+
+pub(super) struct Group {
+    pub(super) name: String,
+    pub(super) has_leader: bool,
+    /// One for each node.
+    pub(super) replicas: Vec<Option<Replica>>,
+}
+
+pub(super) struct Replica {
+    pub(super) class: &'static str,
+    pub(super) text: String,
+}
+
+impl Overview {
+    pub(super) fn new(status: &ClusterStatus, plan: Option<&ClusterPlan>) -> Self {
+        let is_cluster = status.nodes.len() > 1;
+        Self {
+            summary: summary(status),
+            answered_by: status.answered_by,
+            problems: status.problems.clone(),
+            next: plan.map(|plan| (plan.next.text(), plan.next.why.clone())),
+            nodes: status.nodes.iter().map(|node| Node::new(node, is_cluster)).collect(),
+            groups: status.groups.iter().map(|group| Group::new(group, &status.nodes)).collect(),
+        }
+    }
+}
+
+/// Whether all shards are available, and what happens if a node is lost now.
+fn summary(status: &ClusterStatus) -> String {
+    let shards = status.groups.iter().filter(|group| group.group != "catalog");
+    let (all, available) = (shards.clone().count(), shards.filter(|group| group.leader.is_some()).count());
+    let serve = match all {
+        0 => "There are no shards yet.".to_owned(),
+        1 if available == 1 => "The only shard is available.".to_owned(),
+        _ if available == all => format!("All {all} shards are available."),
+        _ => format!("{available} of {all} shards are available."),
+    };
+    let lost = match status.groups.iter().map(|group| spare_replicas(group, &status.nodes)).min() {
+        _ if status.nodes.len() < 2 => "This is a single node: if it stops, nobody can work.",
+        Some(1..) => "Any one node can fail, and everybody can still work.",
+        Some(_) | None => "If another node fails now, some work has to wait for it.",
+    };
+    format!("{serve} {lost}")
+}
+
+/// How many replicas a group can lose without losing its majority.
+fn spare_replicas(group: &GroupStatus, nodes: &[NodeStatus]) -> usize {
+    let works = |voter: &&u64| {
+        let is_reached = nodes.iter().any(|node| node.node == **voter && node.state != "unreachable");
+        let replica = group.replicas.iter().find(|replica| replica.node == **voter);
+        is_reached && replica.is_some_and(|replica| replica.stopped.is_none() && !replica.differs)
+    };
+    group.voters.iter().filter(works).count().saturating_sub(group.voters.len() / 2 + 1)
+}
+
+impl Node {
+    fn new(node: &NodeStatus, is_cluster: bool) -> Self {
+        let (state, mark) = match &*node.state {
+            "ready" => ("Ready", ("now", "done")),
+            "not_ready" => ("Not ready", ("wait", "waiting")),
+            "draining" => ("Draining", ("wait", "waiting")),
+            "drained" => ("Drained", ("off", "lock")),
+            _ => ("Does not answer", ("late", "overdue")),
+        };
+        let drain = if node.drained_since.is_some() { ("resume", "Resume") } else { ("drain", "Drain") };
+        let unknown = || "–".to_owned();
+        Self {
+            number: node.node,
+            state,
+            mark,
+            reason: node.reason.clone(),
+            zone: node.zone.clone().unwrap_or_else(unknown),
+            leads: node.leads,
+            clock: node.clock_ahead_ms.map_or_else(unknown, |ms| format!("{ms:+} ms")),
+            disk: node.disk_free_bytes.map_or_else(unknown, size_text),
+            flush: node.flush_us.map_or_else(unknown, |us| format!("{}.{} ms", us / 1000, us % 1000 / 100)),
+            address: node.address.clone().unwrap_or_else(|| "this node".to_owned()),
+            actions: if is_cluster { vec![drain, ("remove", "Remove")] } else { Vec::new() },
+        }
+    }
+}
+
+impl Group {
+    fn new(group: &GroupStatus, nodes: &[NodeStatus]) -> Self {
+        Self {
+            name: if group.group == "catalog" { "Catalog".to_owned() } else { format!("Shard {}", group.group) },
+            has_leader: group.leader.is_some(),
+            replicas: nodes.iter().map(|node| Replica::new(group, node.node)).collect(),
+        }
+    }
+}
+
+impl Replica {
+    fn new(group: &GroupStatus, node: u64) -> Option<Self> {
+        let is_voter = group.voters.contains(&node);
+        let Some(replica) = group.replicas.iter().find(|replica| replica.node == node) else {
+            let is_missing = is_voter || group.learners.contains(&node);
+            return is_missing.then(|| Self { class: "behind", text: "No answer".to_owned() });
+        };
+        let (class, text) = match (&replica.stopped, replica.differs) {
+            (Some(_), _) => ("behind", "Stopped".to_owned()),
+            (None, true) => ("behind", "Differs".to_owned()),
+            (None, false) if group.leader == Some(node) => ("leads", "Leads".to_owned()),
+            (None, false) if !is_voter => ("learns", with_commas(replica.behind)),
+            (None, false) if replica.behind > BEHIND_MAX => ("behind", with_commas(replica.behind)),
+            (None, false) => ("", with_commas(replica.behind)),
+        };
+        Some(Self { class, text })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_model::admin::ReplicaStatus;
+
+    fn node(number: u64, state: &str) -> NodeStatus {
+        NodeStatus {
+            node: number,
+            address: None,
+            zone: None,
+            state: state.to_owned(),
+            reason: None,
+            drained_since: None,
+            drained_by: None,
+            leads: 0,
+            clock_ahead_ms: Some(-3),
+            disk_free_bytes: None,
+            flush_us: Some(1250),
+            feature_levels: Vec::new(),
+        }
+    }
+
+    fn cluster(states: &[&str]) -> ClusterStatus {
+        let nodes: Vec<_> = (1..).zip(states).map(|(number, state)| node(number, state)).collect();
+        let reached = nodes.iter().filter(|node| node.state != "unreachable");
+        let replica = |node: &NodeStatus| {
+            let behind = node.node * 1000;
+            ReplicaStatus { node: node.node, applied: 1, behind, checked: 0, differs: false, stopped: None }
+        };
+        let group = GroupStatus {
+            group: "0".to_owned(),
+            leader: Some(1),
+            term: 1,
+            voters: nodes.iter().map(|node| node.node).collect(),
+            learners: Vec::new(),
+            planned_voters: Vec::new(),
+            wanted: None,
+            last: 9,
+            replicas: reached.map(replica).collect(),
+        };
+        ClusterStatus {
+            cluster: None,
+            answered_by: 1,
+            asked: None,
+            nodes,
+            groups: vec![group],
+            feature_level: None,
+            problems: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn the_summary_says_what_the_loss_of_a_node_means() {
+        let lost = |states: &[&str]| summary(&cluster(states)).split_once(". ").map(|(_, lost)| lost.to_owned());
+        for (states, expected) in [
+            (&["ready"][..], "This is a single node"),
+            (&["ready", "ready"], "If another node fails"),
+            (&["ready", "ready", "not_ready"], "Any one node can fail"),
+            (&["ready", "ready", "unreachable"], "If another node fails"),
+            (&["ready", "ready", "ready", "ready", "unreachable"], "Any one node can fail"),
+        ] {
+            assert!(lost(states).is_some_and(|lost| lost.starts_with(expected)), "{states:?}: {:?}", lost(states));
+        }
+    }
+
+    #[test]
+    fn each_replica_is_in_the_column_of_its_node() {
+        let overview = Overview::new(&cluster(&["ready", "drained", "unreachable"]), None);
+        let replicas = overview.groups[0].replicas.iter().flatten();
+        let shown: Vec<_> = replicas.map(|replica| (replica.class, replica.text.as_str())).collect();
+        assert_eq!(shown, [("leads", "Leads"), ("behind", "2,000"), ("behind", "No answer")]);
+        assert_eq!((overview.nodes[0].clock.as_str(), overview.nodes[0].flush.as_str()), ("-3 ms", "1.2 ms"));
+    }
+}

@@ -1,0 +1,147 @@
+//! The choices of a work item, and what each leads to.
+
+use agentprocess::{Assignee, StepKind, Target};
+
+use super::run::{Item, Run};
+use crate::form::Posted;
+use crate::sentence::{after, capital, leads_to, title};
+
+/// A choice. Its button shows once it is chosen.
+#[derive(Clone, Debug)]
+pub(super) struct Way {
+    /// See [`super::send::decision`].
+    pub(super) value: String,
+    /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `third`, `no` or `end`.
+    pub(super) class: &'static str,
+    pub(super) title: String,
+    pub(super) key: String,
+    /// The icon: `on`, `return` or `stop`.
+    pub(super) icon: &'static str,
+    /// What happens then. The name stands out.
+    pub(super) text: String,
+    pub(super) name: String,
+    pub(super) is_chosen: bool,
+}
+
+pub(super) struct Ballot {
+    pub(super) heading: String,
+    pub(super) ways: Vec<Way>,
+    /// To end the run. Kept apart, so that nobody chooses it by mistake.
+    pub(super) end: Option<Way>,
+    /// The classes and texts of the buttons.
+    pub(super) buttons: Vec<(&'static str, String)>,
+    /// The classes of the ways that need a note.
+    pub(super) note: &'static str,
+    /// Whether a note is possible without being needed.
+    pub(super) is_note_free: bool,
+    /// Whether the person chooses the next step here, and says why.
+    pub(super) has_routes: bool,
+}
+
+impl Ballot {
+    pub(super) fn new(run: &Run, item: &Item, posted: &Posted) -> Self {
+        let chosen = posted.one("decision");
+        let step = run.step(item);
+        let (subject, step_title) = (run.name(), title(&step.id));
+        let way = |value: &str, class, way_title: &str, key: &str, icon| {
+            let decision = if matches!(value, "accepted" | "corrected") { "completed" } else { value };
+            let then = after(&run.process, item.step, decision);
+            let (text, name) = then.map_or_else(
+                || ("The run goes on where the result says".to_owned(), String::new()),
+                |then| (capital(&then.text), then.name),
+            );
+            Way {
+                value: value.to_owned(),
+                class,
+                title: way_title.to_owned(),
+                key: key.to_owned(),
+                icon,
+                text,
+                name,
+                is_chosen: chosen == Some(value),
+            }
+        };
+        let end = Some(way("failed", "end", "End as failed", "x", "stop"));
+        let end_button = ("end", "End the run as failed".to_owned());
+        let give_back = |class| way("returned", class, "Give it back", "b", "return");
+        let (heading, ways, end, buttons, note) = if let StepKind::Approve { on_reject, .. } = &step.kind {
+            let icon = if on_reject.is_some() { "return" } else { "stop" };
+            let ways = vec![way("approved", "yes", "Approve", "a", "on"), way("rejected", "no", "Reject", "r", icon)];
+            let buttons = vec![("yes", format!("Approve {subject}")), ("no", "Reject".to_owned()), end_button];
+            ("Your decision", ways, end, buttons, "")
+        } else if item.candidate().is_some() {
+            let accept = way("accepted", "yes", "Accept the result", "a", "on");
+            let ways = vec![accept, way("corrected", "third", "Correct it", "c", "on"), give_back("no")];
+            let complete = ("third", "Complete with your result".to_owned());
+            let buttons =
+                vec![("yes", "Accept the result".to_owned()), complete, ("no", "Give it back".to_owned()), end_button];
+            ("Is the result right?", ways, end, buttons, "on-no on-end")
+        } else if item.is_escalated() {
+            let fail = Way { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
+            let ways = vec![give_back("yes"), way("completed", "third", "Do it yourself", "c", "on"), fail];
+            let complete = ("third", format!("Complete {step_title}"));
+            let buttons = vec![("yes", "Give it back".to_owned()), complete, ("no", end_button.1)];
+            ("What should happen?", ways, None, buttons, "on-yes on-no")
+        } else {
+            let routes = routes(run, item, posted);
+            let has_routes = !routes.is_empty();
+            let complete = Way {
+                is_chosen: chosen.is_none_or(|chosen| chosen != "failed"),
+                ..way("completed", "yes", "Complete", "c", "on")
+            };
+            let heading = if has_routes { "Where does it go next?" } else { "When you are done" };
+            let ways = if has_routes { routes } else { vec![complete] };
+            (heading, ways, end, vec![("yes", "Complete this task".to_owned()), end_button], "on-end")
+        };
+        let has_routes = ways.iter().any(|way| way.value.starts_with(ROUTE));
+        Self { heading: heading.to_owned(), ways, end, buttons, note, is_note_free: note.is_empty(), has_routes }
+    }
+}
+
+impl Ballot {
+    /// For templates: whether a button goes back, or ends the run.
+    #[expect(clippy::unused_self, reason = "templates call methods only")]
+    pub(super) fn is_bad(&self, class: &str) -> bool {
+        matches!(class, "no" | "end")
+    }
+}
+
+/// Comes before the id of the next step in the value of a choice.
+pub(super) const ROUTE: &str = "to.";
+
+/// The steps to choose from when the work is done.
+pub(super) fn routes(run: &Run, item: &Item, posted: &Posted) -> Vec<Way> {
+    let Some(work) = run.step(item).work() else { return Vec::new() };
+    let route = |(index, route): (usize, &agentprocess::Route)| {
+        let to = run.process.target_name(route.to);
+        let then = leads_to(&run.process, route.to);
+        let value = format!("{ROUTE}{to}");
+        Way {
+            is_chosen: posted.one("decision") == Some(&value) || posted.one("next") == Some(to),
+            value,
+            class: "yes",
+            title: if route.to == Target::Join { "Finish this branch".to_owned() } else { title(to) },
+            key: (index + 1).to_string(),
+            icon: "on",
+            text: match &route.when {
+                Some(when) => format!("{}. {}", when.trim_end_matches('.'), capital(&then.text)),
+                None => capital(&then.text),
+            },
+            name: then.name,
+        }
+    };
+    work.next.routes().iter().enumerate().map(route).collect()
+}
+
+/// Who may decide, in words.
+pub(super) fn deciders(run: &Run, item: &Item) -> String {
+    let assigned = item.object("assignedTo");
+    let Some(group) = super::run::text(&assigned, "group") else {
+        return format!("Only {} may decide.", super::run::text(&assigned, "person").unwrap_or("one person"));
+    };
+    let group = match run.step(item).person() {
+        Some(Assignee::Role(role)) if !item.is_escalated() => title(role),
+        Some(_) | None => group.to_owned(),
+    };
+    format!("Anybody in {group} may decide. The first decision counts.")
+}

@@ -1,0 +1,134 @@
+//! Work items that somebody has decided.
+
+use agentprocess::json::Object;
+use askama::Template;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use quorate_proto::{Caller, WorkItemId};
+use serde::Deserialize;
+
+use super::run::{Run, text};
+use crate::Web;
+use crate::error::PageError;
+use crate::frame::{Frame, Section, html};
+use crate::sentence::{after, title};
+use crate::visitor::Visitor;
+
+/// The query of the page that opens after a decision.
+#[derive(Deserialize)]
+pub(crate) struct AfterDecision {
+    /// The work item that the person has just decided.
+    decided: Option<String>,
+}
+
+/// What a person has just done: “You approved Northwind: the run ends as onboarded”.
+pub(crate) struct Done {
+    pub(crate) act: String,
+    pub(crate) name: String,
+    /// Empty if it is not known.
+    pub(crate) then: String,
+}
+
+/// How a work item was closed.
+pub(super) struct Closed(Object);
+
+impl Closed {
+    /// `None` if it is open, or there is no such item.
+    pub(super) async fn read(web: &Web, caller: &Caller, item: &str) -> Result<Option<Self>, PageError> {
+        Ok(web.tools.closed_item(&caller.org, item).await?.map(Self))
+    }
+
+    fn text(&self, name: &str) -> &str {
+        text(&self.0, name).unwrap_or_default()
+    }
+
+    /// Whether this is the effect of the caller's `decision`. A check can hold completed work.
+    pub(super) fn is_by(&self, caller: &Caller, decision: Option<&str>) -> bool {
+        let what = if self.text("what") == "submitted" { "completed" } else { self.text("what") };
+        self.text("by") == caller.id && decision == Some(what)
+    }
+
+    /// What the person did to the run, and what it leads to.
+    fn act(&self, run: &Run) -> (&'static str, String) {
+        let what = self.text("what");
+        let act = match what {
+            "approved" => "approved",
+            "rejected" => "rejected",
+            "returned" => "gave back",
+            "failed" => "ended",
+            "cancelled" => "cancelled",
+            _ => "completed",
+        };
+        let then = run.process.step_index(self.text("step")).and_then(|step| after(&run.process, step, what));
+        (act, then.map(|then| then.to_string()).unwrap_or_default())
+    }
+}
+
+impl Web {
+    /// What the caller has just decided. `None` if another person closed the item, or the server cannot tell now.
+    pub(crate) async fn done(&self, caller: &Caller, after: &AfterDecision) -> Option<Done> {
+        let item = after.decided.as_deref()?;
+        let id: WorkItemId = item.parse().ok()?;
+        let closed = Closed::read(self, caller, item).await.ok()??;
+        if closed.text("by") != caller.id {
+            return None;
+        }
+        let run = Run::read(self, caller, &id.run.to_string()).await.ok()?;
+        let (act, then) = closed.act(&run);
+        Some(Done { act: act.to_owned(), name: run.name(), then })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "decided.html")]
+struct Decided {
+    frame: Frame,
+    run: String,
+    /// “You” or the person.
+    who: String,
+    act: &'static str,
+    /// The step and the run.
+    what: String,
+    when: String,
+    then: String,
+    /// The note of the decision.
+    note: String,
+    /// What the person wrote who came too late.
+    unused_note: Option<String>,
+    next: Option<String>,
+}
+
+/// The page for a person who comes too late.
+pub(super) async fn page(
+    web: &Web,
+    visitor: &Visitor,
+    run: &Run,
+    item: &str,
+    unused_note: Option<&str>,
+) -> Result<Response, PageError> {
+    let closed = Closed::read(web, &visitor.caller, item).await?;
+    let closed = closed.ok_or_else(|| PageError::not_found("This run has no such item."))?;
+    let who = if closed.text("by") == visitor.caller.id { "You" } else { closed.text("by") };
+    let has = if who == "You" { "have" } else { "has" };
+    let heading = match closed.text("what") {
+        "withdrawn" => "This is no longer needed".to_owned(),
+        "cancelled" => format!("{who} {has} cancelled this run"),
+        _ => format!("{who} {has} decided this already"),
+    };
+    let (act, then) = closed.act(run);
+    let at = agentprocess::time::Timestamp::parse(closed.text("at"));
+    let page = Decided {
+        frame: visitor.frame(&heading, Section::Inbox),
+        run: run.field("id"),
+        who: who.to_owned(),
+        act,
+        what: format!("{} for {}", title(closed.text("step")), run.name()),
+        when: at.map(|at| visitor.clock.moment(at).text).unwrap_or_default(),
+        then: if closed.text("what") == "withdrawn" { String::new() } else { then },
+        note: closed.text("note").to_owned(),
+        unused_note: unused_note.map(str::to_owned),
+        next: web.next_item(&visitor.caller, item).await,
+    };
+    let status = if unused_note.is_some() { StatusCode::CONFLICT } else { StatusCode::OK };
+    Ok((status, html(&page)).into_response())
+}

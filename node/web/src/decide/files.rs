@@ -1,0 +1,58 @@
+//! Files that a run cites, for people who have signed in.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::response::Response;
+use futures_util::StreamExt as _;
+use quorate_http::http::files::{preview_type, show};
+use quorate_service::api::{FileError, FileInfos};
+
+use super::run::Run;
+use super::send::Bodies;
+use crate::Web;
+use crate::error::PageError;
+use crate::visitor::Visitor;
+
+/// Longer texts are not shown within a page, in bytes.
+const TEXT_BYTES_MAX: u64 = 16 << 10;
+/// How many texts a page shows.
+const TEXTS_MAX: usize = 3;
+
+/// Shows images and plain text. Other files are downloads, since they could run something.
+pub(super) async fn get(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path((run, file)): Path<(String, String)>,
+    bodies: Bodies,
+) -> Result<Response, PageError> {
+    let run = Run::read(&web, &visitor.caller, &run).await?;
+    let not_found = || PageError::not_found("This run has no such file.");
+    let (id, url) = run.files().into_iter().find(|(id, _)| *id == file).ok_or_else(not_found)?;
+    let query = url.split_once('?').map(|(_, query)| query.to_owned()).unwrap_or_default();
+    match Arc::clone(&web.tools).file(id, query).await {
+        Ok(file) => Ok(show(file, bodies.stall_timeout)),
+        Err(FileError::Unavailable(reason)) => Err(quorate_service::api::envelope::retry(&reason).into()),
+        Err(FileError::Damaged) => Err(PageError::internal("a stored file does not match its recorded hash")),
+        Err(FileError::NotSigned | FileError::Expired | FileError::Missing) => Err(not_found()),
+    }
+}
+
+/// The content of short texts among these files, by file id.
+pub(super) async fn texts(web: &Web, run: &Run, files: &[String], infos: &FileInfos) -> Vec<(String, String)> {
+    let is_short_text = |file: &String| {
+        let info = infos.get(file).filter(|info| info.bytes <= TEXT_BYTES_MAX);
+        info.and_then(|info| preview_type(&info.content_type)).is_some_and(|kind| kind.starts_with("text/"))
+    };
+    let (urls, mut texts) = (run.files(), Vec::new());
+    for file in files.iter().filter(|file| is_short_text(file)).take(TEXTS_MAX) {
+        let url = urls.iter().find(|(id, _)| id == file).and_then(|(_, url)| url.split_once('?'));
+        let Some((_, query)) = url else { continue };
+        // The page has a link to the file in any case.
+        let Ok(mut body) = Arc::clone(&web.tools).file(file.clone(), query.to_owned()).await else { continue };
+        if let Some(Ok(bytes)) = body.parts.next().await {
+            texts.push((file.clone(), String::from_utf8_lossy(&bytes).into_owned()));
+        }
+    }
+    texts
+}

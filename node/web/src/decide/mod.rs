@@ -1,0 +1,117 @@
+//! One decision with all that it needs, at `/runs/{run}/items/{item}`.
+//!
+//! Opening the page never decides. What a person typed is shown again if the decision was not accepted, or the data have
+//! changed since the page was made.
+
+mod ballot;
+mod changes;
+mod decided;
+mod files;
+mod page;
+mod record;
+mod run;
+mod send;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, Query, Request, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::get;
+use quorate_model::admin::ErrorDetails;
+
+use super::Web;
+use super::error::PageError;
+use super::frame::html;
+use super::visitor::Visitor;
+
+use decided::Closed;
+pub(super) use decided::{AfterDecision, Done};
+use page::{Draft, Page};
+use run::Run;
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new()
+        .route("/runs/{run}/items/{item}", get(show).post(decide))
+        .route("/runs/{run}/items/{item}/changes", get(watch::changes))
+        .route("/runs/{run}/files/{file}", get(files::get))
+}
+
+async fn show(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path((run, id)): Path<(String, String)>,
+    Query(after): Query<AfterDecision>,
+) -> Result<Response, PageError> {
+    let run = Run::read(&web, &visitor.caller, &run).await?;
+    let Some(item) = run.item(&id) else { return decided::page(&web, &visitor, &run, &id, None).await };
+    let done = web.done(&visitor.caller, &after).await;
+    Ok(html(&Page::new(&web, &visitor, (&run, &item), Draft::default(), done).await?))
+}
+
+async fn decide(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path((run_id, id)): Path<(String, String)>,
+    bodies: send::Bodies,
+    request: Request,
+) -> Result<Response, PageError> {
+    let caller = &visitor.caller;
+    let mut run = Run::read(&web, caller, &run_id).await?;
+    let (posted, issues) = send::receive(&web, caller, &bodies, request).await?;
+    let mut refused = ErrorDetails { code: "not_accepted".to_owned(), message: String::new(), issues };
+    if let Some(item) = run.item(&id).filter(|_| !posted.asks_to_show()) {
+        if send::decision(&posted).is_none() {
+            refused.issues.push("decision: missing".to_owned());
+        }
+        if refused.issues.is_empty() {
+            let arguments = send::arguments(&run_id, &item, &posted, &visitor.clock);
+            match web.call_exact(caller, "decide", &arguments).await {
+                Ok(_) => return Ok(continue_after(&web, &visitor, &id).await),
+                Err(PageError::Refused(error)) if is_about_the_form(&error.code) => refused = error,
+                Err(error) => return Err(error),
+            }
+            run = Run::read(&web, caller, &run_id).await?;
+        }
+    }
+    let Some(item) = run.item(&id) else {
+        let closed = Closed::read(&web, caller, &id).await?;
+        // A double click.
+        if closed.is_some_and(|closed| closed.is_by(caller, send::decision(&posted))) {
+            return Ok(continue_after(&web, &visitor, &id).await);
+        }
+        return decided::page(&web, &visitor, &run, &id, Some(posted.one("note").unwrap_or_default())).await;
+    };
+    let status = match &*refused.code {
+        "retry" => StatusCode::SERVICE_UNAVAILABLE,
+        "stale" | "conflict" => StatusCode::CONFLICT,
+        _ if refused.issues.is_empty() => StatusCode::OK,
+        _ => StatusCode::UNPROCESSABLE_ENTITY,
+    };
+    let message = match &*refused.code {
+        "retry" => "The server could not say whether your decision was taken. Send it again: it counts once.",
+        "conflict" => "This form was sent before with other answers. Check them, and send it again.",
+        "stale" => "The data changed while you were reading. Nothing was decided.",
+        _ => "",
+    };
+    let is_repeat = refused.code == "retry";
+    let issues = if refused.code == "conflict" { Vec::new() } else { refused.issues };
+    let draft = Draft { posted, issues, message: message.to_owned(), is_repeat };
+    let page = Page::new(&web, &visitor, (&run, &item), draft, None).await?;
+    Ok((status, html(&page)).into_response())
+}
+
+/// Whether the person can mend it in the form, or send it again.
+fn is_about_the_form(code: &str) -> bool {
+    matches!(code, "invalid" | "not_accepted" | "stale" | "conflict" | "retry")
+}
+
+/// The next item opens by itself, and says what was done.
+async fn continue_after(web: &Web, visitor: &Visitor, decided: &str) -> Response {
+    let next = web.next_item(&visitor.caller, decided).await.unwrap_or_else(|| "/".to_owned());
+    Redirect::to(&format!("{next}?decided={decided}")).into_response()
+}

@@ -1,0 +1,306 @@
+//! The decision page.
+
+use std::collections::BTreeSet;
+
+use agentprocess::json::Object;
+use askama::Template;
+use uuid::Uuid;
+
+use super::ballot::{Ballot, Way, deciders, routes};
+use super::changes::{StepChanges, seen, since, since_rejection};
+use super::decided::Done;
+use super::files::texts;
+use super::record::{Datum, Reader, Record, size};
+use super::run::{Item, Run, object, objects, text};
+use crate::Web;
+use crate::error::PageError;
+use crate::form::{self, Field, Posted};
+use crate::frame::{Frame, Section};
+use crate::sentence::{after, title};
+use crate::time::Moment;
+use crate::visitor::Visitor;
+
+/// What a form was sent with, to show it again.
+#[derive(Default)]
+pub(super) struct Draft {
+    pub(super) posted: Posted,
+    pub(super) issues: Vec<String>,
+    /// Why it is shown again, if there are no issues.
+    pub(super) message: String,
+    /// Whether the person should send exactly the same again: its outcome is not known.
+    pub(super) is_repeat: bool,
+}
+
+/// A text that somebody left for the person who decides.
+pub(super) struct Note {
+    heading: &'static str,
+    text: String,
+    by: String,
+    at: Option<Moment>,
+}
+
+#[derive(Template)]
+#[template(path = "decide.html")]
+pub(super) struct Page {
+    frame: Frame,
+    run: String,
+    item: String,
+    process: String,
+    version: u64,
+    done: Option<Done>,
+    changes: Vec<StepChanges>,
+    message: String,
+    /// The id of the control that each issue is about, and its text.
+    issues: Vec<(String, String)>,
+    is_test: bool,
+    asked: String,
+    notes: Vec<Note>,
+    rejection: Option<(Note, Vec<StepChanges>)>,
+    /// Newest first. The first one may wait for this decision.
+    records: Vec<Record>,
+    is_unsure: bool,
+    inputs: Vec<Datum>,
+    started_by: String,
+    started: Option<Moment>,
+    work: Option<Work>,
+    /// `None` if the visitor may not decide.
+    ballot: Option<Ballot>,
+    deciders: String,
+    due: Option<Moment>,
+    is_overdue: bool,
+    request: String,
+    snapshot: String,
+    seen: String,
+    people: BTreeSet<String>,
+    posted: Posted,
+}
+
+/// The form for the result of a step.
+struct Work {
+    /// The form shows only while this way is chosen.
+    class: &'static str,
+    fields: Vec<Field>,
+    /// Ids, names and sizes of the files that were uploaded already.
+    files: Vec<(String, String, String)>,
+    needs_file: bool,
+    needs_link: bool,
+    routes: Vec<Way>,
+}
+
+impl Page {
+    pub(super) async fn new(
+        web: &Web,
+        visitor: &Visitor,
+        (run, item): (&Run, &Item),
+        draft: Draft,
+        done: Option<Done>,
+    ) -> Result<Self, PageError> {
+        let (clock, step) = (&visitor.clock, run.step(item));
+        let declared = item.object("output");
+        let is_first = draft.posted.one("request").is_none();
+        let posted = if is_first { candidate_form(item, &declared, visitor) } else { draft.posted };
+        let mut cited: BTreeSet<String> = run.files().into_iter().map(|(file, _)| file).collect();
+        cited.extend(posted.all("uploaded").iter().cloned());
+        let files = web.tools.file_infos(&visitor.caller.org, &cited).await?;
+        let reader = Reader { run, clock, files: &files };
+
+        let fields = form::fields(&declared, &posted, ("output", &draft.issues), clock);
+        let issues = issue_lines(&fields, &draft.issues);
+        let work = step.work().map(|_| Work {
+            class: if item.is_escalated() { "on-third" } else { "" },
+            fields,
+            files: posted
+                .all("uploaded")
+                .iter()
+                .filter_map(|file| {
+                    let info = files.get(file)?;
+                    Some((file.clone(), info.name.clone(), size(info)))
+                })
+                .collect(),
+            needs_file: item.needs("file"),
+            needs_link: item.needs("link"),
+            routes: if item.is_escalated() { routes(run, item, &posted) } else { Vec::new() },
+        });
+        let (records, is_unsure) = records(&reader, item);
+        let mut page = Self {
+            frame: visitor.frame(&heading(run, item), Section::Inbox),
+            run: run.field("id"),
+            item: item.text("id").to_owned(),
+            process: title(&run.process.name),
+            version: run.version(),
+            done,
+            changes: posted.one("seen").map(|seen| since(&reader, seen)).unwrap_or_default(),
+            message: draft.message,
+            issues,
+            is_test: run.field("mode") == "test",
+            asked: run.with_values(item.text("text")),
+            notes: notes(&reader, item),
+            rejection: rejection(&reader),
+            records,
+            is_unsure,
+            inputs: reader.data(&run.process.inputs, &run.inputs()),
+            started_by: run.field("startedBy"),
+            started: reader.moment(&run.field("startedAt")),
+            work,
+            ballot: item.may_decide(&visitor.caller).then(|| Ballot::new(run, item, &posted)),
+            deciders: deciders(run, item),
+            due: reader.moment(item.text("due")),
+            is_overdue: run.is_overdue(item),
+            request: Uuid::new_v4().to_string(),
+            snapshot: item.text("snapshot").to_owned(),
+            seen: seen(run),
+            people: people(run, visitor),
+            posted,
+        };
+        if draft.is_repeat {
+            let sent = |name| page.posted.one(name).unwrap_or_default().to_owned();
+            (page.request, page.snapshot, page.seen) = (sent("request"), sent("snapshot"), sent("seen"));
+        }
+        if let Some(record) = page.records.first_mut() {
+            let files: Vec<_> = record.evidence.iter().map(|item| item.reference.clone()).collect();
+            for (file, text) in texts(web, run, &files, &files_of(&files, reader.files)).await {
+                if let Some(shown) = record.evidence.iter_mut().find(|item| item.reference == file) {
+                    shown.text = Some(text);
+                }
+            }
+        }
+        Ok(page)
+    }
+
+    /// For templates: what was typed, or nothing.
+    fn typed(&self, name: &str) -> &str {
+        self.posted.one(name).unwrap_or_default()
+    }
+
+    /// For templates.
+    fn is_wrong(&self, id: &str) -> bool {
+        self.issues.iter().any(|(control, _)| control == id)
+    }
+}
+
+fn files_of(files: &[String], infos: &quorate_service::api::FileInfos) -> quorate_service::api::FileInfos {
+    files.iter().filter_map(|file| Some((file.clone(), infos.get(file)?.clone()))).collect()
+}
+
+/// The form starts with the work that a check was unsure about.
+fn candidate_form(item: &Item, declared: &Object, visitor: &Visitor) -> Posted {
+    let Some(candidate) = item.candidate() else { return Posted::default() };
+    let mut posted = form::posted(declared, &object(&candidate, "output"), &visitor.clock);
+    for name in ["summary", "next", "reason"] {
+        posted.add(name.to_owned(), text(&candidate, name).unwrap_or_default().to_owned());
+    }
+    let evidence = |kind| {
+        let items = objects(&candidate, "evidence").filter(move |item| text(item, "kind") == Some(kind));
+        items.filter_map(|item| text(item, "ref")).map(str::to_owned).collect::<Vec<_>>()
+    };
+    for file in evidence("file") {
+        posted.add("uploaded".to_owned(), file);
+    }
+    posted.add("links".to_owned(), evidence("link").join("\n"));
+    posted
+}
+
+fn heading(run: &Run, item: &Item) -> String {
+    let (name, step) = (run.name(), title(&run.step(item).id));
+    if item.candidate().is_some() {
+        return format!("A check is unsure of {step} for {name}");
+    }
+    if item.is_escalated() {
+        return format!("{step} for {name} needs help");
+    }
+    if run.step(item).work().is_some() {
+        return format!("{step} for {name}");
+    }
+    let then = after(&run.process, item.step, "approved").map(|then| format!(", and {then}")).unwrap_or_default();
+    format!("Approve {name}{then}")
+}
+
+fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
+    let handoff = item.object("handoff");
+    let note = |heading, source: Object| {
+        let text = text(&source, "note").filter(|text| !text.trim().is_empty())?.to_owned();
+        let by = super::run::text(&source, "by").unwrap_or_default().to_owned();
+        Some(Note { heading, text, at: reader.moment(super::run::text(&source, "at").unwrap_or_default()), by })
+    };
+    let escalation = Some(item.object("escalation")).filter(|_| item.candidate().is_none());
+    let plain = |heading, text: String| (!text.is_empty()).then(|| Note { heading, text, by: String::new(), at: None });
+    let issues = handoff.get("issues").map(super::record::shown).unwrap_or_default();
+    let progress = text(&handoff, "progress").unwrap_or_default().to_owned();
+    [
+        escalation.and_then(|escalation| note("Why it is here", escalation)),
+        note("Given back to you", object(&handoff, "returned")),
+        plain("Done so far", progress),
+        plain("Not accepted before", issues).filter(|_| item.candidate().is_none()),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
+
+/// The step and the record of the last rejection.
+fn last_rejection(steps: &Object) -> Option<(&str, &Object)> {
+    let records = steps.iter().filter_map(|(id, step)| Some((id, step.as_object()?)));
+    records.filter(|(_, step)| text(step, "decision") == Some("rejected")).max_by_key(|(_, step)| text(step, "at"))
+}
+
+/// The last rejection that led back here, and what changed since.
+fn rejection(reader: &Reader) -> Option<(Note, Vec<StepChanges>)> {
+    let steps = reader.run.steps();
+    let (_, rejected) = last_rejection(&steps)?;
+    let field = |name| text(rejected, name).unwrap_or_default().to_owned();
+    let at = reader.moment(&field("at"));
+    let note = Note { heading: "Since it was sent back", text: field("note"), by: field("by"), at };
+    Some((note, since_rejection(reader, &field("at"))))
+}
+
+/// Newest first. The work that a check was unsure about comes before all others.
+fn records(reader: &Reader, item: &Item) -> (Vec<Record>, bool) {
+    let (steps, run) = (reader.run.steps(), reader.run);
+    // It has its own part of the page.
+    let rejected = last_rejection(&steps).map(|(id, _)| id);
+    let completed = run.process.steps.iter().filter_map(|step| {
+        let data = steps.get(&step.id)?.as_object()?;
+        let is_shown = rejected != Some(step.id.as_str()) && (step.work().is_some() || step.person().is_some());
+        Some((text(data, "at").filter(|_| is_shown)?.to_owned(), reader.record(step, data)))
+    });
+    let mut completed: Vec<_> = completed.collect();
+    completed.sort_by(|(a, _), (b, _)| b.cmp(a));
+    let candidate = item.candidate().map(|candidate| reader.record(run.step(item), &candidate));
+    let is_unsure = candidate.is_some();
+    let candidate = candidate.map(|record| {
+        let check = object(&item.object("escalation"), "check");
+        Record { check: record.check.or_else(|| super::record::read_check(&check)), ..record }
+    });
+    (candidate.into_iter().chain(completed.into_iter().map(|(_, record)| record)).collect(), is_unsure)
+}
+
+/// Addresses to choose from: the visitor's, and those in the run.
+fn people(run: &Run, visitor: &Visitor) -> BTreeSet<String> {
+    let steps = run.steps();
+    let deciders = steps.iter().filter_map(|(_, step)| text(step.as_object()?, "by").map(str::to_owned));
+    let inputs = run.inputs();
+    let inputs = inputs.iter().filter_map(|(_, value)| value.as_str().map(str::to_owned));
+    let all = deciders.chain(inputs).chain([visitor.name().to_owned(), run.field("startedBy")]);
+    all.filter(|text| agentprocess::is_valid_person(text)).collect()
+}
+
+/// All issues of a form, each with the id of its control.
+fn issue_lines(fields: &[Field], issues: &[String]) -> Vec<(String, String)> {
+    let of_fields = fields
+        .iter()
+        .flat_map(|field| field.issues.iter().map(|issue| (field.id.clone(), format!("{}: {issue}", field.label))));
+    let others = issues.iter().filter(|issue| !issue.starts_with("output.")).map(|issue| {
+        let (control, text) = match issue.split_once(':').map_or("", |(name, _)| name) {
+            "note" => ("note", "Note: say why"),
+            "reason" => ("reason", "Reason: say why you chose this way"),
+            "next" | "decision" => ("ballot", "Choose what should happen"),
+            "evidence" if issue.contains("file") => ("file", "A file is needed"),
+            "evidence" => ("links", "A link or a document number is needed"),
+            name if name.starts_with("evidence ") => ("file", issue.trim_start_matches("evidence ")),
+            "summary" => ("summary", issue.as_str()),
+            _ => ("main", issue.as_str()),
+        };
+        (control.to_owned(), text.to_owned())
+    });
+    of_fields.chain(others).collect()
+}

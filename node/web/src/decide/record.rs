@@ -1,0 +1,192 @@
+//! The data of a run as people read it.
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use agentprocess::{FieldType, Fields, Step, StepKind};
+use quorate_http::http::files::preview_type;
+use quorate_proto::FileInfo;
+use quorate_service::api::FileInfos;
+
+use super::run::{Run, object, objects, text};
+use crate::sentence::title;
+use crate::time::{Clock, Moment};
+
+/// A name and its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Datum {
+    pub(super) label: String,
+    pub(super) text: String,
+    pub(super) help: String,
+}
+
+/// What somebody did in a step.
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    pub(super) step: String,
+    pub(super) by: String,
+    pub(super) is_agent: bool,
+    pub(super) at: Option<Moment>,
+    /// In their own words: the summary of work, or the note of a decision.
+    pub(super) summary: String,
+    /// `approved`, `rejected` or `failed`.
+    pub(super) decision: String,
+    /// The chosen next step, and why.
+    pub(super) next: String,
+    pub(super) reason: String,
+    pub(super) data: Vec<Datum>,
+    pub(super) evidence: Vec<Evidence>,
+    pub(super) check: Option<Check>,
+}
+
+impl Record {
+    /// Whether this is a decision with a note. A note can limit an approval, so pages never collapse it.
+    pub(super) fn has_note(&self) -> bool {
+        !self.decision.is_empty() && !self.summary.is_empty()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Evidence {
+    pub(super) reference: String,
+    pub(super) name: String,
+    /// Such as “182 KB”, of a file.
+    pub(super) size: String,
+    pub(super) address: Option<String>,
+    pub(super) is_file: bool,
+    pub(super) is_image: bool,
+    /// The content of a short text.
+    pub(super) text: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Check {
+    pub(super) model: String,
+    pub(super) answers: Vec<Answer>,
+}
+
+/// A model's answer to a question.
+#[derive(Clone, Debug)]
+pub(super) struct Answer {
+    pub(super) ask: String,
+    /// `pass`, `fail` or `unsure`.
+    pub(super) result: String,
+    /// For a choice or a level.
+    pub(super) text: String,
+    /// A number from 0 to 1.
+    pub(super) sure: String,
+}
+
+/// Shows the data of one run.
+pub(super) struct Reader<'a> {
+    pub(super) run: &'a Run,
+    pub(super) clock: &'a Clock,
+    pub(super) files: &'a FileInfos,
+}
+
+impl Reader<'_> {
+    pub(super) fn moment(&self, time: &str) -> Option<Moment> {
+        Timestamp::parse(time).map(|at| self.clock.moment(at))
+    }
+
+    /// `record` is the present record of a step, an earlier one, or submitted work.
+    pub(super) fn record(&self, step: &Step, record: &Object) -> Record {
+        let field = |name| text(record, name).unwrap_or_default().to_owned();
+        let by = field("by");
+        let check = object(record, "check");
+        let nothing = Fields::default();
+        let declared = step.work().map_or(&nothing, |work| &work.output);
+        let evidence =
+            objects(record, "evidence").filter_map(|item| Some(self.evidence(text(item, "kind")?, text(item, "ref")?)));
+        Record {
+            step: title(&step.id),
+            // People have an address, unless their identity provider does not tell it.
+            is_agent: matches!(step.kind, StepKind::Agent(_)) && !by.contains('@'),
+            at: self.moment(&field("at")),
+            summary: field(if text(record, "note").is_some() { "note" } else { "summary" }),
+            decision: field("decision"),
+            next: title(&field("next")),
+            reason: field("reason"),
+            data: self.data(declared, &object(record, "output")),
+            evidence: evidence.collect(),
+            check: read_check(&check),
+            by,
+        }
+    }
+
+    /// The values of declared fields, then all others.
+    pub(super) fn data(&self, declared: &Fields, values: &Object) -> Vec<Datum> {
+        let source = declared.source.clone().unwrap_or_default();
+        let datum = |(name, value): (&str, &Value)| {
+            let kind = declared.declared.iter().find(|field| field.name == name).map(|field| field.schema.kind);
+            let help = text(&object(&source, name), "description").unwrap_or_default().to_owned();
+            let time = value.as_str().filter(|_| kind == Some(FieldType::Datetime)).and_then(|time| self.moment(time));
+            Datum { label: title(name), text: time.map_or_else(|| shown(value), |time| time.text), help }
+        };
+        values.iter().map(datum).collect()
+    }
+
+    pub(super) fn evidence(&self, kind: &str, reference: &str) -> Evidence {
+        if kind != "file" {
+            let is_url = reference.starts_with("https://") || reference.starts_with("http://");
+            let address = is_url.then(|| reference.to_owned());
+            let (reference, name, size) = (reference.to_owned(), reference.to_owned(), String::new());
+            return Evidence { reference, name, size, address, is_file: false, is_image: false, text: None };
+        }
+        let info = self.files.get(reference);
+        Evidence {
+            reference: reference.to_owned(),
+            text: None,
+            name: info.map_or(reference, |info| &info.name).to_owned(),
+            size: info.map(size).unwrap_or_default(),
+            address: Some(format!("/runs/{}/files/{reference}", self.run.field("id"))),
+            is_file: true,
+            is_image: info
+                .and_then(|info| preview_type(&info.content_type))
+                .is_some_and(|kind| kind.starts_with("image/")),
+        }
+    }
+}
+
+pub(super) fn read_check(check: &Object) -> Option<Check> {
+    if check.is_empty() {
+        return None;
+    }
+    let answer = |question: &Object| {
+        let field = |name| question.get(name).map(shown).unwrap_or_default();
+        let (answer, confidence) = (field("answer"), field("confidence"));
+        let (text, sure) = match &*field("kind") {
+            "yes_no" => (String::new(), answer),
+            "rubric" => (format!("Level {answer}"), confidence),
+            _ => (title(&answer), confidence),
+        };
+        Answer { ask: field("ask"), result: field("result"), text, sure }
+    };
+    let model = text(check, "model").unwrap_or_default().to_owned();
+    Some(Check { model, answers: objects(check, "questions").map(answer).collect() })
+}
+
+/// A value as text. Each element of a list has a line.
+pub(super) fn shown(value: &Value) -> String {
+    match value {
+        Value::Null => "Nothing".to_owned(),
+        Value::Bool(true) => "Yes".to_owned(),
+        Value::Bool(false) => "No".to_owned(),
+        Value::Number(number) => number.as_str().to_owned(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) if items.is_empty() => "None".to_owned(),
+        Value::Array(items) => items.iter().map(|item| shown(item).replace('\n', ", ")).collect::<Vec<_>>().join("\n"),
+        Value::Object(members) => {
+            let members =
+                members.iter().map(|(name, value)| format!("{}: {}", title(name), shown(value).replace('\n', ", ")));
+            members.collect::<Vec<_>>().join("\n")
+        }
+    }
+}
+
+pub(super) fn size(info: &FileInfo) -> String {
+    match info.bytes {
+        bytes @ 0..1000 => format!("{bytes} bytes"),
+        bytes @ 1000..1_000_000 => format!("{} KB", bytes / 1000),
+        bytes => format!("{}.{} MB", bytes / 1_000_000, bytes / 100_000 % 10),
+    }
+}

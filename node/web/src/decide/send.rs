@@ -1,0 +1,165 @@
+//! Turns what was posted into a call of `decide`. Uploads the files of the form first.
+
+use std::sync::Arc;
+
+use agentprocess::json::{Object, Value};
+use axum::body::Body;
+use axum::extract::{DefaultBodyLimit, Form, FromRequest as _, Multipart, Request};
+use axum::http::StatusCode;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_http::http::body::{BodyReader, RequestBody};
+use quorate_model::admin::ErrorDetails;
+use quorate_proto::Caller;
+use quorate_statemachine::shard::data::hex;
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+
+use super::ballot::ROUTE;
+use super::run::Item;
+use crate::Web;
+use crate::error::PageError;
+use crate::form::{self, Posted};
+use crate::time::Clock;
+
+/// Reads a form, and stores its files with the tool `upload`. Returns the issues of files that were refused.
+///
+/// The memory for the whole form is reserved first, as for a call of `upload` over MCP.
+pub(super) async fn receive(
+    web: &Web,
+    caller: &Caller,
+    bodies: &BodyReader,
+    request: Request,
+) -> Result<(Posted, Vec<String>), PageError> {
+    let (parts, body) = request.into_parts();
+    let (body, _permit) = match bodies.read(body, caller).await {
+        Ok(RequestBody::Complete(body, permit)) => (body, permit),
+        Ok(RequestBody::WithoutArguments(_) | RequestBody::TooLarge) => {
+            let max = bodies.bytes_max / 4 * 3 / 1_000_000;
+            return Err(refused(&format!(
+                "The files of a form may have {max} MB together. Go back: your answers are still there."
+            )));
+        }
+        Err(StatusCode::SERVICE_UNAVAILABLE) => return Err(busy()),
+        Err(_) => return Err(refused("The form did not arrive completely. Go back and send it again.")),
+    };
+    let is_multipart = parts.headers.get("content-type").is_some_and(|kind| kind.as_bytes().starts_with(b"multipart/"));
+    let mut request = Request::from_parts(parts, Body::from(body));
+    // The reader has checked the size.
+    DefaultBodyLimit::disable().apply(&mut request);
+    if !is_multipart {
+        let form = Form::<Vec<(String, String)>>::from_request(request, &()).await;
+        let Form(pairs) = form.map_err(|_| refused("This is not a form."))?;
+        return Ok((pairs.into_iter().collect(), Vec::new()));
+    }
+    let mut fields = Multipart::from_request(request, &()).await.map_err(|_| refused("This is not a form."))?;
+    let (mut posted, mut issues) = (Posted::default(), Vec::new());
+    while let Some(field) = fields.next_field().await.map_err(|_| refused("The form is damaged."))? {
+        let name = field.name().unwrap_or_default().to_owned();
+        let file = field.file_name().map(str::to_owned);
+        let content_type = field.content_type().unwrap_or("application/octet-stream").to_owned();
+        let content = field.bytes().await.map_err(|_| refused("The form is damaged."))?;
+        let Some(file) = file else {
+            posted.add(name, String::from_utf8_lossy(&content).into_owned());
+            continue;
+        };
+        // Browsers send this if no file was chosen.
+        if file.is_empty() && content.is_empty() {
+            continue;
+        }
+        let arguments = upload(posted.one("request").unwrap_or_default(), &file, &content_type, &content);
+        drop(content);
+        let _running = bodies.memory.start_call(caller).await.map_err(|_| busy())?;
+        let _memory = bodies.memory.reserve_call(caller, arguments.as_bytes()).await.map_err(|_| busy())?;
+        match web.call_with_text::<Stored>(caller, "upload", arguments.into_bytes()).await {
+            Ok(stored) => posted.add("uploaded".to_owned(), stored.id),
+            Err(PageError::Refused(error)) if error.code != "retry" => {
+                let why = if error.issues.is_empty() { vec![error.message] } else { error.issues };
+                issues.extend(
+                    why.iter().map(|why| format!("evidence {file}: {}", why.trim_start_matches("contentBase64: "))),
+                );
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok((posted, issues))
+}
+
+#[derive(Deserialize)]
+struct Stored {
+    id: String,
+}
+
+/// The arguments as text. The request id depends on the file, so that sending a form twice stores its files once.
+fn upload(request: &str, name: &str, content_type: &str, content: &[u8]) -> String {
+    let mut hash = Sha256::new();
+    for part in [request.as_bytes(), name.as_bytes(), content_type.as_bytes(), content] {
+        hash.update((part.len() as u64).to_be_bytes());
+        hash.update(part);
+    }
+    let (name, content_type, id) = (Value::from(name), Value::from(content_type), hex(&hash.finalize()));
+    let content = STANDARD.encode(content);
+    format!(r#"{{"fileName":{name},"contentType":{content_type},"requestId":"{id}","contentBase64":"{content}"}}"#)
+}
+
+/// The decision of the tool that a choice stands for. `None` if nothing was chosen.
+pub(super) fn decision(posted: &Posted) -> Option<&str> {
+    let chosen = posted.filled("decision")?;
+    let completes = matches!(chosen, "accepted" | "corrected") || chosen.starts_with(ROUTE);
+    Some(if completes { "completed" } else { chosen })
+}
+
+/// The arguments of `decide`.
+pub(super) fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
+    let (mut arguments, chosen) = (Object::new(), posted.one("decision").unwrap_or_default());
+    arguments.set("runId", run).set("workItemId", item.text("id"));
+    arguments.set("snapshot", posted.one("snapshot").unwrap_or_default());
+    arguments.set("decision", decision(posted).unwrap_or_default());
+    arguments.set("requestId", posted.one("request").unwrap_or_default());
+    if decision(posted) != Some("completed") {
+        set_if_filled(&mut arguments, "note", posted.filled("note"));
+        return arguments;
+    }
+    // Without an output, the tool takes the submitted work.
+    if chosen == "accepted" {
+        return arguments;
+    }
+    arguments.set("output", form::read(&item.object("output"), posted, clock));
+    arguments.set("evidence", evidence(posted));
+    set_if_filled(&mut arguments, "summary", posted.filled("summary"));
+    if item.objects("next").next().is_some() {
+        set_if_filled(&mut arguments, "next", chosen.strip_prefix(ROUTE).or(posted.filled("next")));
+        set_if_filled(&mut arguments, "reason", posted.filled("reason"));
+    }
+    arguments
+}
+
+fn set_if_filled(arguments: &mut Object, name: &str, text: Option<&str>) {
+    if let Some(text) = text {
+        arguments.set(name, text.replace("\r\n", "\n"));
+    }
+}
+
+fn evidence(posted: &Posted) -> Vec<Value> {
+    let item = |kind: &str, reference: &str| {
+        let mut item = Object::new();
+        item.set("kind", kind).set("ref", reference);
+        Value::from(item)
+    };
+    let links =
+        posted.all("links").iter().flat_map(|links| links.lines()).map(str::trim).filter(|link| !link.is_empty());
+    let files = posted.all("uploaded").iter().filter(|file| !file.is_empty());
+    files.map(|file| item("file", file)).chain(links.map(|link| item("link", link))).collect()
+}
+
+fn refused(message: &str) -> PageError {
+    PageError::Refused(ErrorDetails { code: "invalid".to_owned(), message: message.to_owned(), issues: Vec::new() })
+}
+
+fn busy() -> PageError {
+    let message = "This node has no free memory for files now. Go back and send the form again.".to_owned();
+    PageError::Refused(ErrorDetails { code: "retry".to_owned(), message, issues: Vec::new() })
+}
+
+/// For handlers.
+pub(super) type Bodies = axum::Extension<Arc<BodyReader>>;

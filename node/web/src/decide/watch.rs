@@ -1,0 +1,62 @@
+//! Tells an open page at once when somebody else decides, or the data change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::json::Object;
+use axum::extract::{Extension, Path, Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
+use quorate_http::http::serve::Stopping;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::time::{Instant, sleep_until};
+
+use super::run::{objects, text};
+use crate::Web;
+use crate::error::PageError;
+use crate::visitor::Visitor;
+
+/// Then the page asks again. Proxies close requests that take longer.
+const WAIT_MAX: Duration = Duration::from_secs(25);
+
+#[derive(Deserialize)]
+pub(super) struct Shown {
+    /// That of the page.
+    #[serde(default)]
+    snapshot: String,
+}
+
+/// Answers with `closed` or `changed` as soon as it is true, or with `open` after a while.
+pub(super) async fn changes(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path((run, item)): Path<(String, String)>,
+    Query(shown): Query<Shown>,
+    stopping: Option<Extension<Stopping>>,
+) -> Result<Response, PageError> {
+    let stopping = stopping.map(|Extension(stopping)| stopping).unwrap_or_default();
+    let subscription = web.tools.subscribe(&visitor.caller, format!("run://{run}")).await?;
+    let end = Instant::now() + WAIT_MAX;
+    let mut arguments = Object::new();
+    arguments.set("runId", run);
+    let state = loop {
+        let view = web.call_exact(&visitor.caller, "get_run", &arguments).await?;
+        let snapshot = objects(&view, "workItems").find(|open| text(open, "id") == Some(&item));
+        match snapshot.map(|open| text(open, "snapshot").unwrap_or_default()) {
+            None => break "closed",
+            Some(snapshot) if snapshot != shown.snapshot => break "changed",
+            Some(_) => {}
+        }
+        let has_news = tokio::select! {
+            biased;
+            () = stopping.0.cancelled() => false,
+            () = sleep_until(end) => false,
+            changed = subscription.changed() => changed.is_some(),
+        };
+        if !has_news {
+            break "open";
+        }
+    };
+    Ok(([(header::CONTENT_TYPE, "application/json")], json!({ "state": state }).to_string()).into_response())
+}

@@ -1,0 +1,98 @@
+//! Errors as pages. Each says what happened and what to do next.
+
+use askama::Template;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Redirect, Response};
+use quorate_model::admin::ErrorDetails;
+use quorate_proto::Refusal;
+
+use super::frame::{Frame, Section, html};
+use super::sign_in;
+
+#[derive(Debug)]
+pub(super) enum PageError {
+    /// The person continues at this path after signing in.
+    SignedOut { path: String },
+    /// The person was signed out before they sent a form.
+    NotSent,
+    /// A tool or the administration API refused the call.
+    Refused(ErrorDetails),
+    /// The log has the reason.
+    Internal,
+}
+
+impl PageError {
+    pub(super) fn internal(reason: &str) -> Self {
+        tracing::error!(reason, "cannot show a page");
+        Self::Internal
+    }
+
+    pub(super) fn not_found(message: &str) -> Self {
+        Self::refused("not_found", message)
+    }
+
+    pub(super) fn refused(code: &str, message: impl Into<String>) -> Self {
+        Self::Refused(ErrorDetails { code: code.to_owned(), message: message.into(), issues: Vec::new() })
+    }
+}
+
+impl From<Refusal> for PageError {
+    fn from(Refusal { code, message, issues }: Refusal) -> Self {
+        Self::Refused(ErrorDetails { code: code.as_str().to_owned(), message, issues })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "error.html")]
+struct ErrorPage {
+    frame: Frame,
+    message: String,
+    issues: Vec<String>,
+    /// Whether the same request can succeed later.
+    is_temporary: bool,
+}
+
+#[derive(Template)]
+#[template(path = "not_sent.html")]
+struct NotSentPage {
+    frame: Frame,
+}
+
+impl IntoResponse for PageError {
+    fn into_response(self) -> Response {
+        let details = match self {
+            Self::SignedOut { path } => return Redirect::to(&sign_in::address(&path)).into_response(),
+            Self::NotSent => {
+                let frame = Frame::without_person("Sign in to send this form", Section::None);
+                return (StatusCode::FORBIDDEN, html(&NotSentPage { frame })).into_response();
+            }
+            Self::Refused(details) => details,
+            Self::Internal => {
+                let message = "This page cannot be shown. The server's log says why.".to_owned();
+                ErrorDetails { code: "internal".to_owned(), message, issues: Vec::new() }
+            }
+        };
+        let (status, title) = match &*details.code {
+            "not_found" => (StatusCode::NOT_FOUND, "There is nothing here"),
+            "forbidden" => (StatusCode::FORBIDDEN, "You may not do this"),
+            "conflict" | "stale" => (StatusCode::CONFLICT, "Something has changed"),
+            "signed_out" => (StatusCode::FORBIDDEN, "You are not signed in"),
+            "unavailable" => (StatusCode::SERVICE_UNAVAILABLE, "You are not signed in"),
+            "too_many_requests" => (StatusCode::TOO_MANY_REQUESTS, "Too many requests"),
+            "retry" => (StatusCode::SERVICE_UNAVAILABLE, "The server is busy"),
+            "invalid" | "not_accepted" => (StatusCode::UNPROCESSABLE_ENTITY, "Something is missing or wrong"),
+            _ => (StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong"),
+        };
+        let page = ErrorPage {
+            frame: Frame::without_person(title, Section::None),
+            message: details.message,
+            issues: details.issues,
+            is_temporary: details.code == "retry",
+        };
+        (status, html(&page)).into_response()
+    }
+}
+
+pub(super) async fn no_page() -> PageError {
+    PageError::not_found("There is no page at this address. It may belong to another organization, or have ended.")
+}

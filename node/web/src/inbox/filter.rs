@@ -1,0 +1,189 @@
+//! Filters of the inbox. The address has the present one. A cookie has those that the person saved, so that any node knows them.
+
+use axum::http::{HeaderMap, HeaderValue};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use quorate_proto::{Caller, InboxItem};
+use quorate_statemachine::shard::data::hex;
+use serde::Deserialize;
+use sha2::{Digest as _, Sha256};
+
+use super::Processes;
+use super::row::Kind;
+use crate::Web;
+use crate::session::cookie;
+
+/// Saved filters have the keys 6 to 9.
+const SAVED_MAX: usize = 4;
+/// In characters.
+const SEARCH_MAX: usize = 100;
+const SAVED_FOR_S: u64 = 365 * 24 * 3600;
+
+/// Which items the inbox shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Show {
+    #[default]
+    All,
+    Approvals,
+    Tasks,
+    FromAgents,
+    /// Only those that no colleague can decide instead.
+    Mine,
+}
+
+impl Show {
+    pub(super) const ALL: [Self; 5] = [Self::All, Self::Approvals, Self::Tasks, Self::FromAgents, Self::Mine];
+
+    /// In addresses.
+    fn word(self) -> &'static str {
+        match self {
+            Self::All => "",
+            Self::Approvals => "approvals",
+            Self::Tasks => "tasks",
+            Self::FromAgents => "from-agents",
+            Self::Mine => "mine",
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::All => "All",
+            Self::Approvals => "Approvals",
+            Self::Tasks => "Tasks",
+            Self::FromAgents => "From agents",
+            Self::Mine => "Only mine",
+        }
+    }
+
+    pub(super) fn has(self, item: &InboxItem, processes: &Processes) -> bool {
+        match self {
+            Self::All => true,
+            Self::Mine => item.group.is_none(),
+            Self::Approvals => Kind::of(item, processes) == Kind::Approval,
+            Self::Tasks => Kind::of(item, processes) == Kind::Task,
+            Self::FromAgents => Kind::of(item, processes) == Kind::Escalation,
+        }
+    }
+}
+
+/// The part of the address after the question mark.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Address {
+    show: String,
+    q: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Filter {
+    pub(super) show: Show,
+    pub(super) search: String,
+}
+
+impl From<Address> for Filter {
+    fn from(address: Address) -> Self {
+        let show = Show::ALL.into_iter().find(|show| show.word() == address.show);
+        Self { show: show.unwrap_or_default(), search: address.q.trim().chars().take(SEARCH_MAX).collect() }
+    }
+}
+
+/// A link to a filter.
+pub(super) struct View {
+    pub(super) name: String,
+    pub(super) address: String,
+    pub(super) is_chosen: bool,
+    pub(super) count: Option<usize>,
+    /// The key that opens it.
+    pub(super) key: usize,
+}
+
+impl Filter {
+    /// For templates.
+    pub(super) fn word(&self) -> &'static str {
+        self.show.word()
+    }
+
+    pub(super) fn is_everything(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(super) fn address(&self) -> String {
+        let search = utf8_percent_encode(&self.search, NON_ALPHANUMERIC);
+        match (self.show, self.search.is_empty()) {
+            (Show::All, true) => "/".to_owned(),
+            (show, true) => format!("/?show={}", show.word()),
+            (Show::All, false) => format!("/?q={search}"),
+            (show, false) => format!("/?show={}&q={search}", show.word()),
+        }
+    }
+
+    /// The link to `show`, with the present search. `items` are all that the search found, if the page has them all.
+    pub(super) fn view(&self, show: Show, items: Option<&[InboxItem]>, processes: &Processes) -> View {
+        View {
+            name: show.name().to_owned(),
+            address: Self { show, ..self.clone() }.address(),
+            is_chosen: show == self.show,
+            count: items.map(|items| items.iter().filter(|item| show.has(item, processes)).count()),
+            key: Show::ALL.iter().position(|one| *one == show).unwrap_or_default() + 1,
+        }
+    }
+
+    fn name(&self) -> String {
+        match (self.show, self.search.is_empty()) {
+            (show, true) => show.name().to_owned(),
+            (Show::All, false) => self.search.clone(),
+            (show, false) => format!("{}: {}", show.name(), self.search),
+        }
+    }
+}
+
+/// The filters that a person saved, the latest last.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct SavedFilters {
+    /// The cookie's name. Several people can use one browser.
+    cookie: String,
+    filters: Vec<Filter>,
+}
+
+impl SavedFilters {
+    pub(super) fn of(headers: &HeaderMap, caller: &Caller) -> Self {
+        let person = Sha256::digest(format!("{}\n{}", caller.org, caller.id));
+        let name = format!("filters-{}", hex(&person[..4]));
+        let filters = cookie(headers, &name).unwrap_or_default().split('.').filter_map(|filter| {
+            let (show, search) = filter.split_once('~')?;
+            let q = percent_decode_str(search).decode_utf8().ok()?.into_owned();
+            Some(Filter::from(Address { show: show.to_owned(), q })).filter(|filter| !filter.is_everything())
+        });
+        Self { filters: filters.take(SAVED_MAX).collect(), cookie: name }
+    }
+
+    pub(super) fn toggle(mut self, filter: &Filter) -> Self {
+        if self.filters.contains(filter) {
+            self.filters.retain(|saved| saved != filter);
+        } else if !filter.is_everything() {
+            self.filters.push(filter.clone());
+            let surplus = self.filters.len().saturating_sub(SAVED_MAX);
+            self.filters.drain(..surplus);
+        }
+        self
+    }
+
+    pub(super) fn cookie(&self, web: &Web) -> HeaderValue {
+        web.set_cookie(&self.cookie, &self.text(), SAVED_FOR_S)
+    }
+
+    fn text(&self) -> String {
+        let filter = |f: &Filter| format!("{}~{}", f.show.word(), utf8_percent_encode(&f.search, NON_ALPHANUMERIC));
+        self.filters.iter().map(filter).collect::<Vec<_>>().join(".")
+    }
+
+    pub(super) fn views(&self, present: &Filter) -> Vec<View> {
+        let view = |(key, filter): (usize, &Filter)| View {
+            name: filter.name(),
+            address: filter.address(),
+            is_chosen: filter == present,
+            count: None,
+            key,
+        };
+        (Show::ALL.len() + 1..).zip(&self.filters).map(view).collect()
+    }
+}

@@ -1,0 +1,54 @@
+//! The first item of a newcomer: a run of an example process that asks the person who starts it.
+
+use std::sync::Arc;
+
+use axum::extract::{Form, State};
+use axum::response::Redirect;
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::read;
+use serde::Deserialize;
+use serde_json::json;
+use uuid::Uuid;
+
+use crate::Web;
+use crate::error::PageError;
+use crate::visitor::Visitor;
+
+/// In `examples/`.
+const PROCESS: &str = "order-check";
+
+/// A request id for the sample. Only `quorate dev` offers it, while it has the process.
+pub(super) fn offer(web: &Web, catalog: &GroupState, visitor: &Visitor) -> Result<Option<String>, PageError> {
+    let latest = read::latest(catalog, &visitor.caller.org, PROCESS);
+    let has_process = latest.map_err(|error| PageError::internal(&error.to_string()))?.is_some();
+    Ok((has_process && !web.dev_people.is_empty()).then(|| Uuid::new_v4().to_string()))
+}
+
+#[derive(Deserialize)]
+pub(super) struct Start {
+    request: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Started {
+    run: Named,
+    work_items: Vec<Named>,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    id: String,
+}
+
+pub(super) async fn start(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Form(Start { request }): Form<Start>,
+) -> Result<Redirect, PageError> {
+    let inputs = json!({ "item": "Six plants for the office", "price": 84.5 });
+    let arguments = json!({ "process": PROCESS, "inputs": inputs, "mode": "test", "requestId": request });
+    let started: Started = web.call(&visitor.caller, "start_run", &arguments).await?;
+    let item = started.work_items.first().map(|item| format!("/runs/{}/items/{}", started.run.id, item.id));
+    Ok(Redirect::to(item.as_deref().unwrap_or("/")))
+}

@@ -1,0 +1,107 @@
+//! The pages for people and operators, at `/` of the public listener.
+//!
+//! A page calls the tools and the administration API as programs do, and has no rules of its own. It works without
+//! JavaScript. No node remembers who has signed in: the browser's cookie says it ([`session`]).
+
+mod assets;
+mod audit;
+mod backend;
+#[cfg(test)]
+mod browser;
+mod cluster;
+mod decide;
+mod error;
+mod form;
+mod frame;
+mod inbox;
+mod me;
+mod next_item;
+mod processes;
+mod runs;
+mod same_origin;
+mod sentence;
+mod session;
+mod sign_in;
+#[cfg(test)]
+mod test_support;
+#[cfg(test)]
+mod tests;
+mod time;
+mod visitor;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::header::{self, HeaderName, HeaderValue};
+use axum::middleware::{from_fn, map_request, map_response};
+use axum::response::Response;
+use quorate_env::live::Live;
+use quorate_http::auth::Authenticator;
+use quorate_http::http::observe::Metrics;
+use quorate_http::http::rate_limit::RateLimit;
+use quorate_http::http::transfer::require_pace;
+
+pub use backend::Tools;
+pub use sign_in::DevPerson;
+
+/// Only what this server sends may run or show.
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; \
+     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// What the pages need from the server.
+pub struct Web {
+    pub tools: Arc<dyn Tools>,
+    /// [`admin::api`](quorate_http::admin::api).
+    pub admin: Router,
+    pub authenticator: Live<Authenticator>,
+    /// URL of the public listener, without a slash at the end.
+    pub public_url: String,
+    /// The people to choose from at `quorate dev`. Elsewhere there are none.
+    pub dev_people: Vec<DevPerson>,
+    /// The same as for bearer tokens.
+    pub rate_limit: Arc<RateLimit>,
+    pub metrics: Arc<Metrics>,
+    /// See [`require_pace`].
+    pub stall_timeout: Duration,
+}
+
+/// All pages.
+pub fn pages(web: Web) -> Router {
+    let stall_timeout = web.stall_timeout;
+    let slow = move |request: Request| std::future::ready(request.map(|body| require_pace(body, stall_timeout)));
+    Router::new()
+        .merge(inbox::routes())
+        .merge(me::routes())
+        .merge(processes::routes())
+        .merge(runs::routes())
+        .merge(cluster::routes())
+        .merge(audit::routes())
+        .merge(decide::routes())
+        .merge(sign_in::routes())
+        .fallback(error::no_page)
+        .with_state(Arc::new(web))
+        .layer(map_request(slow))
+        .layer(from_fn(same_origin::check))
+        .merge(assets::routes())
+        .layer(map_response(secure))
+}
+
+async fn secure(mut response: Response) -> Response {
+    let headers = response.headers_mut();
+    for (name, value) in [
+        (header::X_FRAME_OPTIONS, "DENY"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "same-origin"),
+        (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
+    ] {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    // Files have a stricter one.
+    let policy = HeaderValue::from_static(CONTENT_SECURITY_POLICY);
+    headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(policy);
+    // A page is for one person, at one moment.
+    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
+}

@@ -1,0 +1,130 @@
+//! A draft: what it needs, what it changes, and its publication.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Form, Path, State};
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::admin::{Draft, ErrorDetails, Published};
+use quorate_statemachine::catalog::read;
+use serde_json::json;
+
+use super::bindings::{RoleForm, chosen, groups};
+use super::changes::{Change, compare};
+use super::lines::{Line, difference};
+use super::{Maps, admin_path, catalog, damaged, new_request, words};
+use crate::Web;
+use crate::error::PageError;
+use crate::frame::{Frame, Section, html};
+use crate::time::Moment;
+use crate::visitor::Visitor;
+
+#[derive(Template)]
+#[template(path = "draft.html")]
+struct DraftPage {
+    frame: Frame,
+    request: String,
+    title: String,
+    draft: Draft,
+    imported: Moment,
+    /// The number that the version will have.
+    number: u32,
+    roles: RoleForm,
+    escalations: String,
+    /// Whether a step belongs to the person who starts the run.
+    needs_person: bool,
+    changes: Vec<Change>,
+    lines: Vec<Line>,
+    maps: Maps,
+    /// Why it was not published.
+    error: Option<ErrorDetails>,
+}
+
+pub(super) async fn show(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    visitor: Visitor,
+) -> Result<Response, PageError> {
+    Ok(html(&page(&web, &visitor, &name, None).await?))
+}
+
+/// `sent` is a form that was refused, and the reason.
+async fn page(
+    web: &Web,
+    visitor: &Visitor,
+    name: &str,
+    sent: Option<(BTreeMap<String, String>, ErrorDetails)>,
+) -> Result<DraftPage, PageError> {
+    let path = format!("/admin/v1/drafts/{}", utf8_percent_encode(name, NON_ALPHANUMERIC));
+    let draft: Draft = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+    let (catalog, org) = (catalog(web).await?, &visitor.caller.org);
+    let row = read::draft(&catalog, org, name).map_err(|fatal| damaged(&fatal))?;
+    let row = row.ok_or_else(|| PageError::not_found("This draft does not exist any more."))?;
+    let latest = match draft.latest_version {
+        Some(number) => read::version(&catalog, org, name, number).map_err(|fatal| damaged(&fatal))?,
+        None => None,
+    };
+    let source = match &latest {
+        Some(latest) => {
+            read::source(&catalog, org, name, latest.number).map_err(|fatal| damaged(&fatal))?.unwrap_or_default()
+        }
+        None => String::new(),
+    };
+    let process = &row.draft.process;
+    let (form, mut error) = sent.unzip();
+    let (bound, escalations) = match &form {
+        Some(form) => (chosen(form), form.get("escalations").cloned()),
+        None => latest.as_ref().map(|l| (l.roles.clone(), l.escalations.clone())).unwrap_or_default(),
+    };
+    let mut issues = error.as_mut().map(|error| std::mem::take(&mut error.issues)).unwrap_or_default();
+    let roles = RoleForm::new(process, groups(web, visitor).await?, &bound, &mut issues);
+    if let Some(error) = &mut error {
+        error.issues = issues;
+    }
+    let title = words::title(name);
+    Ok(DraftPage {
+        frame: visitor.frame(&format!("Publish {title}"), Section::Processes),
+        request: new_request(),
+        title,
+        imported: visitor.clock.moment(row.imported_at),
+        number: draft.latest_version.unwrap_or_default() + 1,
+        roles,
+        escalations: escalations.unwrap_or_default(),
+        needs_person: process.initiator_step().is_some(),
+        changes: latest.as_ref().map(|latest| compare(&latest.process, process)).unwrap_or_default(),
+        lines: if latest.is_some() { difference(&source, &row.draft.source) } else { Vec::new() },
+        maps: Maps::of(process),
+        draft,
+        error,
+    })
+}
+
+pub(super) async fn publish(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    visitor: Visitor,
+    Form(form): Form<BTreeMap<String, String>>,
+) -> Result<Response, PageError> {
+    let field = |name: &str| form.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
+    let body = json!({ "roles": chosen(&form), "escalations": field("escalations"), "hash": field("hash") });
+    let (path, request) = (admin_path(&name, "/publish"), field("request").unwrap_or_default());
+    let published = web.change::<Published>(&visitor.caller, (Method::POST, &path), request, body.to_string()).await;
+    let error = match published {
+        Ok(published) => {
+            let address = format!("/processes/{name}?published={}", published.version.version);
+            return Ok(Redirect::to(&address).into_response());
+        }
+        Err(PageError::Refused(error)) => error,
+        Err(error) => return Err(error),
+    };
+    let status = match &*error.code {
+        "invalid" => StatusCode::UNPROCESSABLE_ENTITY,
+        "conflict" => StatusCode::CONFLICT,
+        _ => return Err(PageError::Refused(error)),
+    };
+    let page = page(&web, &visitor, &name, Some((form, error))).await?;
+    Ok((status, html(&page)).into_response())
+}

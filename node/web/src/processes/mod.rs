@@ -1,0 +1,139 @@
+//! Processes: what an organization runs, and how operators change it.
+
+mod bindings;
+mod catalogue;
+mod changes;
+mod draft;
+mod import;
+mod lines;
+mod prose;
+mod show;
+mod start;
+mod steps;
+#[cfg(test)]
+mod tests;
+mod versions;
+mod words;
+
+use std::sync::Arc;
+
+use agentprocess::Process;
+use agentprocess::map::{MapOptions, svg};
+use axum::Router;
+use axum::routing::{get, post};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::admin::ErrorDetails;
+use quorate_proto::Code;
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::read::{self, VersionRow};
+use quorate_statemachine::store::Fatal;
+use serde::Deserialize;
+
+use super::Web;
+use super::error::PageError;
+use super::time::Moment;
+use super::visitor::Visitor;
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new()
+        .route("/processes", get(catalogue::show))
+        .route("/processes/{name}", get(show::show))
+        .route("/processes/{name}/retire", post(show::retire))
+        .route("/processes/{name}/restore", post(show::restore))
+        .route("/processes/{name}/roles", post(bindings::bind))
+        .route("/processes/{name}/versions", get(versions::show))
+        .route("/processes/{name}/versions/{version}/PROCESS.md", get(versions::file))
+        .route("/processes/{name}/start", get(start::show).post(start::start))
+        .route("/import", get(import::show).post(import::import))
+        .route("/drafts/{name}", get(draft::show).post(draft::publish))
+}
+
+/// The head of all pages of a process, for `process_head.html`.
+struct Head {
+    name: String,
+    title: String,
+    description: String,
+    version: u32,
+    published: Moment,
+    retired: bool,
+    /// The last part of the page's address. Empty for the process itself.
+    tab: &'static str,
+}
+
+impl Head {
+    fn new(row: &VersionRow, visitor: &Visitor, tab: &'static str) -> Self {
+        Self {
+            name: row.process.name.clone(),
+            title: words::title(&row.process.name),
+            description: row.process.description.clone(),
+            version: row.number,
+            published: visitor.clock.moment(row.published_at),
+            retired: row.retired,
+            tab,
+        }
+    }
+}
+
+/// The maps for wide and for narrow screens. They are SVG, and contain no text of the process that is not escaped.
+struct Maps {
+    usual: String,
+    narrow: String,
+}
+
+impl Maps {
+    fn of(process: &Process) -> Self {
+        let map = |narrow| svg(process, &MapOptions { narrow, standalone: false, run: None });
+        Self { usual: map(false), narrow: map(true) }
+    }
+}
+
+/// The id of the change that a form makes.
+#[derive(Deserialize)]
+struct ChangeForm {
+    request: String,
+}
+
+fn new_request() -> String {
+    uuid::Uuid::new_v4().to_string()
+}
+
+async fn catalog(web: &Web) -> Result<GroupState, PageError> {
+    web.tools.catalog().await.map_err(|unavailable| {
+        tracing::warn!(reason = unavailable.0, "the catalog did not respond in time");
+        refused(Code::Retry, "The server did not respond in time. Nothing was changed.")
+    })
+}
+
+fn damaged(fatal: &Fatal) -> PageError {
+    PageError::internal(&fatal.to_string())
+}
+
+fn refused(code: Code, message: &str) -> PageError {
+    let code = code.as_str().to_owned();
+    PageError::Refused(ErrorDetails { code, message: message.to_owned(), issues: Vec::new() })
+}
+
+/// A published version of the visitor's organization, by default the latest one. Also of a retired process.
+fn version(catalog: &GroupState, visitor: &Visitor, name: &str, number: Option<u32>) -> Result<VersionRow, PageError> {
+    let org = &visitor.caller.org;
+    let head = read::head(catalog, org, name).map_err(|fatal| damaged(&fatal))?;
+    let row = match head {
+        Some(head) => {
+            read::version(catalog, org, name, number.unwrap_or(head.latest)).map_err(|fatal| damaged(&fatal))?
+        }
+        None => None,
+    };
+    row.ok_or_else(|| PageError::not_found("Your organization has no such process, or no such version of it."))
+}
+
+/// The address of a process in the administration API.
+fn admin_path(name: &str, rest: &str) -> String {
+    format!("/admin/v1/processes/{}{rest}", utf8_percent_encode(name, NON_ALPHANUMERIC))
+}
+
+fn for_operators(visitor: &Visitor) -> Result<(), PageError> {
+    if visitor.caller.operator {
+        return Ok(());
+    }
+    Err(refused(Code::Forbidden, "Only operators import and publish processes. Ask one of yours."))
+}

@@ -1,0 +1,133 @@
+//! One process: its map, its steps as text, who does what, and the text of its authors.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Form, Path, Query, State};
+use axum::http::Method;
+use axum::response::{IntoResponse, Redirect, Response};
+use quorate_model::admin::{GroupList, VersionPage};
+use quorate_statemachine::catalog::read::{self, VersionRow};
+use serde::Deserialize;
+
+use super::bindings::{RoleForm, groups};
+use super::steps::{StepText, steps};
+use super::{ChangeForm, Head, Maps, admin_path, catalog, damaged, new_request, prose, version, words};
+use crate::Web;
+use crate::error::PageError;
+use crate::frame::{Frame, Section, html};
+use crate::visitor::Visitor;
+
+#[derive(Deserialize)]
+pub(super) struct Options {
+    /// An older version.
+    version: Option<u32>,
+    /// Set after the publication.
+    published: Option<u32>,
+}
+
+#[derive(Template)]
+#[template(path = "process.html")]
+struct ProcessPage {
+    frame: Frame,
+    process: Head,
+    latest: u32,
+    maps: Maps,
+    steps: Vec<StepText>,
+    roles: Vec<(String, String)>,
+    /// `None`: the operators.
+    escalations: Option<String>,
+    has_agents: bool,
+    systems: Vec<String>,
+    profiles: Vec<&'static str>,
+    /// Safe HTML.
+    body: String,
+    /// For operators, at the latest version.
+    manage: Option<Manage>,
+}
+
+/// What operators can change.
+struct Manage {
+    request: String,
+    roles: RoleForm,
+    is_new: bool,
+    /// Groups of a new version whose members nobody has seen yet.
+    unseen: Vec<String>,
+}
+
+pub(super) async fn show(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    Query(options): Query<Options>,
+    visitor: Visitor,
+) -> Result<Response, PageError> {
+    let catalog = catalog(&web).await?;
+    let row = version(&catalog, &visitor, &name, options.version)?;
+    let head = read::head(&catalog, &visitor.caller.org, &name).map_err(|fatal| damaged(&fatal))?;
+    let latest = head.map_or(row.number, |head| head.latest);
+    let manage = if visitor.caller.operator && row.number == latest {
+        Some(Manage::new(groups(&web, &visitor).await?, &row, options.published == Some(latest)))
+    } else {
+        None
+    };
+    let process = &row.process;
+    let roles = process.roles().into_iter().map(|role| {
+        let group = row.roles.get(role).cloned().unwrap_or_default();
+        (words::title(role), group)
+    });
+    Ok(html(&ProcessPage {
+        frame: visitor.frame(&words::title(&name), Section::Processes),
+        process: Head::new(&row, &visitor, ""),
+        latest,
+        maps: Maps::of(process),
+        steps: steps(process),
+        roles: roles.collect(),
+        escalations: row.escalations.clone(),
+        has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
+        systems: process.systems.clone(),
+        profiles: process.required_profiles(),
+        body: prose::body(&row.body, 3),
+        manage,
+    }))
+}
+
+impl Manage {
+    fn new(groups: GroupList, row: &VersionRow, is_new: bool) -> Self {
+        let is_used = |name: &String| row.roles.values().chain(&row.escalations).any(|group| group == name);
+        let warned =
+            groups.items.iter().filter(|group| is_new && !groups.complete && !group.seen && is_used(&group.name));
+        let unseen = warned.map(|group| group.name.clone()).collect();
+        let roles = RoleForm::new(&row.process, groups, &row.roles, &mut Vec::new());
+        Self { request: new_request(), roles, is_new, unseen }
+    }
+}
+
+pub(super) async fn retire(
+    web: State<Arc<Web>>,
+    name: Path<String>,
+    visitor: Visitor,
+    change: Form<ChangeForm>,
+) -> Result<Response, PageError> {
+    set_retired(&web, &name, &visitor, &change, "/retire").await
+}
+
+pub(super) async fn restore(
+    web: State<Arc<Web>>,
+    name: Path<String>,
+    visitor: Visitor,
+    change: Form<ChangeForm>,
+) -> Result<Response, PageError> {
+    set_retired(&web, &name, &visitor, &change, "/restore").await
+}
+
+async fn set_retired(
+    web: &Web,
+    name: &str,
+    visitor: &Visitor,
+    change: &ChangeForm,
+    action: &str,
+) -> Result<Response, PageError> {
+    let path = admin_path(name, action);
+    let _: VersionPage = web.change(&visitor.caller, (Method::POST, &path), &change.request, String::new()).await?;
+    Ok(Redirect::to(&format!("/processes/{name}")).into_response())
+}

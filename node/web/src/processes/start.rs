@@ -1,0 +1,112 @@
+//! Starts a run with a form for the inputs of the process.
+
+use std::sync::Arc;
+
+use agentprocess::Target;
+use agentprocess::json::Object;
+use askama::Template;
+use axum::extract::{Form, Path, Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Redirect, Response};
+use quorate_statemachine::catalog::read::VersionRow;
+use quorate_statemachine::shard::data::hex;
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+
+use super::steps::due;
+use super::{Head, catalog, new_request, version, words};
+use crate::Web;
+use crate::error::PageError;
+use crate::form::{self, Field, Posted};
+use crate::frame::{Frame, Section, html};
+use crate::sentence::{Consequence, leads_to};
+use crate::visitor::Visitor;
+
+#[derive(Template)]
+#[template(path = "start.html")]
+struct Start {
+    frame: Frame,
+    process: Head,
+    request: String,
+    fields: Vec<Field>,
+    is_test: bool,
+    /// Who does the first step, and its name.
+    first: Consequence,
+    due: Option<String>,
+    /// Issues that belong to no field.
+    issues: Vec<String>,
+    has_issues: bool,
+}
+
+/// A link can fill in the form, such as `?mode=test`.
+pub(super) async fn show(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    Query(pairs): Query<Vec<(String, String)>>,
+    visitor: Visitor,
+) -> Result<Response, PageError> {
+    let row = version(&catalog(&web).await?, &visitor, &name, None)?;
+    Ok(html(&page(&visitor, &row, &pairs.into_iter().collect(), &[])))
+}
+
+fn page(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String]) -> Start {
+    let process = &row.process;
+    let inputs = process.inputs.source.clone().unwrap_or_default();
+    let fields = form::fields(&inputs, posted, ("inputs", issues), &visitor.clock);
+    let is_shown = |issue: &String| {
+        let of_field = |field: &Field| !field.issues.is_empty() && issue.starts_with(&format!("inputs.{}", field.name));
+        fields.iter().any(of_field)
+    };
+    Start {
+        frame: visitor.frame(&format!("Start {}", words::title(&process.name)), Section::Processes),
+        process: Head::new(row, visitor, "start"),
+        request: new_request(),
+        is_test: posted.one("mode") == Some("test"),
+        first: leads_to(process, Target::Step(0)),
+        due: process.steps.first().and_then(due).map(words::span),
+        issues: issues.iter().filter(|issue| !is_shown(issue)).cloned().collect(),
+        has_issues: !issues.is_empty(),
+        fields,
+    }
+}
+
+#[derive(Deserialize)]
+struct Started {
+    run: Run,
+}
+
+#[derive(Deserialize)]
+struct Run {
+    id: String,
+}
+
+pub(super) async fn start(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    visitor: Visitor,
+    Form(pairs): Form<Vec<(String, String)>>,
+) -> Result<Response, PageError> {
+    let posted: Posted = pairs.into_iter().collect();
+    // The version that the person saw. Its fields may differ from those of a newer one.
+    let number = posted.one("version").and_then(|text| text.parse().ok());
+    let row = version(&catalog(&web).await?, &visitor, &name, number)?;
+    if posted.changes_rows() {
+        return Ok(html(&page(&visitor, &row, &posted, &[])));
+    }
+    let inputs = form::read(&row.process.inputs.source.clone().unwrap_or_default(), &posted, &visitor.clock);
+    let mode = if posted.one("mode") == Some("test") { "test" } else { "live" };
+    let mut arguments = Object::new();
+    arguments.set("process", name).set("version", u64::from(row.number)).set("inputs", inputs).set("mode", mode);
+    // A double click starts one run. Somebody who goes back and sends other values starts another one.
+    let content = hex(&Sha256::digest(arguments.to_string())[..8]);
+    arguments.set("requestId", format!("{}-{content}", posted.one("request").unwrap_or_default()));
+    let started = web.call::<Started>(&visitor.caller, "start_run", &arguments).await;
+    match started {
+        Ok(started) => Ok(Redirect::to(&format!("/runs/{}", started.run.id)).into_response()),
+        Err(PageError::Refused(error)) if error.code == "invalid" => {
+            let issues = if error.issues.is_empty() { vec![error.message] } else { error.issues };
+            Ok((StatusCode::UNPROCESSABLE_ENTITY, html(&page(&visitor, &row, &posted, &issues))).into_response())
+        }
+        Err(error) => Err(error),
+    }
+}

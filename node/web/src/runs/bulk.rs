@@ -1,0 +1,154 @@
+//! Changes of many runs at once. Each is first tried without effect. That page has the form that makes the change.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Router;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Form, Path, Query, State};
+use axum::http::Method;
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use futures_util::future::join_all;
+use quorate_http::admin::typed;
+use quorate_model::admin::CancelledRuns;
+use quorate_proto::RunId;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::super::Web;
+use super::super::error::{PageError, no_page};
+use super::super::form::Posted;
+use super::super::frame::{Frame, Section, html};
+use super::super::visitor::Visitor;
+use super::{name, new_request};
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new().route("/stuck/{change}", get(try_change).post(change))
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Change {
+    Cancel,
+    /// Reminds the people who are to act.
+    Remind,
+}
+
+/// The answer to `POST /admin/v1/runs/remind`.
+#[derive(Deserialize)]
+struct Reminders {
+    runs: Vec<Reminder>,
+}
+
+#[derive(Deserialize)]
+struct Reminder {
+    run: String,
+    /// The work items of which people are reminded.
+    items: Vec<String>,
+    reason: Option<String>,
+}
+
+/// Id of each run, and why it is not changed.
+type Results = Vec<(String, Option<String>)>;
+
+impl Change {
+    async fn send(self, web: &Web, visitor: &Visitor, form: &Posted, dry_run: bool) -> Result<Results, PageError> {
+        let (runs, key) = (form.all("run"), form.one("request").unwrap_or_default());
+        if self == Self::Remind {
+            let body = json!({ "runs": runs, "dryRun": dry_run });
+            let path = "/admin/v1/runs/remind";
+            let found: Reminders = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
+            let reason = |run: &Reminder| run.reason.clone().unwrap_or_else(|| "Nobody is to act on it.".to_owned());
+            let result = |run: Reminder| (run.run.clone(), run.items.is_empty().then(|| reason(&run)));
+            return Ok(found.runs.into_iter().map(result).collect());
+        }
+        let reason = form.one("reason").unwrap_or_default();
+        let body = json!({ "runs": runs, "reason": reason, "dryRun": dry_run });
+        let path = "/admin/v1/runs/cancel";
+        let found: CancelledRuns = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
+        Ok(found.runs.into_iter().map(|result| (result.run, result.error.map(|error| error.message))).collect())
+    }
+}
+
+#[derive(Template)]
+#[template(path = "bulk.html")]
+struct BulkPage {
+    frame: Frame,
+    is_cancel: bool,
+    is_done: bool,
+    good: Vec<Run>,
+    bad: Vec<Run>,
+    request: String,
+}
+
+struct Run {
+    id: String,
+    name: String,
+    /// Why it is not changed.
+    reason: String,
+}
+
+impl BulkPage {
+    async fn new(
+        web: &Web,
+        visitor: &Visitor,
+        change: Change,
+        results: Results,
+        is_done: bool,
+    ) -> Result<Self, PageError> {
+        let org = &visitor.caller.org;
+        let names = join_all(results.iter().map(async |(id, _)| {
+            let run: RunId = id.parse().ok()?;
+            let found = typed(&web.tools.runs().find(org, run).await.ok()?).ok()?;
+            Some((id.clone(), name(&found)))
+        }));
+        let names: BTreeMap<_, _> = names.await.into_iter().flatten().collect();
+        let runs = results.into_iter().map(|(id, reason)| {
+            let name = names.get(&id).unwrap_or(&id).clone();
+            (reason.is_none(), Run { id, name, reason: reason.unwrap_or_default() })
+        });
+        let (good, bad): (Vec<_>, Vec<_>) = runs.partition(|(is_good, _)| *is_good);
+        let title = if change == Change::Cancel { "Cancel runs" } else { "Remind people" };
+        Ok(Self {
+            frame: visitor.frame(title, Section::Runs),
+            is_cancel: change == Change::Cancel,
+            is_done,
+            good: good.into_iter().map(|(_, run)| run).collect(),
+            bad: bad.into_iter().map(|(_, run)| run).collect(),
+            request: new_request()?,
+        })
+    }
+}
+
+async fn try_change(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    change: Result<Path<Change>, PathRejection>,
+    Query(chosen): Query<Vec<(String, String)>>,
+) -> Result<Response, PageError> {
+    let Ok(Path(change)) = change else { return Err(no_page().await) };
+    let chosen: Posted = chosen.into_iter().collect();
+    if chosen.all("run").is_empty() {
+        return Ok(Redirect::to("/stuck").into_response());
+    }
+    let results = change.send(&web, &visitor, &chosen, true).await?;
+    Ok(html(&BulkPage::new(&web, &visitor, change, results, false).await?))
+}
+
+async fn change(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    change: Result<Path<Change>, PathRejection>,
+    Form(form): Form<Vec<(String, String)>>,
+) -> Result<Response, PageError> {
+    let Ok(Path(change)) = change else { return Err(no_page().await) };
+    let form: Posted = form.into_iter().collect();
+    let results = change.send(&web, &visitor, &form, false).await?;
+    if results.iter().all(|(_, reason)| reason.is_none()) {
+        let done = if change == Change::Cancel { "cancelled" } else { "reminded" };
+        return Ok(Redirect::to(&format!("/stuck?{done}={}", results.len())).into_response());
+    }
+    Ok(html(&BulkPage::new(&web, &visitor, change, results, true).await?))
+}

@@ -1,0 +1,37 @@
+//! The pages of runs: the search, one run, and the runs that are stuck.
+
+mod bulk;
+mod marks;
+mod moves;
+mod run;
+mod search;
+mod stuck;
+#[cfg(test)]
+mod tests;
+mod timeline;
+mod values;
+
+use std::sync::Arc;
+
+use axum::Router;
+use quorate_model::admin::FoundRun;
+use quorate_service::api::random_bytes;
+use quorate_statemachine::shard::data::hex;
+
+use super::Web;
+use super::error::PageError;
+use super::sentence::{subject_name, title};
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new().merge(search::routes()).merge(stuck::routes()).merge(bulk::routes()).merge(run::routes())
+}
+
+/// The name of a run, or that of its process.
+fn name(run: &FoundRun) -> String {
+    run.subject.as_ref().map_or_else(|| title(&run.process), |subject| subject_name(&subject.field, &subject.value))
+}
+
+/// The id of a change. A form has it from the start, so that a double click takes effect once.
+fn new_request() -> Result<String, PageError> {
+    Ok(hex(&random_bytes::<16>().map_err(|error| PageError::internal(&error.0))?))
+}

@@ -1,0 +1,107 @@
+//! Who is to act on a run, in words.
+
+use agentprocess::time::Timestamp;
+use quorate_model::admin::{FoundRun, OpenStep};
+use quorate_proto::Caller;
+
+use super::super::sentence::title;
+use super::super::time::Clock;
+
+/// A person, group, agent or the server. Each has its own mark.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Who {
+    /// `group`, `agent`, `server`, or nothing for a person.
+    pub(super) class: &'static str,
+    pub(super) name: String,
+}
+
+impl Who {
+    pub(super) fn new(class: &'static str, name: &str) -> Self {
+        Self { class, name: name.to_owned() }
+    }
+
+    /// Who is to act on an open step.
+    pub(super) fn of(step: &OpenStep) -> Self {
+        let group = step.assigned_to.as_ref().and_then(|assigned| assigned.group.as_deref());
+        let person = step.assigned_to.as_ref().and_then(|assigned| assigned.person.as_deref());
+        match (group, person, &step.claimed_by, &*step.kind) {
+            (Some(group), ..) => Self::new("group", group),
+            (_, Some(person), ..) => Self::new("", person),
+            (.., Some(agent), _) => Self::new("agent", agent),
+            (.., "agent") => Self::new("agent", "Any agent"),
+            (.., "wait_for") => Self::new("server", "An event"),
+            _ => Self::new("server", "Time"),
+        }
+    }
+}
+
+/// A state as a word with an icon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Tag {
+    pub(super) class: &'static str,
+    pub(super) icon: &'static str,
+    pub(super) text: &'static str,
+}
+
+const OVERDUE: Tag = Tag { class: "late", icon: "i-overdue", text: "Overdue" };
+const WAITING: Tag = Tag { class: "wait", icon: "i-waiting", text: "Waiting" };
+const IN_WORK: Tag = Tag { class: "now", icon: "i-now", text: "In work" };
+const READY: Tag = Tag { class: "off", icon: "i-now", text: "Ready" };
+const ENDED: Tag = Tag { class: "off", icon: "i-end", text: "Ended" };
+const CANCELLED: Tag = Tag { class: "off", icon: "i-failed", text: "Cancelled" };
+
+impl Tag {
+    fn of_step(step: &OpenStep) -> Self {
+        match &*step.state {
+            _ if step.overdue => OVERDUE,
+            "claimed" => IN_WORK,
+            "ready" => READY,
+            _ => WAITING,
+        }
+    }
+
+    pub(super) fn of_run(run: &FoundRun) -> Self {
+        let is_any = |state| run.open.iter().any(|step| step.state == state);
+        match &*run.state {
+            "ended" => ENDED,
+            "cancelled" => CANCELLED,
+            _ if run.open.iter().any(|step| step.overdue) => OVERDUE,
+            _ if is_any("claimed") => IN_WORK,
+            _ if is_any("ready") => READY,
+            _ => WAITING,
+        }
+    }
+}
+
+/// A step that somebody is to do.
+pub(super) struct Move {
+    pub(super) tag: Tag,
+    pub(super) step: String,
+    pub(super) who: Who,
+    pub(super) hint: Option<String>,
+    /// The page on which the visitor can decide.
+    pub(super) link: Option<String>,
+}
+
+/// Those who are late come first, and the server last.
+pub(super) fn moves(run: &FoundRun, caller: &Caller, clock: &Clock) -> Vec<Move> {
+    let mut open: Vec<_> = run.open.iter().collect();
+    open.sort_by_key(|step| (!step.overdue, step.assigned_to.is_none(), step.kind.starts_with("wait")));
+    let moves = open.into_iter().map(|step| {
+        let time = |text: &Option<String>| Some(clock.moment(Timestamp::parse(text.as_deref()?)?).text);
+        let until = time(&step.fires).map(|time| format!("Until {time}"));
+        let hint = until.or_else(|| time(&step.due).map(|time| format!("Due {time}")));
+        let item = step.work_item.as_ref().filter(|_| is_asked(step, caller));
+        let link = item.map(|item| format!("/runs/{}/items/{item}", run.id));
+        Move { tag: Tag::of_step(step), step: title(&step.id), who: Who::of(step), hint, link }
+    });
+    moves.collect()
+}
+
+/// Whether the step waits for this person. The server decides it again when they act.
+fn is_asked(step: &OpenStep, caller: &Caller) -> bool {
+    let Some(assigned) = &step.assigned_to else { return false };
+    let is_me = |person: &str| person.eq_ignore_ascii_case(caller.person.as_deref().unwrap_or(&caller.id));
+    assigned.group.as_ref().is_some_and(|group| caller.groups.contains(group))
+        || assigned.person.as_deref().is_some_and(is_me)
+}

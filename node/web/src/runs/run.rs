@@ -1,0 +1,196 @@
+//! One run: who is to act, its map, timeline, data and files.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use agentprocess::json::{Object, Value};
+use agentprocess::map::{self, MapOptions, RunMarks};
+use agentprocess::time::Timestamp;
+use askama::Template;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Form, Path, Query, State};
+use axum::http::{HeaderValue, Method, Request, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use quorate_http::admin::typed;
+use quorate_model::admin::FoundRun;
+use quorate_proto::{Refusal, RunId};
+use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::shard::refuse::run_not_found;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::super::Web;
+use super::super::error::PageError;
+use super::super::frame::{Frame, Section, html};
+use super::super::sentence::title;
+use super::super::time::{Clock, Moment};
+use super::super::visitor::Visitor;
+use super::marks::marks;
+use super::moves::{Move, Tag, moves};
+use super::timeline::{Entry, entries};
+use super::values::{Datum, Evidence, data, evidence, files, text};
+use super::{name, new_request};
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new()
+        .route("/runs/{run}", get(show))
+        .route("/runs/{run}/cancel", post(cancel))
+        .route("/runs/{run}/record", get(record))
+}
+
+#[derive(Deserialize)]
+struct Choice {
+    /// Shows the changes before this revision.
+    before: Option<u64>,
+    /// Shows all details.
+    print: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "run.html")]
+struct RunPage {
+    frame: Frame,
+    run: FoundRun,
+    name: String,
+    process: String,
+    tag: Tag,
+    started: Moment,
+    note: String,
+    moves: Vec<Move>,
+    /// SVG, which escapes its texts itself. None if the process is unknown.
+    maps: Vec<String>,
+    timeline: Vec<TimelineRow>,
+    /// Steps without an entry in the timeline. The map links to all steps.
+    other_steps: Vec<(String, String)>,
+    earlier: Option<u64>,
+    data: Vec<Datum>,
+    evidence: Vec<Evidence>,
+    snapshot: String,
+    is_open: bool,
+    is_printed: bool,
+    printed: Moment,
+    request: String,
+}
+
+struct TimelineRow {
+    /// Only the first row of each day has it.
+    day: String,
+    time: String,
+    datetime: String,
+    /// The latest entry of each step has an address.
+    anchor: Option<String>,
+    entry: Entry,
+}
+
+async fn show(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path(run): Path<String>,
+    Query(choice): Query<Choice>,
+) -> Result<Response, PageError> {
+    let id: RunId = run.parse().map_err(|_| run_not_found())?;
+    let (caller, runs) = (&visitor.caller, web.tools.runs());
+    // This one fires due timers, so it comes first.
+    let view = web.call_exact(caller, "get_run", &json!({ "runId": run })).await?;
+    let found = async { typed::<FoundRun>(&runs.find(&caller.org, id).await?) };
+    let (found, changes) = tokio::try_join!(found, runs.last_changes(&caller.org, id, choice.before))?;
+    let process = web.process(&caller.org, &found).await?;
+    let maps = process.as_ref().map_or_else(Vec::new, |process| {
+        let marks: RunMarks = marks(process, &view, &changes.changes);
+        let map = |narrow| map::svg(process, &MapOptions { narrow, standalone: false, run: Some(&marks) });
+        vec![map(false), map(true)]
+    });
+    let timeline = rows(entries(&changes.changes, found.started_by_agent), &visitor.clock);
+    let shown: BTreeSet<_> = timeline.iter().filter_map(|row| row.anchor.clone()).collect();
+    let steps = process.iter().flat_map(|process| &process.steps).filter(|step| !shown.contains(&step.id));
+    let empty = Object::new();
+    let run_data = view.get("data").and_then(Value::as_object).unwrap_or(&empty);
+    let files = web.tools.file_infos(&caller.org, &files(run_data)).await?;
+    let ended = view.get("run").and_then(|run| run.as_object()?.get("ended")?.as_object());
+    let name = name(&found);
+    let moment = |text: &str| visitor.clock.moment(Timestamp::parse(text).unwrap_or(Timestamp(0)));
+    Ok(html(&RunPage {
+        frame: visitor.frame(&name, Section::Runs),
+        name,
+        process: title(&found.process),
+        tag: Tag::of_run(&found),
+        started: moment(&found.started_at),
+        note: ended.map(|ended| text(ended, "note").to_owned()).unwrap_or_default(),
+        moves: moves(&found, caller, &visitor.clock),
+        maps,
+        timeline,
+        other_steps: steps.map(|step| (step.id.clone(), title(&step.id))).collect(),
+        earlier: changes.next,
+        data: data(run_data, &visitor.clock),
+        evidence: evidence(run_data, &files),
+        snapshot: quorate_statemachine::shard::data::snapshot(&run_data.clone().into()),
+        is_open: ended.is_none(),
+        is_printed: choice.print.is_some(),
+        printed: visitor.clock.moment(web.tools.now()),
+        request: new_request()?,
+        run: found,
+    }))
+}
+
+fn rows(entries: Vec<Entry>, clock: &Clock) -> Vec<TimelineRow> {
+    let (mut seen, mut last_day) = (BTreeSet::new(), String::new());
+    let rows = entries.into_iter().map(|entry| {
+        let Moment { datetime, text } = clock.moment(entry.at);
+        let (day, time) = text.rsplit_once(", ").unwrap_or((&text, ""));
+        let is_new = last_day != day;
+        day.clone_into(&mut last_day);
+        let anchor = entry.step.clone().filter(|step| seen.insert(step.clone()));
+        TimelineRow {
+            day: if is_new { day.to_owned() } else { String::new() },
+            time: time.to_owned(),
+            datetime,
+            anchor,
+            entry,
+        }
+    });
+    rows.collect()
+}
+
+#[derive(Deserialize)]
+struct Cancel {
+    reason: String,
+    request: String,
+}
+
+async fn cancel(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path(run): Path<String>,
+    Form(form): Form<Cancel>,
+) -> Result<Redirect, PageError> {
+    let arguments = json!({ "runId": run, "reason": form.reason, "requestId": form.request });
+    let _: serde::de::IgnoredAny = web.call(&visitor.caller, "cancel", &arguments).await?;
+    Ok(Redirect::to(&format!("/runs/{run}")))
+}
+
+/// The signed record, which `quorate audit verify` checks.
+async fn record(State(web): State<Arc<Web>>, visitor: Visitor, Path(run): Path<String>) -> Result<Response, PageError> {
+    let run: RunId = run.parse().map_err(|_| run_not_found())?;
+    let request = Request::builder().method(Method::GET).uri(format!("/admin/v1/runs/{run}/record"));
+    let mut response = web.admin_response(&visitor.caller, request, Body::empty()).await?;
+    if !response.status().is_success() {
+        let message = "The record of this run is not available. Only operators can export it, while the run exists.";
+        return Ok(PageError::not_found(message).into_response());
+    }
+    let disposition = HeaderValue::try_from(format!("attachment; filename=\"{run}.jsonl\""));
+    let disposition = disposition.map_err(|error| PageError::internal(&error.to_string()))?;
+    response.headers_mut().insert(header::CONTENT_DISPOSITION, disposition);
+    Ok(response)
+}
+
+impl Web {
+    /// The version of a run. `None` if this node does not know it yet.
+    async fn process(&self, org: &str, run: &FoundRun) -> Result<Option<agentprocess::Process>, PageError> {
+        let state = self.tools.catalog().await.map_err(Refusal::from)?;
+        let version = catalog::version(&state, org, &run.process, run.version);
+        let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
+        Ok(version.map(|version| version.process))
+    }
+}

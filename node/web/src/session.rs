@@ -1,0 +1,126 @@
+//! The cookies that say who has signed in.
+
+use std::sync::Arc;
+
+use agentprocess::time::{Span, Timestamp};
+use axum::http::header::{self, HeaderMap, HeaderValue};
+use axum::response::Response;
+use quorate_proto::{Caller, CallerKind};
+use quorate_service::api::Session;
+
+use super::Web;
+use super::error::PageError;
+
+/// A session ends this long after the identity provider has confirmed the person.
+const TTL: Span = Span(3_600_000);
+/// With less time left, the next page asks the provider again. It usually answers at once, so that nobody notices.
+const TIME_LEFT_MIN: Span = Span(45 * 60_000);
+/// For the people of `quorate dev`.
+const DEV_TTL: Span = Span(8 * 3_600_000);
+/// Browsers keep cookies of up to 4096 bytes with their names, so a long session has several.
+const PART_BYTES: usize = 3800;
+const PARTS_MAX: usize = 4;
+
+/// The value of a cookie.
+pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    cookies.flat_map(|value| value.split(';')).find_map(|cookie| cookie.trim().strip_prefix(name)?.strip_prefix('='))
+}
+
+pub(super) fn with_cookies(mut response: Response, cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
+    for cookie in cookies {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
+    }
+    response
+}
+
+impl Web {
+    /// Browsers accept `__Host-` only over HTTPS and from this host itself.
+    pub(super) fn cookie_name(&self, name: &str) -> String {
+        if self.public_url.starts_with("https://") { format!("__Host-{name}") } else { name.to_owned() }
+    }
+
+    /// The value of `Set-Cookie`. Another site's forms do not send the cookie, but links do.
+    pub(super) fn set_cookie(&self, name: &str, value: &str, seconds: u64) -> HeaderValue {
+        self.set_cookie_at("/", name, value, seconds)
+    }
+
+    /// The browser sends the cookie only to this path.
+    pub(super) fn set_cookie_at(&self, path: &str, name: &str, value: &str, seconds: u64) -> HeaderValue {
+        let secure = if self.public_url.starts_with("https://") { "; Secure" } else { "" };
+        let cookie = format!("{name}={value}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
+        HeaderValue::try_from(cookie).unwrap_or_else(|_| HeaderValue::from_static(""))
+    }
+
+    /// The cookies of a new session. `issuer` is `None` at `quorate dev`.
+    pub(super) async fn start_session(
+        &self,
+        caller: Caller,
+        issuer: Option<String>,
+    ) -> Result<Vec<HeaderValue>, PageError> {
+        self.remember(&caller);
+        let ttl = if issuer.is_some() { TTL } else { DEV_TTL };
+        let groups = caller.groups.len();
+        let session = Session { caller, expires: self.tools.now().plus(ttl), issuer };
+        let text = self.tools.sign_session(&session).await?;
+        if text.len() > PARTS_MAX * PART_BYTES {
+            let message = format!(
+                "You are in {groups} groups, which is more than a browser can keep. Ask your administrator to leave groups \
+                 that Quorate does not use out of your access tokens."
+            );
+            return Err(PageError::refused("forbidden", message));
+        }
+        Ok(self.session_cookies(&text, ttl.0 / 1000))
+    }
+
+    /// So that the person can be told of new work. Signing in does not wait for it.
+    fn remember(&self, caller: &Caller) {
+        if caller.kind == CallerKind::Human {
+            let (tools, caller) = (Arc::clone(&self.tools), caller.clone());
+            tokio::spawn(async move {
+                if let Err(refusal) = tools.remember_person(&caller, None).await {
+                    tracing::warn!(caller.id, reason = refusal.message, "cannot remember a person for notices");
+                }
+            });
+        }
+    }
+
+    pub(super) fn end_session(&self) -> Vec<HeaderValue> {
+        self.session_cookies("", 0)
+    }
+
+    /// Parts of an earlier session are removed.
+    fn session_cookies(&self, text: &str, seconds: u64) -> Vec<HeaderValue> {
+        let cookie = |number: usize| {
+            let part = text.get(number * PART_BYTES..text.len().min((number + 1) * PART_BYTES)).unwrap_or_default();
+            self.set_cookie(&self.session_cookie(number), part, if part.is_empty() { 0 } else { seconds })
+        };
+        (0..PARTS_MAX).map(cookie).collect()
+    }
+
+    fn session_cookie(&self, number: usize) -> String {
+        let name = self.cookie_name("quorate");
+        if number == 0 { name } else { format!("{name}-{number}") }
+    }
+
+    /// `None` if nobody has signed in, or if people can no longer sign in there.
+    pub(super) async fn session(&self, headers: &HeaderMap) -> Result<Option<Session>, PageError> {
+        let parts = (0..PARTS_MAX).map_while(|number| cookie(headers, &self.session_cookie(number)));
+        let text: String = parts.collect();
+        if text.is_empty() {
+            return Ok(None);
+        }
+        let session = self.tools.session(&text).await?;
+        let authenticator = self.authenticator.get();
+        let issuers = authenticator.sign_in_issuers();
+        Ok(session.filter(|session| {
+            session.issuer.as_ref().is_none_or(|issuer| issuers.iter().any(|(known, _)| known == issuer))
+        }))
+    }
+
+    /// Whether the identity provider should confirm the person again.
+    pub(super) fn is_old(&self, session: &Session) -> bool {
+        let Timestamp(end) = self.tools.now().plus(TIME_LEFT_MIN);
+        session.issuer.is_some() && session.expires.0 < end
+    }
+}

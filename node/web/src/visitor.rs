@@ -1,0 +1,79 @@
+//! The person who asks for a page.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, FromRequestParts};
+use axum::http::request::Parts;
+use axum::http::{Method, header};
+use quorate_http::http::bearer::UNKNOWN_LENGTH;
+use quorate_proto::{Caller, Inbox};
+
+use super::Web;
+use super::error::PageError;
+use super::frame::{Frame, Section};
+use super::session::cookie;
+use super::time::Clock;
+
+/// A person who has signed in. Others are sent to the sign-in page.
+pub(super) struct Visitor {
+    pub(super) caller: Arc<Caller>,
+    /// Writes times as this person reads them.
+    pub(super) clock: Clock,
+    /// The most urgent items, for the navigation. `None` if they are not known, and in the inbox, which reads them itself.
+    inbox: Option<Inbox>,
+}
+
+impl FromRequestParts<Arc<Web>> for Visitor {
+    type Rejection = PageError;
+
+    async fn from_request_parts(parts: &mut Parts, web: &Arc<Web>) -> Result<Self, PageError> {
+        let address = parts.extensions.get::<ConnectInfo<IpAddr>>().map(|info| info.0);
+        let session = web.session(&parts.headers).await?;
+        // Only when a browser opens a page: a form would be lost, and a script cannot follow to the identity provider.
+        let opens_page = parts.headers.get("sec-fetch-dest").is_some_and(|kind| kind == "document");
+        let may_ask = opens_page && parts.method == Method::GET;
+        let Some(session) = session.filter(|session| !(may_ask && web.is_old(session))) else {
+            web.rate_limit.wait_for_address(address).await;
+            return Err(signed_out(parts));
+        };
+        let mut caller = session.caller;
+        if let Err(exceeded) = web.rate_limit.wait((&caller.org, &caller.id), body_bytes(parts)).await {
+            web.metrics.count_limit_refusal(exceeded.name());
+            return Err(PageError::refused("too_many_requests", "You sent too many requests at once. Wait a moment."));
+        }
+        caller.client.address = address.map(|address| address.to_string());
+        let clock = Clock::new(cookie(&parts.headers, "zone"), web.tools.now());
+        let is_inbox = parts.uri.path() == "/" || parts.uri.path().starts_with("/inbox/");
+        let inbox = if is_inbox { None } else { web.urgent_items(&caller).await };
+        Ok(Self { caller: Arc::new(caller), clock, inbox })
+    }
+}
+
+fn signed_out(parts: &Parts) -> PageError {
+    if !parts.method.is_safe() {
+        return PageError::NotSent;
+    }
+    PageError::SignedOut { path: parts.uri.path_and_query().map_or("/", |path| path.as_str()).to_owned() }
+}
+
+fn body_bytes(parts: &Parts) -> u64 {
+    let stated = parts.headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
+    stated.unwrap_or(if parts.method.is_safe() { 0 } else { UNKNOWN_LENGTH })
+}
+
+impl Visitor {
+    pub(super) fn name(&self) -> &str {
+        self.caller.person.as_deref().unwrap_or(&self.caller.id)
+    }
+
+    pub(super) fn frame(&self, title: &str, section: Section) -> Frame {
+        let mut frame = Frame::without_person(title, section);
+        frame.person = Some(self.name().to_owned());
+        frame.is_operator = self.caller.operator;
+        if let Some(inbox) = &self.inbox {
+            frame.set_inbox(inbox, &self.clock);
+        }
+        frame
+    }
+}
