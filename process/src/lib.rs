@@ -5,6 +5,7 @@ pub mod json;
 pub mod map;
 pub mod model;
 pub mod time;
+pub mod workflow;
 
 mod capabilities;
 mod deprecated;
@@ -22,7 +23,7 @@ pub use capabilities::ServerCapabilities;
 #[allow(deprecated, reason = "released names")]
 pub use deprecated::{CHECK, Offer, PARALLEL, person_valid, shown};
 pub use issue_list::{ISSUES_BYTES_MAX, ISSUES_MAX, IssueList, truncate_for_issue};
-pub use lookup::{CHECK_PROFILE, PARALLEL_PROFILE};
+pub use lookup::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 pub use model::*;
 pub use person::{is_valid_person, same_person};
 pub use read::{FILE_BYTES_MAX, hex};

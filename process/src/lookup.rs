@@ -12,6 +12,8 @@ use crate::time::Span;
 pub const PARALLEL_PROFILE: &str = "parallel-1";
 /// The profile that a process with a `check:` key needs.
 pub const CHECK_PROFILE: &str = "check-1";
+/// The profile that a process with a `workflow:` key needs. See [`Document::read_with_workflows`](crate::Document::read_with_workflows).
+pub const WORKFLOW_PROFILE: &str = "workflow-1";
 
 impl Process {
     /// The index of the step with this id.

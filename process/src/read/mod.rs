@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 use crate::issues::{Issues, single_issue};
 use crate::json::{Value, canonical};
 use crate::model::{Document, Issue};
+use crate::workflow::{self, CelSyntax, Workflows};
 use crate::{validate, yaml};
 
 /// Maximum size of a `PROCESS.md` file, in bytes (JSON-LIMITS).
@@ -19,12 +20,28 @@ impl Document {
     ///
     /// If the file has no frontmatter or a YAML syntax error, this is the only issue. Otherwise the error contains all
     /// issues of the file. To check whether a server supports the document, call [`Document::unsupported_features`].
+    ///
+    /// Refuses the key `workflow`, so that no program drops one unnoticed. See [`Document::read_with_workflows`].
     pub fn read(file: &[u8]) -> Result<Self, Vec<Issue>> {
         Self::read_in_folder(None, file)
     }
 
     /// Does the same as [`Document::read`], and also checks that the process has the name of its folder (§2.1).
     pub fn read_in_folder(folder: Option<&str>, file: &[u8]) -> Result<Self, Vec<Issue>> {
+        Self::read_file(folder, file, None).map(|(document, _)| document)
+    }
+
+    /// Does the same as [`Document::read_in_folder`] for a program that supports the profile `workflow-1`. The process
+    /// needs that profile if it has workflows.
+    pub fn read_with_workflows(
+        folder: Option<&str>,
+        file: &[u8],
+        cel: CelSyntax,
+    ) -> Result<(Self, Workflows), Vec<Issue>> {
+        Self::read_file(folder, file, Some(cel))
+    }
+
+    fn read_file(folder: Option<&str>, file: &[u8], cel: Option<CelSyntax>) -> Result<(Self, Workflows), Vec<Issue>> {
         if file.len() > FILE_BYTES_MAX {
             return Err(single_issue("file", format!("larger than {FILE_BYTES_MAX} bytes")).into_vec());
         }
@@ -36,19 +53,29 @@ impl Document {
             yaml::add_lines(&mut issues, &parts.frontmatter, split::FRONTMATTER_LINE);
             issues
         };
-        let (process, invalid, warnings) = validate::validate(&frontmatter);
+        let (process, invalid, mut warnings) = validate::validate(&frontmatter);
         issues.add_consequences(invalid);
+        issues.add_consequences(workflow::check_process(&frontmatter, cel, &mut warnings));
         if let Some(folder) = folder {
             check_folder_name(folder, &frontmatter, &mut issues);
         }
         match process {
             Some(process) if issues.is_empty() => {
                 let hash = hash(&frontmatter, parts.body);
-                Ok(Self { process, body: parts.body.to_owned(), hash, warnings: with_lines(warnings) })
+                let document = Self { process, body: parts.body.to_owned(), hash, warnings: with_lines(warnings) };
+                Ok((document, workflow::workflows_in(&frontmatter)))
             }
             Some(_) | None => Err(with_lines(issues)),
         }
     }
+}
+
+/// The workflows of a `PROCESS.md` that was validated earlier. Checks nothing, so that a published version keeps its
+/// workflows when the rules change.
+pub fn workflows_of(source: &str) -> Workflows {
+    let parts = split::split(source.as_bytes()).ok();
+    let loaded = parts.and_then(|parts| yaml::load(&parts.frontmatter, split::FRONTMATTER_LINE).ok());
+    loaded.map(|(frontmatter, _)| workflow::workflows_in(&frontmatter)).unwrap_or_default()
 }
 
 fn check_folder_name(folder: &str, frontmatter: &Value, issues: &mut Issues) {

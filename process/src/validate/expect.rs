@@ -4,13 +4,13 @@ use crate::issues::{Issues, child_path};
 use crate::json::{Object, Value};
 
 /// Reports a missing key. Always returns `None`, so that the caller can return the result.
-pub(super) fn report_missing<T>(path: &str, issues: &mut Issues) -> Option<T> {
+pub(crate) fn report_missing<T>(path: &str, issues: &mut Issues) -> Option<T> {
     issues.add(path, "missing");
     None
 }
 
 /// Reports a value of the wrong type. Always returns `None`, so that the caller can return the result.
-pub(super) fn report_expected<T>(expected: &str, value: &Value, path: &str, issues: &mut Issues) -> Option<T> {
+pub(crate) fn report_expected<T>(expected: &str, value: &Value, path: &str, issues: &mut Issues) -> Option<T> {
     // FM-ROOT
     let advice = if value.is_null() { ", not null: remove the key or give a value" } else { "" };
     issues.add(path, format!("expected {expected}{advice}"));
@@ -18,17 +18,17 @@ pub(super) fn report_expected<T>(expected: &str, value: &Value, path: &str, issu
 }
 
 /// Reads the value of a key that must exist. `path` is that of the mapping.
-pub(super) fn required<'a>(mapping: &'a Object, path: &str, key: &str, issues: &mut Issues) -> Option<&'a Value> {
+pub(crate) fn required<'a>(mapping: &'a Object, path: &str, key: &str, issues: &mut Issues) -> Option<&'a Value> {
     mapping.get(key).or_else(|| report_missing(&child_path(path, key), issues))
 }
 
 /// Reads the text of a key that must exist. `path` is that of the mapping.
-pub(super) fn required_text<'a>(mapping: &'a Object, path: &str, key: &str, issues: &mut Issues) -> Option<&'a str> {
+pub(crate) fn required_text<'a>(mapping: &'a Object, path: &str, key: &str, issues: &mut Issues) -> Option<&'a str> {
     expect_text(required(mapping, path, key, issues)?, &child_path(path, key), issues)
 }
 
 /// Reads text that has at least one character other than white space (TEXT-BLANK).
-pub(super) fn expect_text<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a str> {
+pub(crate) fn expect_text<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a str> {
     let Some(text) = value.as_str() else { return report_expected("text", value, path, issues) };
     if text.chars().all(char::is_whitespace) {
         issues.add(path, "must not be blank");
@@ -37,19 +37,19 @@ pub(super) fn expect_text<'a>(value: &'a Value, path: &str, issues: &mut Issues)
     Some(text)
 }
 
-pub(super) fn expect_mapping<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a Object> {
+pub(crate) fn expect_mapping<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a Object> {
     value.as_object().or_else(|| report_expected("a mapping", value, path, issues))
 }
 
-pub(super) fn expect_list<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a [Value]> {
+pub(crate) fn expect_list<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a [Value]> {
     value.as_array().or_else(|| report_expected("a list", value, path, issues))
 }
 
-pub(super) fn expect_boolean(value: &Value, path: &str, issues: &mut Issues) -> Option<bool> {
+pub(crate) fn expect_boolean(value: &Value, path: &str, issues: &mut Issues) -> Option<bool> {
     value.as_bool().or_else(|| report_expected("true or false", value, path, issues))
 }
 
-pub(super) fn refuse_unknown_keys(object: &Object, path: &str, known: &[&str], issues: &mut Issues) {
+pub(crate) fn refuse_unknown_keys(object: &Object, path: &str, known: &[&str], issues: &mut Issues) {
     for (key, _) in object.iter().filter(|(key, _)| !known.contains(key)) {
         let message = format!("unknown key; known here: {}", known.join(", "));
         issues.add_unknown(child_path(path, key), message, key, known.iter().copied());

@@ -18,7 +18,7 @@ pub(super) enum KindKey {
 const KIND_KEYS: [KindKey; 8] = [Agent, Task, Approve, Wait, WaitUntil, WaitFor, Finish, Parallel];
 
 /// The other keys except `id`, each with the kinds of step that allow it.
-const OPTIONAL_KEYS: [(&str, &[KindKey]); 10] = [
+const OPTIONAL_KEYS: [(&str, &[KindKey]); 11] = [
     ("output", &[Agent, Task]),
     ("evidence", &[Agent, Task]),
     ("next", &[Agent, Task, Approve, Wait, WaitUntil, WaitFor, Parallel]),
@@ -29,6 +29,7 @@ const OPTIONAL_KEYS: [(&str, &[KindKey]); 10] = [
     ("on_timeout", &[WaitFor]),
     ("check", &[Agent, Task]),
     ("advisory", &[Agent, Task]),
+    ("workflow", &[Agent]),
 ];
 
 impl KindKey {

@@ -10,7 +10,7 @@ mod branches;
 mod build;
 mod check;
 mod edges;
-mod expect;
+pub(crate) mod expect;
 mod fields;
 mod graph;
 mod keys;

@@ -86,6 +86,8 @@ impl<'a> RawStep<'a> {
             "timeout" => self.timeout = parse_duration(value, path, issues),
             "on_timeout" => self.on_timeout = expect_text(value, path, issues),
             "check" => self.check = check::parse_check(value, step.get("advisory"), path, issues),
+            // It is no part of the `Process`. The module `workflow` validates it.
+            "workflow" => {}
             "advisory" => {
                 expect_boolean(value, path, issues);
                 if step.get("check").is_none() {

@@ -7,17 +7,25 @@ use saphyr_parser::{Event, Parser, ScanError, Tag};
 use super::scalar::{ScalarError, core_tag, parse_scalar};
 use super::{BYTES_MAX, DEPTH_MAX, NODES_MAX};
 use crate::issues::{Issues, child_path, error_in_line, single_issue};
-use crate::json::{Object, Value};
+use crate::json::{Number, Object, Value};
 
 /// Parses the frontmatter. `first_line` is the number of its first line in the file.
 ///
 /// A syntax error returns a single issue. Other errors are returned together with the value, which is null at the
 /// invalid places. The caller can then validate the rest of the file and report all issues together.
 pub(crate) fn load(text: &str, first_line: usize) -> Result<(Value, Issues), Issues> {
+    load_with(Loader::default(), text, first_line)
+}
+
+/// The same for a whole YAML file.
+pub(crate) fn load_file(text: &str) -> Result<(Value, Issues), Issues> {
+    load_with(Loader { is_file: true, ..Loader::default() }, text, 1)
+}
+
+fn load_with(mut loader: Loader, text: &str, first_line: usize) -> Result<(Value, Issues), Issues> {
     if let Some((number, _)) = text.lines().enumerate().find(|(_, line)| !line.chars().all(is_printable)) {
         return Err(error_in_line(number + first_line, "a character that YAML does not allow"));
     }
-    let mut loader = Loader::default();
     let mut parser = Parser::new_from_str(text);
     while let Some(event) = parser.next_event() {
         match event {
@@ -79,6 +87,8 @@ struct Collection {
 
 #[derive(Default)]
 struct Loader {
+    /// Unlike a frontmatter, a file may begin with `---`, have keys such as `true` and `200`, and have any number.
+    is_file: bool,
     documents: usize,
     /// The unfinished collections, from the outermost to the innermost.
     open: Vec<Collection>,
@@ -94,7 +104,7 @@ impl Loader {
             Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => Ok(()),
             Event::DocumentStart(explicit) => {
                 self.documents += 1;
-                if explicit || self.documents > 1 {
+                if (explicit && !self.is_file) || self.documents > 1 {
                     return Err(error_in_line(line, "more than one document; keep one mapping"));
                 }
                 Ok(())
@@ -102,7 +112,14 @@ impl Loader {
             Event::Alias(anchor) => self.expand_alias(anchor, line),
             Event::Scalar(text, style, anchor, tag) => {
                 let size = NodeSize { nodes: 1, bytes: text.len(), depth: 0 };
-                let value = parse_scalar(&text, style, tag.as_deref()).unwrap_or_else(|error| {
+                let value = match parse_scalar(&text, style, tag.as_deref()) {
+                    _ if self.is_file && self.expects_key() => Ok(text.as_ref().into()),
+                    Err(ScalarError::Inexact) if self.is_file => {
+                        Number::parse(&text).map(Value::from).ok_or(ScalarError::Inexact)
+                    }
+                    parsed => parsed,
+                };
+                let value = value.unwrap_or_else(|error| {
                     self.report(error.message());
                     Value::Null
                 });
@@ -119,6 +136,10 @@ impl Loader {
             }
             Event::SequenceEnd | Event::MappingEnd => self.end_collection(),
         }
+    }
+
+    fn expects_key(&self) -> bool {
+        self.open.last().is_some_and(|open| matches!(open.content, Content::Mapping { key: PendingKey::None, .. }))
     }
 
     fn start_collection(&mut self, content: Content, anchor: usize, tag_valid: bool) -> Result<(), Issues> {

@@ -9,11 +9,11 @@ mod load;
 mod scalar;
 
 pub(crate) use lines::add_lines;
-pub(crate) use load::load;
+pub(crate) use load::{load, load_file};
 
 /// Maximum nesting depth of lists and mappings. It is lower than the limit for JSON, because servers return
 /// declarations as part of larger JSON values.
-const DEPTH_MAX: usize = 64;
+pub(crate) const DEPTH_MAX: usize = 64;
 /// Maximum number of values, after the expansion of aliases.
 const NODES_MAX: usize = 100_000;
 /// Maximum number of bytes in scalar values, after the expansion of aliases.

@@ -143,7 +143,7 @@ fn keys() {
     // The issue lists the keys that are allowed there.
     let issues = agentprocess::Document::read(with_top_keys("version: 1").as_bytes()).unwrap_err();
     assert_eq!(issues[0].message, "unknown key; known here: name, description, inputs, requires, steps");
-    let known = "unknown key; known here: id, agent, output, evidence, next, due, check, advisory";
+    let known = "unknown key; known here: id, agent, output, evidence, next, due, check, advisory, workflow";
     assert_issues(with_agent_keys("persn: x"), &[("steps[0].persn", known)]);
     assert_issues(with_agent_keys("evidence: file"), &[("steps[0].evidence", "a list, such as [file]")]);
     for key in ["default", "required", "min"] {

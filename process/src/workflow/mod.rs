@@ -1,0 +1,89 @@
+//! Validates workflow documents of agentd 1.21, alone or as a part of a process (profile `workflow-1`).
+//!
+//! Nothing here executes a workflow. A document is valid if agentd would load it, given the servers and models that it names.
+
+mod combinations;
+mod document;
+mod expressions;
+mod fields;
+mod formats;
+mod graph;
+mod kinds;
+mod place;
+mod profile;
+mod rule;
+mod schema;
+mod warnings;
+
+use std::collections::BTreeMap;
+
+use crate::issues::{Issues, error_in_line, single_issue};
+use crate::json::{self, Object, Value};
+use crate::model::Issue;
+use crate::{FILE_BYTES_MAX, yaml};
+use place::Place;
+
+pub use crate::read::workflows_of;
+pub use profile::{BYTES_MAX, profile_issues};
+pub(crate) use profile::{check_process, workflows_in};
+
+/// The workflows of a process by step id, as written.
+pub type Workflows = BTreeMap<String, Object>;
+
+/// Parses a CEL expression, and says what is wrong with it. The caller brings the parser, since it is a large dependency.
+pub type CelSyntax = fn(&str) -> Result<(), String>;
+
+/// A valid workflow document.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Workflow {
+    /// The document as written.
+    pub content: Object,
+    /// Parts that agentd loads, but that are probably wrong.
+    pub warnings: Vec<Issue>,
+}
+
+impl Workflow {
+    /// Parses and validates a file in JSON or YAML 1.2. The error has all issues, unless there is a syntax error.
+    pub fn read(file: &[u8], cel: CelSyntax) -> Result<Self, Vec<Issue>> {
+        let text = decode(file).map_err(|issues| with_lines(issues, ""))?;
+        let (root, mut issues) = parse(text).map_err(|issues| with_lines(issues, text))?;
+        let (mut invalid, mut warnings) = (Issues::default(), Issues::default());
+        document::check(&Place::root(&root), cel, &mut invalid);
+        issues.add_consequences(invalid);
+        let content = root.as_object().filter(|_| issues.is_empty()).ok_or_else(|| with_lines(issues, text))?;
+        warnings::add(&Place::root(&root), cel, &mut warnings);
+        Ok(Self { content: content.clone(), warnings: with_lines(warnings, text) })
+    }
+}
+
+fn decode(file: &[u8]) -> Result<&str, Issues> {
+    if file.len() > FILE_BYTES_MAX {
+        return Err(single_issue("file", format!("larger than {FILE_BYTES_MAX} bytes")));
+    }
+    let text = str::from_utf8(file).map_err(|error| {
+        error_in_line(
+            file[..error.valid_up_to()].split(|byte| *byte == b'\n').count(),
+            "not UTF-8; save the file as UTF-8",
+        )
+    })?;
+    Ok(text.trim_start_matches('\u{feff}'))
+}
+
+/// Tries JSON first, because YAML refuses some of it, such as escaped surrogate pairs.
+fn parse(text: &str) -> Result<(Value, Issues), Issues> {
+    match json::parse(text.as_bytes(), yaml::DEPTH_MAX) {
+        Ok(value) => Ok((value, Issues::default())),
+        Err(_) => yaml::load_file(text),
+    }
+}
+
+fn with_lines(issues: Issues, text: &str) -> Vec<Issue> {
+    let mut issues = issues.into_vec();
+    yaml::add_lines(&mut issues, text, 1);
+    for issue in issues.iter_mut().filter(|issue| ["", "frontmatter"].contains(&issue.path.as_str())) {
+        "file".clone_into(&mut issue.path);
+    }
+    issues.sort_by_key(|issue| issue.line);
+    issues
+}
