@@ -16,7 +16,9 @@ pub struct FeatureLevels {
 
 impl FeatureLevels {
     /// Those of this release.
-    pub const SUPPORTED: Self = Self { oldest: 1, newest: 1 };
+    pub const SUPPORTED: Self = Self { oldest: 1, newest: 2 };
+    /// The first level with the profile `workflow-1`.
+    pub const WORKFLOWS: u32 = 2;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.
     pub fn check(self, level: u32, node: &str) -> Result<(), String> {

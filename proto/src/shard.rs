@@ -48,6 +48,14 @@ pub enum ShardCommand {
     RecordMessages { messages: Vec<(NoticeReceiver, Option<LastMessage>)>, delivered: Vec<u64> },
     /// Reminds people of the open work items of runs. `by` is the identity id of the operator.
     Remind { org: String, by: String, runs: Vec<RunId>, dry_run: bool },
+    /// `InstallVersion` for a version whose steps have workflows. Since feature level 2.
+    InstallWithWorkflows {
+        install: Box<InstallVersion>,
+        /// By step id.
+        workflows: BTreeMap<String, Object>,
+        /// The `PROCESS.md`. The catalog has the workflows only in this form, and may need it back after a restore.
+        source: String,
+    },
 }
 
 /// A person or a channel that gets messages about work.

@@ -56,6 +56,13 @@ fn key() -> impl Strategy<Value = Key> {
         Just(Key::FeatureLevel),
         (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Version { org, process, version }),
         (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Definition { org, process, version }),
+        (text(), text(), 0..3u32, text()).prop_map(|(org, process, version, step)| Key::Workflow {
+            org,
+            process,
+            version,
+            step
+        }),
+        (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Source { org, process, version }),
         unique().prop_map(|run| Key::Head { run: RunId(run) }),
         (unique(), 0..3u64).prop_map(|(run, revision)| Key::Journal { run: RunId(run), revision }),
         (unique(), text(), 0..3u64, 0..3u32).prop_map(|(run, name, revision, index)| Key::Held {

@@ -58,6 +58,11 @@ pub fn add_installed_versions(store: &mut dyn Store, shard: &dyn Read) -> Result
             retired: head.retired,
         };
         store.put(Key::Version(&org, &process, number).encode(), codec::encode(&version));
+        // Other shards get the workflows of the version from its source.
+        let source = ShardKey::Source { org: org.clone(), process: process.clone(), version: number };
+        if let Some(source) = shard.get(&source.encode())? {
+            store.put(Key::Source(&org, &process, number).encode(), source);
+        }
         let head = HeadRow { latest: head.latest.max(number), ..head };
         store.put(Key::Head(&org, &process).encode(), codec::encode(&head));
         if !head.retired {

@@ -25,6 +25,14 @@ pub fn apply(
     let at = advance_clock(store, proposed_at)?;
     match command {
         ShardCommand::InstallVersion(install) => install_version(store, install),
+        ShardCommand::InstallWithWorkflows { install, workflows, source } => {
+            let is_new = read::version(store, &install.org, &install.process.name, install.version)?.is_none();
+            let outcome = install_version(store, install)?;
+            if is_new && outcome.is_ok() {
+                super::workflows::store(store, install, workflows, source);
+            }
+            Ok(outcome)
+        }
         ShardCommand::Write { id_status, write } => {
             if let Some(run) = command::run_of(&write.action) {
                 fire_timers_of(store, definitions, run, at)?;

@@ -9,6 +9,8 @@
 //! | 05 | `AuditLast` | number of the last entry of the audit log (`u64`) |
 //! | 10 | `Version` organization, process, number | [`super::rows::InstalledVersion`] |
 //! | 11 | `Definition` organization, process, number | [`super::rows::Definition`] |
+//! | 12 | `Workflow` organization, process, number, step id | the step's workflow (JSON object); since feature level 2 |
+//! | 13 | `Source` organization, process, number | the `PROCESS.md` of a version with workflows; since feature level 2 |
 //! | 20 | `Head` run | [`super::head::Head`] |
 //! | 21 | `Journal` run, revision | [`super::event::JournalRow`] |
 //! | 22 | `Held` run, event name, place in the journal | length of the held event's data (`u64`) |
@@ -67,6 +69,8 @@ pub enum Key {
     AuditLast,
     Version { org: String, process: String, version: u32 },
     Definition { org: String, process: String, version: u32 },
+    Workflow { org: String, process: String, version: u32, step: String },
+    Source { org: String, process: String, version: u32 },
     Head { run: RunId },
     Journal { run: RunId, revision: u64 },
     Held { run: RunId, name: String, place: Pointer },
@@ -125,6 +129,10 @@ impl Key {
             Self::AuditLast => Writer::new(0x05),
             Self::Version { org, process, version } => Writer::new(0x10).text(org).text(process).u32(*version),
             Self::Definition { org, process, version } => Writer::new(0x11).text(org).text(process).u32(*version),
+            Self::Workflow { org, process, version, step } => {
+                Writer::new(0x12).text(org).text(process).u32(*version).text(step)
+            }
+            Self::Source { org, process, version } => Writer::new(0x13).text(org).text(process).u32(*version),
             Self::Head { run } => Writer::new(0x20).run(*run),
             Self::Journal { run, revision } => Writer::new(0x21).run(*run).u64(*revision),
             Self::Held { run, name, place } => held(*run, name).u64(place.revision).u32(place.index),
@@ -171,6 +179,8 @@ impl Key {
             0x05 => Self::AuditLast,
             0x10 => Self::Version { org: r.text()?, process: r.text()?, version: r.u32()? },
             0x11 => Self::Definition { org: r.text()?, process: r.text()?, version: r.u32()? },
+            0x12 => Self::Workflow { org: r.text()?, process: r.text()?, version: r.u32()?, step: r.text()? },
+            0x13 => Self::Source { org: r.text()?, process: r.text()?, version: r.u32()? },
             0x20 => Self::Head { run: r.run()? },
             0x21 => Self::Journal { run: r.run()?, revision: r.u64()? },
             0x22 => {

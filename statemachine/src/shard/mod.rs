@@ -49,6 +49,7 @@ pub mod verdict;
 pub mod verify;
 pub mod view;
 pub mod work;
+mod workflows;
 
 pub use apply::{apply, raise_feature_level};
 pub use definitions::Definitions;

@@ -70,7 +70,7 @@ pub fn claim_view(
 ) -> Result<Option<Value>, Fatal> {
     let Some((head, journal)) = head_at(store, revision)? else { return Ok(None) };
     let definition = definitions.of(store, &head)?;
-    view::claim(&head, &definition, &journal, claim).map(Some)
+    view::claim(store, &head, &definition, &journal, claim).map(Some)
 }
 
 pub fn run_summary(store: &dyn Read, org: &str, run: RunId) -> Result<Option<RunSummary>, Fatal> {

@@ -9,7 +9,8 @@ use super::head::{Head, ItemHead, StepState};
 use super::item::{handoff, mode, overdue, set_requirements, work_item};
 use super::journal::Journal;
 use super::rows::Definition;
-use crate::store::Fatal;
+use super::workflows;
+use crate::store::{Fatal, Read};
 
 /// The run view as of `at`, without file URLs.
 pub fn run(head: &Head, definition: &Definition, journal: &Journal, at: Timestamp) -> Result<Value, Fatal> {
@@ -27,7 +28,13 @@ pub fn run(head: &Head, definition: &Definition, journal: &Journal, at: Timestam
 }
 
 /// The result of `claim`, without the token.
-pub fn claim(head: &Head, definition: &Definition, journal: &Journal, claim: &Claim) -> Result<Value, Fatal> {
+pub fn claim(
+    store: &dyn Read,
+    head: &Head,
+    definition: &Definition,
+    journal: &Journal,
+    claim: &Claim,
+) -> Result<Value, Fatal> {
     let process = &definition.process;
     let position = claim.step as usize;
     let (Some(step), Some(state)) = (process.steps.get(position), head.steps.get(position)) else {
@@ -41,6 +48,11 @@ pub fn claim(head: &Head, definition: &Definition, journal: &Journal, claim: &Cl
     view.set("expiresAt", claim.expires.to_string()).set("mode", mode(head)).set("step", fields);
     view.set("handoff", handoff(&state.handoff, journal)?).set("body", definition.body.as_str());
     view.set("data", data::run_data(head, process, journal)?);
+    if let Some(workflow) = workflows::of_step(store, head, &step.id)? {
+        let mut extensions = Object::new();
+        extensions.set("workflow", workflow);
+        view.set("extensions", extensions);
+    }
     Ok(view.into())
 }
 

@@ -74,6 +74,8 @@ pub fn read_state(store: &MemoryStore) -> State {
             Key::OutboxNext
             | Key::AttemptLast
             | Key::FeatureLevel
+            | Key::Workflow { .. }
+            | Key::Source { .. }
             | Key::Request { .. }
             | Key::Fence { .. }
             | Key::FenceAge { .. }

@@ -122,7 +122,12 @@ fn a_restored_catalog_knows_the_versions_that_shards_use() {
             process: process("p", &[]),
             body: version.to_string(),
         };
-        let command = ShardCommand::InstallVersion(Box::new(install));
+        let workflows = [("a".to_owned(), agentprocess::json::Object::new())].into();
+        let command = ShardCommand::InstallWithWorkflows {
+            install: Box::new(install),
+            workflows,
+            source: "from the shard".to_owned(),
+        };
         crate::shard::apply(&mut shard, &Definitions::default(), Timestamp(7), &command).unwrap().unwrap();
     }
     add_installed_versions(&mut world.state, &shard).unwrap();
@@ -130,5 +135,7 @@ fn a_restored_catalog_knows_the_versions_that_shards_use() {
     assert_eq!((latest.number, latest.hash.as_str(), latest.body.as_str()), (2, "hash of 2", "2"));
     let first = read::version(&world.state, "o", "p", 1).unwrap().unwrap();
     assert_eq!(first.hash, "hash of first");
+    let sources = [1, 2].map(|number| read::source(&world.state, "o", "p", number).unwrap().unwrap());
+    assert_eq!(sources, ["source of first", "from the shard"]);
     assert_eq!(world.import_and_publish("o", "p", "third"), (3, true));
 }
