@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help setup dev test lint bench bench-crowd bench-isolation bench-listeners bench-pages bench-refusals bench-restart faults faults-long \
   faults-proof upgrade-proof failover week sim fuzz openai-proof scenario-gaps package test-kubernetes backup-proof \
-  pages-proof sign-in-proof mail-proof install-proof
+  agentd workflow-proof pages-proof sign-in-proof mail-proof install-proof worker-faults worker-model-proof worker-agentd-proof bench-worker
 
 # The durations of `make week` and `make test-kubernetes` in seconds, unless LIMIT_S is set.
 WEEK_S := $(or $(LIMIT_S),600)
@@ -14,7 +14,7 @@ LIMIT_S ?= 60
 RUNS ?= 3
 
 help: ## List the targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-20s %s\n", $$1, $$2 }'
 
 setup: ## Install the tools for building
 	@scripts/setup
@@ -100,8 +100,27 @@ sim: setup ## Simulate a cluster with crashes, one seed after another (LIMIT_S=6
 backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
 	@scripts/backup-proof
 
+agentd: setup ## Install agentd 1.21.1 into the cache for tests, and print its path
+	@scripts/agentd
+
+workflow-proof: setup ## Compare the workflow validator with real agentd (ARGS="--count 1000 --seed 1")
+	@. scripts/env && agentd=$$(scripts/agentd) && cargo build --locked --profile quick -p quorate-workflow --example verdicts && \
+	  python3 -B workflow/proof/compare.py "$$agentd" "$$CARGO_TARGET_DIR/quick/examples/verdicts" $(ARGS)
+
 openai-proof: setup ## Check submitted work with a real model server, llama.cpp
 	@scripts/openai-proof
+
+worker-faults: setup ## Let eight workers do 2,000 steps while workers and nodes are killed
+	@scripts/worker-proof faults
+
+worker-model-proof: setup ## Let a real model on llama.cpp do a step
+	@scripts/worker-proof model
+
+worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement
+	@scripts/worker-proof agentd
+
+bench-worker: setup ## Measure the worker's time for a step, and its idle memory
+	@scripts/worker-proof bench
 
 mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
 	@scripts/mail-proof

@@ -36,8 +36,9 @@ fn main() -> ExitCode {
 
 /// Prints the result for one file. Returns whether the file is valid.
 fn inspect(folder: Option<&str>, file: &[u8]) -> bool {
-    let document = match Document::read_in_folder(folder, file) {
-        Ok(document) => document,
+    // This crate has no CEL parser, so all expressions of workflows pass.
+    let (document, workflows) = match Document::read_with_workflows(folder, file, |_| Ok(())) {
+        Ok(read) => read,
         Err(issues) => {
             for issue in issues {
                 println!("  issue    {issue}");
@@ -47,13 +48,14 @@ fn inspect(folder: Option<&str>, file: &[u8]) -> bool {
     };
     let process = &document.process;
     let steps: Vec<String> = process.steps.iter().map(|step| format!("{} ({})", step.id, step.kind_name())).collect();
+    let workflow = (!workflows.is_empty()).then_some(agentprocess::WORKFLOW_PROFILE);
     let lists = [
         ("name", vec![process.name.as_str()]),
         ("hash", vec![document.hash.as_str()]),
         ("steps", steps.iter().map(String::as_str).collect()),
         ("roles", process.roles()),
         ("systems", process.systems.iter().map(String::as_str).collect()),
-        ("profiles", process.required_profiles()),
+        ("profiles", process.required_profiles().into_iter().chain(workflow).collect()),
         ("tools", process.required_tools()),
     ];
     for (label, names) in lists.iter().filter(|(_, names)| !names.is_empty()) {

@@ -11,7 +11,7 @@ use agentprocess::{
     ValueSchema, Work,
 };
 
-const EXAMPLES: [(&str, &str); 8] = [
+const EXAMPLES: [(&str, &str); 9] = [
     ("contractor-offboarding", include_str!("../../examples/contractor-offboarding/PROCESS.md")),
     ("data-subject-request", include_str!("../../examples/data-subject-request/PROCESS.md")),
     ("equipment-loan", include_str!("../../examples/equipment-loan/PROCESS.md")),
@@ -20,13 +20,18 @@ const EXAMPLES: [(&str, &str); 8] = [
     ("release-rollout", include_str!("../../examples/release-rollout/PROCESS.md")),
     ("review-reply", include_str!("../../examples/review-reply/PROCESS.md")),
     ("supplier-onboarding", include_str!("../../examples/supplier-onboarding/PROCESS.md")),
+    ("supplier-screening", include_str!("../../examples/supplier-screening/PROCESS.md")),
 ];
 
 const BINDINGS: &str = include_str!("../../examples/bindings.json");
 
 fn documents() -> Vec<(&'static str, Document)> {
-    let read =
-        |name, text: &str| Document::read(text.as_bytes()).unwrap_or_else(|issues| panic!("{name}: {issues:#?}"));
+    // The tests in `workflow/` check the CEL expressions.
+    let read = |name, text: &str| {
+        Document::read_with_workflows(None, text.as_bytes(), |_| Ok(()))
+            .unwrap_or_else(|issues| panic!("{name}: {issues:#?}"))
+            .0
+    };
     EXAMPLES.map(|(name, text)| (name, read(name, text))).into()
 }
 

@@ -42,10 +42,10 @@ pub(super) fn check(kind: &Kind, step: &Place, issues: &mut Issues) {
     }
     match kind.name {
         "schedule" if !has("cron") && !has("every") && !has("at") => {
-            issues.add(&step.path, "at least one of cron, every, at")
+            issues.add(&step.path, "at least one of cron, every, at");
         }
         "a2a.delegate" if !has("objective") && !has("command") => {
-            issues.add(&step.path, "at least one of objective, command")
+            issues.add(&step.path, "at least one of objective, command");
         }
         "correlate" if !has("window") => issues.add(path("window"), "missing"),
         "emit" if has("stream") != has("subject") => issues.add(&step.path, "both or neither of stream, subject"),

@@ -90,7 +90,7 @@ fn check_steps(graph: &Place, issues: &mut Issues) {
             "manual" => {}
             "human" => refuse(&path("kind"), "human", PEOPLE_DECIDE, issues),
             "tool" if step.text("name") == Some("ask_human") => {
-                refuse(&path("name"), "ask_human", PEOPLE_DECIDE, issues)
+                refuse(&path("name"), "ask_human", PEOPLE_DECIDE, issues);
             }
             "workflow" => {
                 refuse(&path("kind"), "other workflows", "the content hash does not cover them; use subgraph", issues);
