@@ -1,0 +1,178 @@
+//! The command line.
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{ArgGroup, value_parser};
+use reqwest::Url;
+
+/// Do agent steps with a script, a model or agentd
+///
+/// Claims ready steps, renews their leases, uploads files and submits the results. Escalates a step that it cannot finish.
+/// Next to a running quorate dev, it needs no connection options.
+///
+///   quorate worker --process supplier-onboarding -- examples/screen
+///   quorate worker --model qwen3 --base-url http://127.0.0.1:11434/v1 --mcp-config mcp.json
+///   quorate worker --process supplier-screening --agentd
+#[derive(clap::Args)]
+#[command(verbatim_doc_comment)]
+#[command(group(ArgGroup::new("executor").required(true).multiple(true).args(["command", "model", "agentd"])))]
+#[expect(clippy::doc_markdown, reason = "the help shows this text as it is")]
+pub struct Args {
+    /// Program and its arguments. It reads the claim as JSON on standard input, and prints the result as JSON
+    #[arg(last = true, value_name = "PROGRAM", conflicts_with = "model")]
+    pub(crate) command: Vec<OsString>,
+    /// Only steps of this process; repeat it for several
+    #[arg(long, value_name = "NAME")]
+    pub(crate) process: Vec<String>,
+    /// Only steps with this id; repeat it for several
+    #[arg(long, value_name = "ID")]
+    pub(crate) step: Vec<String>,
+    /// Exit when no step is ready
+    #[arg(long)]
+    pub(crate) once: bool,
+    /// Folder for the private folders of steps (default: in the temporary folder)
+    #[arg(long, value_name = "DIR")]
+    pub(crate) work_dir: Option<PathBuf>,
+    /// Serve /metrics and /livez at this address, such as 127.0.0.1:9090
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) metrics_listen: Option<SocketAddr>,
+    /// Supervise the program for the worker with this process id
+    #[arg(long, hide = true)]
+    pub(crate) supervise: Option<i32>,
+    /// Confine the supervised program to its current folder and these readable paths
+    #[arg(long, hide = true, requires = "supervise")]
+    pub(crate) sandbox: Option<Vec<PathBuf>>,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+    #[command(flatten)]
+    pub(crate) connection: Connection,
+    #[command(flatten)]
+    pub(crate) model: ModelArgs,
+    #[command(flatten)]
+    pub(crate) agentd: AgentdArgs,
+}
+
+#[derive(clap::Args)]
+#[command(next_help_heading = "Limits")]
+pub(crate) struct Limits {
+    /// Number of steps at the same time
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = value_parser!(u16).range(1..=1000))]
+    pub concurrency: u16,
+    /// Time limit for all tries of a step
+    #[arg(long, value_name = "SPAN", default_value = "30m", value_parser = duration)]
+    pub timeout: Duration,
+    /// Escalate a step after this many failed tries or refused results
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=100))]
+    pub tries: u32,
+    /// Escalate a step after this many of its leases have expired
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
+    pub max_expiries: u32,
+    /// Limit for the standard output of one try, and for its standard error
+    #[arg(long, value_name = "BYTES", default_value_t = 16 << 20, value_parser = value_parser!(u64).range(1..=1 << 30))]
+    pub max_output: u64,
+    /// How long running steps may continue after SIGTERM or Ctrl-C
+    #[arg(long, value_name = "SPAN", default_value = "25s", value_parser = duration)]
+    pub drain: Duration,
+}
+
+#[derive(clap::Args)]
+#[command(next_help_heading = "Connection")]
+pub(crate) struct Connection {
+    /// MCP URL of the server, or several separated by commas; a URL without a path gets /mcp (default: `quorate dev`)
+    #[arg(long, value_name = "URL", env = "QUORATE_SERVER", value_delimiter = ',', value_parser = url)]
+    pub server: Vec<Url>,
+    /// File with an agent's access token, read again for each call (default: the variable `QUORATE_TOKEN`)
+    #[arg(long, value_name = "FILE", conflicts_with = "token_url")]
+    pub token_file: Option<PathBuf>,
+    /// Get tokens by client credentials from this endpoint of your identity provider
+    #[arg(long, value_name = "URL", requires = "client_id", value_parser = url)]
+    pub token_url: Option<Url>,
+    /// Client id for --token-url
+    #[arg(long, value_name = "ID", requires = "token_url")]
+    pub client_id: Option<String>,
+    /// File with the client secret (default: the variable `QUORATE_CLIENT_SECRET`)
+    #[arg(long, value_name = "FILE", requires = "token_url")]
+    pub client_secret_file: Option<PathBuf>,
+    /// Parameter of the token request, such as scope, audience or resource; repeat it for several
+    #[arg(long, value_name = "NAME=VALUE", requires = "token_url", value_parser = pair)]
+    pub token_param: Vec<(String, String)>,
+    /// PEM file with CAs to trust for HTTPS, besides those of the system
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: Option<PathBuf>,
+    /// Data folder of `quorate dev`
+    #[arg(long, value_name = "DIR", default_value = "./.quorate-dev")]
+    pub data: PathBuf,
+    /// Time between two checks for work if the server has no subscriptions
+    #[arg(long, value_name = "SPAN", default_value = "2s", value_parser = duration)]
+    pub poll: Duration,
+}
+
+#[derive(clap::Args)]
+#[command(next_help_heading = "Model")]
+pub(crate) struct ModelArgs {
+    /// Do steps with this model. The variable `OPENAI_API_KEY` holds the key, if one is needed
+    #[arg(id = "model", long = "model", value_name = "NAME", requires = "base_url")]
+    pub name: Option<String>,
+    /// URL of the model's chat API, without /chat/completions
+    #[arg(long, value_name = "URL", requires = "model", value_parser = url)]
+    pub base_url: Option<Url>,
+    /// JSON file whose `mcpServers` provide the model's tools
+    #[arg(long, value_name = "FILE", requires = "model")]
+    pub mcp_config: Option<PathBuf>,
+    /// Tool that the model also gets in test runs; repeat it for several
+    #[arg(long, value_name = "SERVER/TOOL", requires = "mcp_config")]
+    pub test_tool: Vec<String>,
+    /// Field of each request to the model, such as temperature=0; repeat it for several
+    #[arg(long, value_name = "NAME=VALUE", requires = "model", value_parser = pair)]
+    pub model_param: Vec<(String, String)>,
+    /// Budget of requests to the model for one step
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = value_parser!(u32).range(1..))]
+    pub max_turns: u32,
+    /// Budget of input and output tokens for one step
+    #[arg(long, value_name = "N", default_value_t = 200_000, value_parser = value_parser!(u64).range(1..))]
+    pub max_tokens: u64,
+}
+
+#[derive(clap::Args)]
+#[command(next_help_heading = "agentd")]
+pub(crate) struct AgentdArgs {
+    /// Run the workflows of steps with agentd, from PATH by default. A program or model, if given, does the other steps
+    #[arg(id = "agentd", long = "agentd", value_name = "FILE", num_args = 0..=1, default_missing_value = "agentd")]
+    pub program: Option<OsString>,
+    /// Configuration of agentd with the models, MCP servers and endpoints for live runs, as YAML or JSON
+    #[arg(long = "agentd-config", value_name = "FILE", requires = "agentd")]
+    pub config: Option<PathBuf>,
+    /// The same for test runs, which otherwise get none of them
+    #[arg(long = "agentd-test-config", value_name = "FILE", requires = "agentd")]
+    pub test_config: Option<PathBuf>,
+    /// Variable to pass on to agentd, for a secret of its configuration; repeat it for several
+    #[arg(long = "agentd-env", value_name = "NAME", requires = "agentd")]
+    pub variables: Vec<String>,
+    /// File or folder that agentd may read; repeat it for several
+    #[arg(long = "agentd-read", value_name = "PATH", requires = "agentd")]
+    pub readable: Vec<PathBuf>,
+    /// Let workflows use declared HTTP endpoints that have a private or local address
+    #[arg(long = "agentd-allow-private", requires = "agentd")]
+    pub allow_private: bool,
+    /// Let agentd open all files of this user, for a kernel without Landlock
+    #[arg(long = "agentd-unconfined", requires = "agentd")]
+    pub unconfined: bool,
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    let allowed = Duration::from_millis(1)..=Duration::from_hours(30 * 24);
+    let parsed = humantime::parse_duration(text).ok().filter(|duration| allowed.contains(duration));
+    parsed.ok_or("must be a duration between 1ms and 30d, such as 90s, 10m or 2h")
+}
+
+pub(crate) fn url(text: &str) -> Result<Url, &'static str> {
+    let parsed = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    parsed.ok_or("must be a URL that starts with https:// or http://")
+}
+
+fn pair(text: &str) -> Result<(String, String), &'static str> {
+    text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).ok_or("must be NAME=VALUE")
+}

@@ -1,0 +1,205 @@
+//! Starts programs below a supervisor, and reads their output within limits.
+
+use std::collections::VecDeque;
+use std::ffi::OsStr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
+
+use anyhow::{Context, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
+use tokio::sync::oneshot;
+use tokio_util::task::TaskTracker;
+
+use crate::credentials;
+use crate::log::shorten;
+use crate::task::Progress;
+
+const TAIL_LINES: usize = 10;
+const TAIL_LINE_CHARS: usize = 300;
+/// Longer lines are split.
+const LINE_BYTES: u64 = 64 << 10;
+
+/// The absolute path of a program, found as a shell finds it.
+pub fn find_program(name: &OsStr) -> anyhow::Result<PathBuf> {
+    let is_executable =
+        |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
+    let path = if name.as_encoded_bytes().contains(&b'/') {
+        let path = PathBuf::from(name);
+        ensure!(path.is_file(), "{}: no such file", path.display());
+        ensure!(is_executable(&path), "{0} is not executable; run: chmod +x {0}", path.display());
+        path
+    } else {
+        let folders = std::env::var_os("PATH").unwrap_or_default();
+        let found = std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| is_executable(path));
+        found.with_context(|| {
+            format!("{0} is not on PATH; install it, or give its path, such as ./{0}", name.display())
+        })?
+    };
+    Ok(std::path::absolute(path)?)
+}
+
+/// Further arguments go to the program. With `sandbox`, it can use only its current folder and read those paths.
+pub fn command(program: &Path, sandbox: Option<&[PathBuf]>) -> Command {
+    // This path also works after an upgrade has replaced the file.
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("quorate").args(["worker", "--supervise", &std::process::id().to_string()]);
+    for path in sandbox.into_iter().flatten() {
+        command.arg("--sandbox").arg(path);
+    }
+    for name in credentials::VARIABLES {
+        command.env_remove(name);
+    }
+    // In its own process group, Ctrl-C reaches only the worker, which then drains.
+    command.arg("--").arg(program).process_group(0);
+    command
+}
+
+/// The processes of one step.
+pub struct Children {
+    pub progress: Arc<Progress>,
+    max_output: u64,
+    tasks: TaskTracker,
+}
+
+pub struct Child {
+    pub stdin: ChildStdin,
+    pub stdout: ChildStdout,
+    pub stderr: ChildStderr,
+    pub exit: Exit,
+}
+
+/// Dropping it stops the program and its descendants.
+pub type Exit = oneshot::Receiver<std::io::Result<ExitStatus>>;
+
+pub struct Output {
+    pub status: ExitStatus,
+    pub stdout: Vec<u8>,
+    /// The last lines of progress.
+    tail: VecDeque<String>,
+}
+
+impl Output {
+    /// Completes a sentence that starts with the program.
+    pub fn failure(&self) -> String {
+        let ending = match self.status.code() {
+            Some(code @ 129..=192) => format!("was killed by signal {}", code - 128),
+            Some(code) => format!("exited with status {code}"),
+            None => format!("ended with {}", self.status),
+        };
+        let tail = Vec::from(self.tail.clone()).join("\n");
+        if tail.is_empty() { ending } else { format!("{ending}. Its last messages:\n{tail}") }
+    }
+}
+
+impl Children {
+    pub fn new(progress: Arc<Progress>, max_output: u64) -> Self {
+        let tasks = TaskTracker::new();
+        // A closed tracker still takes tasks, and `wait` returns whenever it has none.
+        tasks.close();
+        Self { progress, max_output, tasks }
+    }
+
+    /// For the check of an option at start.
+    pub fn for_check(option: &str) -> Self {
+        Self::new(Progress::new(option.to_owned(), ""), 1 << 20)
+    }
+
+    pub fn spawn(&self, mut command: Command) -> anyhow::Result<Child> {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().context("it could not be started")?;
+        let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
+        let (mut sender, exit) = oneshot::channel();
+        self.tasks.spawn(async move {
+            tokio::select! {
+                status = child.wait() => drop(sender.send(status)),
+                () = sender.closed() => {
+                    if let Some(pid) = child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
+                        let _ = kill_process(pid, Signal::TERM);
+                    }
+                    drop(child.wait().await);
+                }
+            }
+        });
+        let ((stdin, stdout), stderr) = pipes.context("it has no pipes")?;
+        Ok(Child { stdin, stdout, stderr, exit })
+    }
+
+    /// Runs a program to its end. `progress_of` turns a line of its standard error into progress.
+    pub async fn run(
+        &self,
+        command: Command,
+        input: &[u8],
+        progress_of: fn(String) -> Option<String>,
+    ) -> anyhow::Result<Output> {
+        let Child { mut stdin, stdout, stderr, exit } = self.spawn(command)?;
+        let limit = self.max_output;
+        let too_much = |stream| format!("it printed more than {limit} bytes on {stream} (--max-output)");
+        let write = async move {
+            // A program need not read its input.
+            drop(stdin.write_all(input).await);
+            anyhow::Ok(())
+        };
+        let read_result = async {
+            let mut bytes = Vec::new();
+            stdout.take(limit + 1).read_to_end(&mut bytes).await?;
+            ensure!(bytes.len() as u64 <= limit, too_much("standard output"));
+            Ok(bytes)
+        };
+        let read_progress = async {
+            let (mut lines, mut tail) = (Lines::new(stderr), VecDeque::new());
+            while let Some(line) = lines.next().await {
+                ensure!(lines.bytes <= limit, too_much("standard error"));
+                let Some(line) = progress_of(line).filter(|line| !line.is_empty()) else { continue };
+                self.progress.report(&line);
+                if tail.len() == TAIL_LINES {
+                    tail.pop_front();
+                }
+                tail.push_back(shorten(&line, TAIL_LINE_CHARS));
+            }
+            Ok(tail)
+        };
+        let ((), stdout, tail) = tokio::try_join!(write, read_result, read_progress)?;
+        Ok(Output { status: exit.await??, stdout, tail })
+    }
+
+    /// Logs the standard error of a program in the background.
+    pub fn log(&self, name: &str, stderr: ChildStderr) {
+        let (name, progress, mut lines) = (name.to_owned(), self.progress.clone(), Lines::new(stderr));
+        tokio::spawn(async move {
+            while let Some(line) = lines.next().await {
+                progress.log(&format!("{name}: {line}"));
+            }
+        });
+    }
+
+    pub async fn wait(&self) {
+        self.tasks.wait().await;
+    }
+}
+
+struct Lines {
+    reader: BufReader<ChildStderr>,
+    bytes: u64,
+    count: u64,
+}
+
+impl Lines {
+    fn new(stderr: ChildStderr) -> Self {
+        Self { reader: BufReader::new(stderr), bytes: 0, count: 0 }
+    }
+
+    async fn next(&mut self) -> Option<String> {
+        self.count += 1;
+        // A flood of short lines must not delay the renewal of the lease.
+        if self.count.is_multiple_of(256) {
+            tokio::task::yield_now().await;
+        }
+        let mut line = Vec::new();
+        self.bytes += (&mut self.reader).take(LINE_BYTES).read_until(b'\n', &mut line).await.ok()? as u64;
+        (!line.is_empty()).then(|| String::from_utf8_lossy(&line).trim_end().to_owned())
+    }
+}

@@ -1,0 +1,191 @@
+//! Finds ready steps, starts one for each free slot, and drains at a signal.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::Notify;
+use tokio::task::{Id, JoinError, JoinSet};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+use crate::log::log;
+use crate::server::{CALL_TIMEOUT, CallError};
+use crate::step::{self, Report};
+use crate::task::ReadyStep;
+use crate::worker::Worker;
+
+/// The worker chooses at random among this many of the oldest steps, so that workers rarely claim the same one.
+const CANDIDATES: usize = 32;
+const CANDIDATES_MAX_AGE: Duration = Duration::from_secs(2);
+const LARGEST_PAGE: usize = 100;
+/// Pause before the worker reads further pages of steps that its filters exclude.
+const PAGE_PAUSE: Duration = Duration::from_millis(20);
+
+pub struct StopSignals([Signal; 2]);
+
+impl StopSignals {
+    pub fn new() -> std::io::Result<Self> {
+        Ok(Self([signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?]))
+    }
+
+    pub async fn next(&mut self) {
+        let [terminate, interrupt] = &mut self.0;
+        tokio::select! {
+            _ = terminate.recv() => (),
+            _ = interrupt.recv() => (),
+        }
+    }
+}
+
+pub async fn run(worker: Arc<Worker>, mut signals: StopSignals) -> anyhow::Result<()> {
+    log!("looking for work at {}", worker.server.urls.join(", "));
+    let changed = Notify::new();
+    let mut dispatcher = Dispatcher {
+        worker: worker.clone(),
+        tasks: JoinSet::new(),
+        running: HashMap::new(),
+        candidates: Vec::new(),
+        listed_at: Instant::now(),
+        unsupported: HashSet::new(),
+        stop: CancellationToken::new(),
+    };
+    let result = tokio::select! {
+        biased;
+        () = signals.next() => Ok(()),
+        result = dispatcher.dispatch(&changed) => result,
+        never = worker.server.watch("work://ready", &changed) => match never {},
+    };
+    dispatcher.drain(&mut signals).await;
+    result
+}
+
+struct Dispatcher {
+    worker: Arc<Worker>,
+    tasks: JoinSet<Result<Report, CallError>>,
+    running: HashMap<Id, ReadyStep>,
+    candidates: Vec<ReadyStep>,
+    listed_at: Instant,
+    /// Process, version and id of the steps that this worker cannot do.
+    unsupported: HashSet<(String, u64, String)>,
+    stop: CancellationToken,
+}
+
+impl Dispatcher {
+    async fn dispatch(&mut self, changed: &Notify) -> anyhow::Result<()> {
+        loop {
+            match self.advance(changed).await {
+                Ok(true) => (),
+                Ok(false) => return Ok(()),
+                Err(error) if error.is::<CallError>() && !self.worker.args.once => {
+                    log!("{error:#}");
+                    sleep(self.worker.args.connection.poll).await;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Fills the free slots, and waits for a change. Returns whether to continue.
+    async fn advance(&mut self, changed: &Notify) -> anyhow::Result<bool> {
+        while let Some(joined) = self.tasks.try_join_next_with_id() {
+            self.finish(joined)?;
+        }
+        while self.tasks.len() < self.worker.args.limits.concurrency.into() {
+            if self.candidates.is_empty() || self.listed_at.elapsed() > CANDIDATES_MAX_AGE {
+                self.candidates = self.list().await?;
+                self.listed_at = Instant::now();
+            }
+            let Some(ready) = self.candidates.pop() else { break };
+            let task = self.tasks.spawn(step::run(self.worker.clone(), ready.clone(), self.stop.clone()));
+            self.running.insert(task.id(), ready);
+        }
+        if self.worker.args.once && self.tasks.is_empty() {
+            log!("no step is ready");
+            return Ok(false);
+        }
+        tokio::select! {
+            Some(joined) = self.tasks.join_next_with_id() => self.finish(joined)?,
+            () = changed.notified() => (),
+        }
+        Ok(true)
+    }
+
+    fn finish(&mut self, joined: Result<(Id, Result<Report, CallError>), JoinError>) -> anyhow::Result<()> {
+        let (id, report) = joined?;
+        let ready = self.running.remove(&id).context("an unknown task has ended")?;
+        match report.with_context(|| format!("{ready}: cannot claim"))? {
+            Report::Ended => (),
+            // Other workers are taking the same candidates.
+            Report::Taken => self.candidates.truncate(self.candidates.len() / 2),
+            Report::Unsupported => {
+                self.unsupported.insert(ready.definition());
+                self.candidates.clear();
+            }
+        }
+        Ok(())
+    }
+
+    async fn list(&self) -> anyhow::Result<Vec<ReadyStep>> {
+        let mut found = Vec::new();
+        if self.worker.args.process.is_empty() {
+            found = self.list_pages(json!({})).await?;
+        }
+        for process in &self.worker.args.process {
+            found.extend(self.list_pages(json!({ "process": process })).await?);
+        }
+        found.sort_by_cached_key(|_| Uuid::new_v4());
+        Ok(found)
+    }
+
+    /// Reads pages until one has a step for this worker.
+    async fn list_pages(&self, mut arguments: Value) -> anyhow::Result<Vec<ReadyStep>> {
+        arguments["limit"] = CANDIDATES.into();
+        loop {
+            let page: Value = self.worker.server.call("get_work", &arguments, CALL_TIMEOUT).await?;
+            ensure!(
+                page["items"][0]["workItem"].is_null(),
+                "the token is a person's; give the worker an agent's token"
+            );
+            let mut found = Vec::<ReadyStep>::deserialize(&page["items"]).context("invalid result of get_work")?;
+            found.retain(|ready| self.wants(ready));
+            match page["nextCursor"].as_str() {
+                Some(cursor) if found.is_empty() => arguments["cursor"] = cursor.into(),
+                Some(_) | None => return Ok(found),
+            }
+            arguments["limit"] = LARGEST_PAGE.into();
+            sleep(PAGE_PAUSE).await;
+        }
+    }
+
+    fn wants(&self, ready: &ReadyStep) -> bool {
+        let steps = &self.worker.args.step;
+        (steps.is_empty() || steps.contains(&ready.step_id))
+            && !self.unsupported.contains(&ready.definition())
+            && !self.running.values().any(|running| running == ready)
+    }
+
+    async fn drain(mut self, signals: &mut StopSignals) {
+        if self.tasks.is_empty() {
+            return;
+        }
+        let limit = self.worker.args.limits.drain;
+        log!("stopping: running steps have {limit:?} to finish; another signal stops them now");
+        tokio::select! {
+            () = self.join_all() => (),
+            () = sleep(limit) => (),
+            () = signals.next() => (),
+        }
+        self.stop.cancel();
+        self.join_all().await;
+    }
+
+    async fn join_all(&mut self) {
+        while self.tasks.join_next().await.is_some() {}
+    }
+}

@@ -1,0 +1,89 @@
+//! The private folders of steps. Only a killed worker leaves one behind, and agentd resumes from it.
+
+use std::fs::{DirBuilder, File};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use uuid::Uuid;
+
+use crate::log::log;
+
+const ABANDONED_AFTER: Duration = Duration::from_hours(24);
+
+/// Workers of one user can share it.
+pub struct WorkDir(PathBuf);
+
+impl WorkDir {
+    /// Always uses a subfolder, so that it never removes the user's files.
+    pub fn open(parent: Option<&Path>) -> anyhow::Result<Self> {
+        let user = rustix::process::geteuid().as_raw();
+        let path = parent.map_or_else(std::env::temp_dir, Path::to_owned).join(format!("quorate-worker-{user}"));
+        let open = || {
+            create_private(&path)?;
+            let metadata = path.symlink_metadata()?;
+            let is_private = metadata.is_dir() && metadata.uid() == user && metadata.mode() & 0o002 == 0;
+            ensure!(is_private, "another user can change it");
+            for entry in path.read_dir()? {
+                // Fails if the folder is in use, or if another worker has just removed it.
+                drop(remove_if_abandoned(&entry?.path()));
+            }
+            Ok(Self(path.canonicalize()?))
+        };
+        open().with_context(|| format!("cannot use {} (choose another --work-dir)", path.display()))
+    }
+
+    /// The same name gives the same folder, unless a stalled worker still uses it.
+    pub fn step(&self, name: &str) -> io::Result<StepFolder> {
+        let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
+        StepFolder::lock(self.0.join(name)).or_else(|_| self.temporary())
+    }
+
+    pub fn temporary(&self) -> io::Result<StepFolder> {
+        StepFolder::lock(self.0.join(Uuid::new_v4().to_string()))
+    }
+}
+
+pub struct StepFolder {
+    path: PathBuf,
+    _lock: File,
+}
+
+impl StepFolder {
+    fn lock(path: PathBuf) -> io::Result<Self> {
+        create_private(&path)?;
+        let lock = File::open(&path)?;
+        lock.try_lock()?;
+        Ok(Self { path, _lock: lock })
+    }
+
+    /// Empty, unless `resume` keeps the files of a killed worker.
+    pub async fn for_try(&self, number: u32, resume: bool) -> io::Result<PathBuf> {
+        let path = self.path.join(format!("try-{number}"));
+        if !resume && path.exists() {
+            tokio::fs::remove_dir_all(&path).await?;
+        }
+        create_private(&path).map(|()| path)
+    }
+
+    pub async fn remove(self) {
+        if let Err(error) = tokio::fs::remove_dir_all(&self.path).await {
+            log!("cannot remove {}: {error}", self.path.display());
+        }
+    }
+}
+
+fn create_private(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+fn remove_if_abandoned(path: &Path) -> io::Result<()> {
+    let folder = File::open(path)?;
+    if folder.metadata()?.modified()?.elapsed().is_ok_and(|age| age > ABANDONED_AFTER) {
+        folder.try_lock()?;
+        std::fs::remove_dir_all(path)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,42 @@
+//! `quorate worker`: does the agent steps of any Agent Process server with a script, a model or agentd.
+//!
+//! `dispatch` finds ready steps, and `step` takes each from its claim to its submission or escalation while `lease`
+//! keeps the claim. `script`, `model` and `agentd` do the work: they turn a `Task` into an `Answer`, and know nothing of
+//! the protocol.
+
+mod agentd;
+mod answer;
+mod args;
+mod child;
+mod credentials;
+mod dispatch;
+mod folder;
+mod lease;
+mod log;
+mod metrics;
+mod model;
+mod sandbox;
+mod script;
+mod server;
+mod step;
+mod supervisor;
+mod task;
+mod transport;
+mod worker;
+
+pub use args::Args;
+
+/// Works until a signal arrives or, with `--once`, until no step is ready.
+///
+/// The program must offer this function as its subcommand `worker`: it starts itself to supervise child processes.
+pub async fn run(args: Args) -> anyhow::Result<()> {
+    if let Some(parent) = args.supervise {
+        std::process::exit(supervisor::run(parent, &args.command, args.sandbox.as_deref()).await);
+    }
+    let mut signals = dispatch::StopSignals::new()?;
+    let worker = tokio::select! {
+        worker = Box::pin(worker::Worker::start(args)) => worker?,
+        () = signals.next() => return Ok(()),
+    };
+    Box::pin(dispatch::run(worker.into(), signals)).await
+}

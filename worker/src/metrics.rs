@@ -1,0 +1,71 @@
+//! Prometheus metrics.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use axum::http::{StatusCode, header};
+use axum::routing::get;
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+
+use crate::log::log;
+
+const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+pub struct Metrics {
+    pub steps: Family<[(&'static str, &'static str); 1], Counter>,
+    pub step_seconds: Histogram,
+    pub running: Gauge,
+    pub slots: Gauge,
+    pub failed_tries: Counter,
+    pub failed_calls: Counter,
+    pub model_tokens: Counter,
+}
+
+impl Metrics {
+    pub fn new() -> Self {
+        let steps = Family::default();
+        // A series that starts at 1 has no rate.
+        for outcome in ["accepted", "escalated", "stopped"] {
+            drop(steps.get_or_create(&[("outcome", outcome)]));
+        }
+        Self {
+            steps,
+            step_seconds: Histogram::new(exponential_buckets(0.01, 4.0, 10)),
+            running: Gauge::default(),
+            slots: Gauge::default(),
+            failed_tries: Counter::default(),
+            failed_calls: Counter::default(),
+            model_tokens: Counter::default(),
+        }
+    }
+
+    /// Serves in the background.
+    pub async fn serve(&self, address: SocketAddr) -> anyhow::Result<()> {
+        let mut registry = Registry::with_prefix("quorate_worker");
+        registry.register("steps", "Claimed steps by outcome", self.steps.clone());
+        registry.register("step_seconds", "Time from a claim to its outcome", self.step_seconds.clone());
+        registry.register("running_steps", "Steps in progress", self.running.clone());
+        registry.register("slots", "The value of --concurrency", self.slots.clone());
+        registry.register("failed_tries", "Tries that failed or whose result was refused", self.failed_tries.clone());
+        registry.register("failed_calls", "Requests to the server without a usable answer", self.failed_calls.clone());
+        registry.register("model_tokens", "Input and output tokens of --model", self.model_tokens.clone());
+        let registry = Arc::new(registry);
+        let metrics = move || async move {
+            let mut text = String::new();
+            encode(&mut text, &registry).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+            Ok::<_, StatusCode>(([(header::CONTENT_TYPE, CONTENT_TYPE)], text))
+        };
+        let routes = axum::Router::new().route("/metrics", get(metrics)).route("/livez", get(async || "ok\n"));
+        let listener = tokio::net::TcpListener::bind(address).await;
+        let listener = listener.with_context(|| format!("cannot listen at --metrics-listen {address}"))?;
+        log!("metrics are at http://{}/metrics", listener.local_addr()?);
+        tokio::spawn(axum::serve(listener, routes).into_future());
+        Ok(())
+    }
+}

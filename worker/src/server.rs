@@ -1,0 +1,242 @@
+//! Calls and subscriptions at any node of the process server.
+
+use std::convert::Infallible;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use prometheus_client::metrics::counter::Counter;
+use rmcp::model::{CallToolResult, SubscriptionFilter};
+use rmcp::transport::streamable_http_client::StreamableHttpClientTransportConfig;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use tokio::sync::{Mutex, Notify};
+use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
+
+use crate::args::Connection;
+use crate::credentials::Credentials;
+use crate::log::{log, shorten};
+use crate::transport::{self, HttpError, Mcp};
+
+/// How long an ordinary call is repeated.
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// A subscription at a node that has vanished can stay silent, so silence also counts as an update.
+const SILENCE: Duration = Duration::from_secs(30);
+const RESPONSE_BYTES: usize = 256 << 20;
+
+#[derive(Debug)]
+pub enum CallError {
+    Refused(Refusal),
+    /// HTTP 401 or 403 until the time limit.
+    Unauthorized(String),
+    /// No usable answer until the time limit. A write may have taken effect.
+    Unavailable(String),
+}
+
+#[derive(Debug, Deserialize)]
+pub struct Refusal {
+    pub code: String,
+    pub message: String,
+    #[serde(default)]
+    pub issues: Vec<String>,
+}
+
+impl fmt::Display for CallError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(refusal) => write!(f, "{} ({})", refusal.message, refusal.code),
+            Self::Unauthorized(reason) | Self::Unavailable(reason) => f.write_str(reason),
+        }
+    }
+}
+
+impl std::error::Error for CallError {}
+
+pub struct Server {
+    pub urls: Vec<String>,
+    /// Counts up at each failure. Calls go to this position in `urls`, which wraps around.
+    node: AtomicUsize,
+    session: Mutex<Option<Arc<Session>>>,
+    credentials: Credentials,
+    http: reqwest::Client,
+    poll: Duration,
+    failures: Counter,
+}
+
+/// rmcp binds a client to one URL and one token.
+struct Session {
+    node: usize,
+    token: String,
+    mcp: Mcp,
+}
+
+impl Server {
+    pub async fn new(args: &Connection, http: reqwest::Client, failures: Counter) -> anyhow::Result<Self> {
+        let (credentials, urls) = Credentials::find(args, &http)?;
+        credentials.token().await?;
+        let random_node = usize::from(Uuid::new_v4().as_bytes()[0]).into();
+        Ok(Self { urls, node: random_node, session: Mutex::default(), credentials, http, poll: args.poll, failures })
+    }
+
+    /// All repetitions carry the same request id, so the write takes effect at most once.
+    pub async fn write<T: DeserializeOwned>(
+        &self,
+        tool: &str,
+        mut arguments: Value,
+        limit: Duration,
+    ) -> Result<T, CallError> {
+        arguments["requestId"] = Uuid::new_v4().to_string().into();
+        self.call(tool, &arguments, limit).await
+    }
+
+    pub async fn call<T: DeserializeOwned>(
+        &self,
+        tool: &str,
+        arguments: &Value,
+        limit: Duration,
+    ) -> Result<T, CallError> {
+        let data = Box::pin(self.call_with_retries(tool, arguments, limit)).await?;
+        serde_json::from_str(data.get())
+            .map_err(|error| CallError::Unavailable(format!("invalid result of {tool}: {error}")))
+    }
+
+    async fn call_with_retries(
+        &self,
+        tool: &str,
+        arguments: &Value,
+        limit: Duration,
+    ) -> Result<Box<RawValue>, CallError> {
+        let deadline = Instant::now() + limit;
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let node = self.node.load(Ordering::Relaxed);
+            // A node that hangs must leave time for the others.
+            let try_limit = (limit / 3).min(deadline - Instant::now());
+            let error = match timeout(try_limit, self.call_node(node, tool, arguments)).await {
+                Ok(Ok(Ok(data))) => return Ok(data),
+                Ok(Ok(Err(refusal))) if refusal.code == "retry" => anyhow!(refusal.message),
+                Ok(Ok(Err(refusal))) => return Err(CallError::Refused(refusal)),
+                Ok(Err(error)) => error,
+                Err(_) => anyhow!("no answer within {try_limit:.1?}"),
+            };
+            self.failures.inc();
+            // Fails if a concurrent call has moved on already.
+            let _ = self.node.compare_exchange(node, node + 1, Ordering::Relaxed, Ordering::Relaxed);
+            let reason = format!("{tool} at {}: {}", self.url(node), shorten(&transport::explain(&error), 500));
+            let wait = retry_after(&error).map_or(pause, |asked| asked.min(limit / 3).max(pause));
+            if Instant::now() + wait >= deadline {
+                return Err(if is_unauthorized(&error) {
+                    CallError::Unauthorized(reason)
+                } else {
+                    CallError::Unavailable(reason)
+                });
+            }
+            if pause == FIRST_PAUSE {
+                log!("{reason}; trying again");
+            }
+            sleep(wait).await;
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    async fn call_node(
+        &self,
+        node: usize,
+        tool: &str,
+        arguments: &Value,
+    ) -> anyhow::Result<Result<Box<RawValue>, Refusal>> {
+        let token = self.credentials.token().await?;
+        let result =
+            async { transport::call_tool(&self.session(node, &token).await?.mcp, tool, arguments).await }.await;
+        if result.as_ref().is_err_and(is_unauthorized) {
+            self.credentials.discard(&token).await;
+        }
+        open_envelope(&result?).context("the result is not one of the Agent Process protocol")
+    }
+
+    /// Connects without holding the lock, so that a node that hangs does not delay calls to the next one.
+    async fn session(&self, node: usize, token: &str) -> anyhow::Result<Arc<Session>> {
+        let current = self.session.lock().await.clone();
+        if let Some(session) = current.filter(|session| session.node == node && session.token == token) {
+            return Ok(session);
+        }
+        let config = StreamableHttpClientTransportConfig::with_uri(self.url(node))
+            .auth_header(token)
+            // Renewals must not queue behind uploads. `--concurrency` bounds the requests.
+            .max_concurrent_requests(usize::from(u16::MAX))
+            .max_json_response_size(RESPONSE_BYTES)
+            .max_sse_event_size(RESPONSE_BYTES);
+        let session =
+            Arc::new(Session { node, token: token.to_owned(), mcp: transport::connect(&self.http, config).await? });
+        *self.session.lock().await = Some(session.clone());
+        Ok(session)
+    }
+
+    fn url(&self, node: usize) -> &str {
+        &self.urls[node % self.urls.len()]
+    }
+
+    /// Notifies whenever the resource may have changed: by subscription, or else at each polling interval.
+    pub async fn watch(&self, uri: &str, changed: &Notify) -> Infallible {
+        loop {
+            let next_poll = sleep(self.poll);
+            // The read that follows the notification reports errors, and moves on to another node.
+            drop(Box::pin(self.subscribe(uri, changed)).await);
+            changed.notify_one();
+            next_poll.await;
+        }
+    }
+
+    async fn subscribe(&self, uri: &str, changed: &Notify) -> anyhow::Result<()> {
+        let (node, token) = (self.node.load(Ordering::Relaxed), self.credentials.token().await?);
+        let session = timeout(CALL_TIMEOUT, self.session(node, &token)).await??;
+        let mut filter = SubscriptionFilter::new();
+        filter.resource_subscriptions = Some(vec![uri.to_owned()]);
+        let mut subscription = timeout(CALL_TIMEOUT, session.mcp.listen(filter)).await??;
+        if subscription.acknowledged().resource_subscriptions.as_ref().is_none_or(Vec::is_empty) {
+            return Ok(());
+        }
+        while self.node.load(Ordering::Relaxed) == node {
+            changed.notify_one();
+            if let Ok(Ok(None) | Err(_)) = timeout(SILENCE, subscription.next()).await {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Prefers the text, since rmcp rounds long numbers in the structured content.
+fn open_envelope(result: &CallToolResult) -> Option<Result<Box<RawValue>, Refusal>> {
+    #[derive(Deserialize)]
+    struct Envelope {
+        data: Option<Box<RawValue>>,
+        error: Option<Refusal>,
+    }
+    let open = |text: &str| {
+        let envelope: Envelope = serde_json::from_str(text).ok()?;
+        envelope.error.map(Err).or(envelope.data.map(Ok))
+    };
+    let from_text = result.content.iter().find_map(|block| open(&block.as_text()?.text));
+    from_text.or_else(|| open(&result.structured_content.as_ref()?.to_string()))
+}
+
+fn is_unauthorized(error: &anyhow::Error) -> bool {
+    match transport::http_error(error) {
+        Some(HttpError::AuthRequired(_) | HttpError::InsufficientScope(_)) => true,
+        Some(HttpError::UnexpectedServerResponse(text)) => text.starts_with("HTTP 401") || text.starts_with("HTTP 403"),
+        Some(_) | None => false,
+    }
+}
+
+fn retry_after(error: &anyhow::Error) -> Option<Duration> {
+    let HttpError::HttpStatus(status) = transport::http_error(error)? else { return None };
+    status.retry_after.as_ref()?.parse().ok().map(Duration::from_secs)
+}

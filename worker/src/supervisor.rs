@@ -1,0 +1,102 @@
+//! The process between the worker and a program. It ends all descendants of the program when the program exits, when the
+//! worker sends SIGTERM, and when the worker dies.
+//!
+//! A process group is not enough: `timeout`, `setsid` and coding agents start groups of their own, and a killed worker
+//! sends no signal. As a subreaper, the supervisor becomes the parent of every orphan below it.
+
+use std::ffi::OsString;
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, ensure};
+use rustix::process::{self, Pid, Signal, WaitOptions};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{sleep, timeout};
+
+use crate::sandbox;
+
+/// Time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(3);
+/// A process that hangs in the kernel, or belongs to another user, survives SIGKILL.
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+// Exit statuses, as shells report them.
+const CANNOT_START: i32 = 127;
+const SIGNALED: i32 = 128;
+
+/// Returns the exit status of the program.
+pub async fn run(worker: i32, command: &[OsString], readable: Option<&[PathBuf]>) -> i32 {
+    let status = supervise(worker, command, readable).await;
+    drop(timeout(KILL_TIMEOUT, kill_descendants()).await);
+    status.unwrap_or_else(|error| {
+        drop(writeln!(std::io::stderr(), "{error:#}"));
+        CANNOT_START
+    })
+}
+
+async fn supervise(worker: i32, command: &[OsString], readable: Option<&[PathBuf]>) -> anyhow::Result<i32> {
+    let mut stop = signal(SignalKind::terminate())?;
+    let mut worker_died = signal(SignalKind::hangup())?;
+    let mut child_ended = signal(SignalKind::child())?;
+    process::set_child_subreaper(Some(process::getpid()))?;
+    process::set_parent_process_death_signal(Some(Signal::HUP))?;
+    ensure!(Pid::as_raw(process::getppid()) == worker, "the worker has ended");
+    // The sandbox confines only the thread that enters it. This thread still needs /proc.
+    let program = std::thread::scope(|scope| scope.spawn(|| spawn(command, readable)).join());
+    let program = program.map_err(|_| anyhow!("cannot start the program"))??;
+    let exit = async {
+        loop {
+            while let Some((pid, status)) = process::wait(WaitOptions::NOHANG)? {
+                if pid == program {
+                    return Ok(status.exit_status().unwrap_or(SIGNALED + status.terminating_signal().unwrap_or(0)));
+                }
+            }
+            child_ended.recv().await;
+        }
+    };
+    let grace_ended = async {
+        stop.recv().await;
+        let _ = process::kill_process_group(program, Signal::TERM);
+        sleep(GRACE).await;
+    };
+    tokio::select! {
+        status = exit => return status,
+        () = grace_ended => (),
+        _ = worker_died.recv() => (),
+    }
+    let _ = process::kill_process_group(program, Signal::KILL);
+    Ok(SIGNALED + Signal::KILL.as_raw())
+}
+
+fn spawn(command: &[OsString], readable: Option<&[PathBuf]>) -> anyhow::Result<Pid> {
+    let (program, arguments) = command.split_first().context("there is no program to start")?;
+    readable.map(sandbox::enter).transpose()?;
+    let child = std::process::Command::new(program).args(arguments).process_group(0).spawn();
+    let child =
+        child.with_context(|| format!("cannot start {} (a script needs a valid #! line)", program.display()))?;
+    Ok(Pid::from_child(&child))
+}
+
+/// Kills only direct children: their ids cannot be reused before they are reaped here. Their children come next.
+async fn kill_descendants() {
+    // `wait` fails when no child is left.
+    while let Ok(reaped) = process::wait(WaitOptions::NOHANG) {
+        if reaped.is_none() {
+            for child in children() {
+                let _ = process::kill_process(child, Signal::KILL);
+            }
+            sleep(Duration::from_millis(2)).await;
+        }
+    }
+}
+
+fn children() -> impl Iterator<Item = Pid> {
+    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| {
+        let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
+        let stat = std::fs::read(entry.path().join("stat")).ok()?;
+        // The state and the parent follow the name, which may contain anything.
+        let parent: u32 = String::from_utf8_lossy(&stat).rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()?;
+        (parent == std::process::id()).then_some(pid)
+    })
+}

@@ -1,0 +1,142 @@
+//! A step as the server hands it out, and as a script, model or workflow gets it.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use crate::log::{log, shorten};
+
+const PROGRESS_CHARS: usize = 500;
+const LOGGED_LINES: usize = 1000;
+
+/// An item of `get_work`.
+#[derive(Clone, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReadyStep {
+    pub run_id: String,
+    pub step_id: String,
+    pub process: String,
+    pub version: u64,
+}
+
+impl ReadyStep {
+    /// Identifies the step across runs.
+    pub fn definition(&self) -> (String, u64, String) {
+        (self.process.clone(), self.version, self.step_id.clone())
+    }
+}
+
+impl fmt::Display for ReadyStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}", self.process, self.run_id, self.step_id)
+    }
+}
+
+/// The result of `claim`.
+#[derive(Deserialize, Serialize)]
+pub struct Claim {
+    #[serde(skip_serializing)]
+    pub token: String,
+    pub mode: String,
+    pub step: Value,
+    #[serde(default)]
+    pub handoff: Value,
+    pub body: String,
+    /// Raw, so that numbers keep all digits.
+    pub data: Box<RawValue>,
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub extensions: Value,
+}
+
+/// The input of one try.
+#[derive(Serialize)]
+pub struct Task {
+    #[serde(flatten)]
+    pub ready: ReadyStep,
+    #[serde(flatten)]
+    pub claim: Claim,
+    /// For outside effects. The same for all tries, claims and workers, until the step completes.
+    pub key: String,
+    /// Starts at 1 for each claim.
+    #[serde(rename = "try")]
+    pub try_number: u32,
+    /// Why the previous try failed.
+    pub issues: Vec<String>,
+    /// The private folder of this try.
+    #[serde(skip)]
+    pub folder: PathBuf,
+}
+
+impl Task {
+    pub fn new(ready: ReadyStep, claim: Claim) -> Self {
+        let key = format!("{}-{}-{}", ready.run_id, ready.step_id, completions(&claim.data, &ready.step_id) + 1);
+        Self { ready, claim, key, try_number: 1, issues: Vec::new(), folder: PathBuf::new() }
+    }
+
+    /// An unknown mode gets no live tools either.
+    pub fn is_test(&self) -> bool {
+        self.claim.mode != "live"
+    }
+
+    /// When a person last returned the step.
+    pub fn returned_at(&self) -> Option<&str> {
+        self.claim.handoff["returned"]["at"].as_str()
+    }
+}
+
+/// How often the step has completed before. A server can keep the latest completion outside `history` during rework.
+fn completions(data: &RawValue, step: &str) -> usize {
+    #[derive(Deserialize)]
+    struct Data {
+        steps: std::collections::HashMap<String, Record>,
+    }
+    #[derive(Deserialize)]
+    struct Record {
+        #[serde(default)]
+        history: Vec<serde::de::IgnoredAny>,
+        at: Option<String>,
+    }
+    let record = serde_json::from_str::<Data>(data.get()).ok().and_then(|mut data| data.steps.remove(step));
+    record.map_or(0, |record| record.history.len() + usize::from(record.at.is_some()))
+}
+
+/// Logs progress, and keeps the latest line for the next renewal.
+pub struct Progress {
+    label: String,
+    latest: Mutex<String>,
+    lines: AtomicUsize,
+}
+
+impl Progress {
+    pub fn new(label: String, earlier: &str) -> Arc<Self> {
+        Arc::new(Self { label, latest: shorten(earlier, PROGRESS_CHARS).into(), lines: AtomicUsize::new(0) })
+    }
+
+    pub fn report(&self, line: &str) {
+        self.log(line);
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = shorten(line, PROGRESS_CHARS);
+    }
+
+    pub fn log(&self, line: &str) {
+        match self.lines.fetch_add(1, Ordering::Relaxed) {
+            ..LOGGED_LINES => log!("{}: | {line}", self.label),
+            LOGGED_LINES => log!("{}: further progress is not logged", self.label),
+            _ => (),
+        }
+    }
+
+    pub fn latest(&self) -> String {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The end of an escalation note.
+    pub fn for_note(&self) -> String {
+        let latest = self.latest();
+        if latest.is_empty() { latest } else { format!(" Last progress: {latest}") }
+    }
+}

@@ -1,0 +1,71 @@
+//! HTTP and MCP clients, for the process server and for tool servers.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use reqwest::{Certificate, Client};
+use rmcp::RoleClient;
+use rmcp::model::{CallToolRequestParams, CallToolResult, ProtocolVersion};
+use rmcp::service::{ClientInitializeError, ClientLifecycleMode, ClientServiceExt, RunningService};
+use rmcp::transport::StreamableHttpClientTransport;
+use rmcp::transport::streamable_http_client::{StreamableHttpClientTransportConfig, StreamableHttpError};
+use serde_json::Value;
+
+pub type Mcp = RunningService<RoleClient, ()>;
+pub type HttpError = StreamableHttpError<reqwest::Error>;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Has no overall time limit, since subscriptions stay open. Callers set their own.
+pub fn http(ca_file: Option<&Path>) -> anyhow::Result<Client> {
+    // Fails if a provider is installed already.
+    drop(rustls::crypto::ring::default_provider().install_default());
+    let read = |file: &Path| certificates(file).with_context(|| format!("cannot use --ca-file {}", file.display()));
+    let trusted = ca_file.map(read).transpose()?.unwrap_or_default();
+    let builder = || {
+        Client::builder()
+            .user_agent(concat!("quorate-worker/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECT_TIMEOUT)
+            .redirect(reqwest::redirect::Policy::none())
+    };
+    // A small container has no CAs of its own.
+    Ok(builder().tls_certs_merge(trusted.clone()).build().or_else(|_| builder().tls_certs_only(trusted).build())?)
+}
+
+fn certificates(file: &Path) -> anyhow::Result<Vec<Certificate>> {
+    let certificates = Certificate::from_pem_bundle(&std::fs::read(file)?)?;
+    ensure!(!certificates.is_empty(), "no certificate found; use a file in PEM format");
+    Ok(certificates)
+}
+
+/// Uses the newest revision of MCP that the server has.
+pub async fn connect(http: &Client, config: StreamableHttpClientTransportConfig) -> anyhow::Result<Mcp> {
+    let transport = StreamableHttpClientTransport::with_client(http.clone(), config);
+    let lifecycle =
+        ClientLifecycleMode::Auto { preferred_versions: vec![ProtocolVersion::LATEST], legacy_version: None };
+    Box::pin(().serve_with_lifecycle(transport, lifecycle)).await.map_err(|error| {
+        // rmcp does not report this error as the source.
+        if let ClientInitializeError::TransportError { error, .. } = error { error.into() } else { error.into() }
+    })
+}
+
+pub async fn call_tool(mcp: &Mcp, name: &str, arguments: &Value) -> anyhow::Result<CallToolResult> {
+    let mut call = CallToolRequestParams::new(name.to_owned());
+    call.arguments = arguments.as_object().cloned();
+    Ok(Box::pin(mcp.call_tool(call)).await?)
+}
+
+pub fn http_error(error: &anyhow::Error) -> Option<&HttpError> {
+    error.chain().find_map(|cause| cause.downcast_ref())
+}
+
+/// The innermost cause of a failed HTTP request, since the outer ones only name Rust types.
+pub fn explain(error: &anyhow::Error) -> String {
+    match http_error(error) {
+        Some(HttpError::Client(cause)) => anyhow::Chain::new(cause).last().map(ToString::to_string).unwrap_or_default(),
+        Some(HttpError::AuthRequired(cause)) => format!("the token is refused ({})", cause.www_authenticate_header),
+        Some(cause) => cause.to_string(),
+        None => format!("{error:#}"),
+    }
+}

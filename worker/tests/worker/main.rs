@@ -1,0 +1,12 @@
+//! Runs `quorate worker` against real servers. Both are the `quorate` of this build, or the one in `QUORATE_BINARY`.
+//! `scripts/worker-proof` runs the ignored tests.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod agentd;
+mod connection;
+mod fixture;
+mod issuer;
+mod lifecycle;
+mod load;
+mod model;
+mod script;
