@@ -74,12 +74,16 @@ networkPolicy:
   adminFrom: [{ namespaceSelector: {} }]
 
 monitoring:
-  # -- Creates a ServiceMonitor for the Prometheus Operator.
+  # -- Creates a ServiceMonitor for the Prometheus Operator, and a PodMonitor if there are workers.
   serviceMonitor: false
   # -- Creates a PrometheusRule with the alerts.
   alerts: false
   # -- Labels by which your Prometheus selects both, such as `{release: prometheus}`.
   labels: {}
+
+# -- [Workers](../../../docs/worker.md#kubernetes) by name, each a Deployment, such as
+# `{screening: {image: my-image, tokenSecret: my-token, args: [--, /app/screen]}}`.
+workers: {}
 
 serviceAccount:
   # -- Such as a role of your cloud provider.

@@ -40,3 +40,27 @@ extraObjects:
     kind: ConfigMap
     metadata: { name: "{{ .Release.Name }}-extra" }
     data: { key: value }
+workers:
+  screening:
+    replicaCount: 2
+    image: registry.example.com/screening:1.0
+    args: [--process, supplier-onboarding, --, /etc/worker/step]
+    tokenSecret: screening-token
+    drainSeconds: 300
+    files:
+      step: |
+        #!/bin/sh
+        echo '{"escalate": "Screen this supplier by hand."}'
+    resources: { limits: { memory: 1Gi } }
+    serviceAccountName: screening
+    podLabels: { team: procurement }
+    podAnnotations: { example.com/scrape: "true" }
+    nodeSelector: { kubernetes.io/os: linux }
+    tolerations: [{ key: dedicated, operator: Exists }]
+    extraVolumes: [{ name: lists, configMap: { name: lists } }]
+    extraVolumeMounts: [{ name: lists, mountPath: /lists }]
+  replies:
+    args: [--model=small, "--base-url=http://models:8000/v1", "--token-url=https://id.example.com/token", --client-id=replies]
+    env:
+      - name: QUORATE_CLIENT_SECRET
+        valueFrom: { secretKeyRef: { name: replies, key: secret } }
