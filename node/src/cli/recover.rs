@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 use clap::Args;
 use quorate_adapters::data_folder::DataFolder;
 use quorate_adapters::peers::GrpcNetwork;
 use quorate_cluster::cluster::bootstrap::{BootstrapStage, Identity};
-use quorate_cluster::cluster::recovery::{StoppedNode, StoredGroup, create_new_cluster, stored_groups};
+use quorate_cluster::cluster::recovery::{
+    StoppedNode, StoredGroup, check_is_needed, create_new_cluster, open_folders, stored_groups,
+};
 use quorate_cluster::peers::Connector;
 use quorate_env::engine::Engine;
 use quorate_proto::GroupId;
@@ -42,25 +44,13 @@ impl Recover {
         let config = self.file.read()?;
         let cluster =
             config.cluster.as_ref().context("the settings have no cluster; a single node needs no recovery")?;
-        let mut folders = vec![StoppedNode::open(&DataFolder(config.data_dir.clone())).await?];
-        for path in &self.from {
-            let other = StoppedNode::open(&DataFolder(path.clone())).await?;
-            let known = folders.iter().any(|folder| folder.identity.node == other.identity.node);
-            let same_cluster = folders.iter().all(|folder| folder.identity.cluster == other.identity.cluster);
-            ensure!(same_cluster && !known, "--from {}: must be of another node of the same cluster", path.display());
-            folders.push(other);
-        }
+        let data: Vec<_> = std::iter::once(&config.data_dir).chain(&self.from).cloned().map(DataFolder).collect();
+        let folders = open_folders(&data.iter().map(|folder| folder as _).collect::<Vec<_>>()).await?;
         let Some(own) = folders.first() else { bail!("no data folder") };
         let groups = stored_groups(&folders)?;
         let reachable = reachable_nodes(own.engine.as_ref(), cluster, &own.identity).await?;
         print_groups(own, &groups, &reachable);
-        let folder_nodes = folders.iter().map(|folder| folder.identity.node);
-        let present: BTreeSet<_> = folder_nodes.chain(reachable.keys().copied()).collect();
-        let has_majority = |group: &StoredGroup| group.voters.intersection(&present).count() > group.voters.len() / 2;
-        if groups.values().all(has_majority) {
-            let voters: BTreeSet<_> = groups.values().flat_map(|group| &group.voters).collect();
-            bail!("refused: a majority of the nodes {voters:?} is still available; start them instead");
-        }
+        check_is_needed(&folders, &groups, reachable.keys().copied())?;
         if !self.accept_data_loss {
             println!(
                 "\nNothing was changed. Add the data folders of all other remaining nodes with --from. Then make a copy of the data folder \

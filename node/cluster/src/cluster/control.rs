@@ -267,11 +267,10 @@ impl Control {
 
     async fn execute(&self, topology: &Topology, action: Action) {
         match action {
-            Action::OpenShards => {
-                if let Err(e) = self.groups.open_added_shards().await {
-                    tracing::error!(reason = %e, "cannot open a new shard");
-                }
-            }
+            Action::OpenShards => match self.groups.open_added_shards().await {
+                Ok(()) => tracing::info!("opened the added shards"),
+                Err(e) => tracing::error!(reason = %e, "cannot open a new shard"),
+            },
             Action::TransferLeaderToAny(group) => self.groups.transfer_leader_to_any(group).await,
             Action::TransferLeader(group, to) => self.groups.transfer_leader(group, to).await,
             Action::ChangeMembers(group, change) => self.groups.change_members(group, change).await,

@@ -30,7 +30,7 @@ pub struct StoredGroup<'a> {
 }
 
 impl StoppedNode {
-    pub async fn open(data: &dyn Volume) -> anyhow::Result<Self> {
+    async fn open(data: &dyn Volume) -> anyhow::Result<Self> {
         ensure!(data.has(Store::Current), "{data} is not the data folder of a node");
         let engine = data.open(Store::Current).await.map_err(|error| match error {
             EngineError::InUse(_) => anyhow!(error).context("stop the node first"),
@@ -47,6 +47,34 @@ impl StoppedNode {
 }
 
 /// The first folder is that of the node that continues.
+pub async fn open_folders(volumes: &[&dyn Volume]) -> anyhow::Result<Vec<StoppedNode>> {
+    let mut folders: Vec<StoppedNode> = Vec::new();
+    for volume in volumes {
+        let other = StoppedNode::open(*volume).await?;
+        let known = folders.iter().any(|folder| folder.identity.node == other.identity.node);
+        let same_cluster = folders.iter().all(|folder| folder.identity.cluster == other.identity.cluster);
+        ensure!(same_cluster && !known, "--from {volume}: must be of another node of the same cluster");
+        folders.push(other);
+    }
+    Ok(folders)
+}
+
+/// Refuses if each group has a majority in these folders and on the `reachable` nodes.
+pub fn check_is_needed(
+    folders: &[StoppedNode],
+    groups: &BTreeMap<GroupId, StoredGroup>,
+    reachable: impl IntoIterator<Item = u64>,
+) -> anyhow::Result<()> {
+    let present: BTreeSet<_> = folders.iter().map(|folder| folder.identity.node).chain(reachable).collect();
+    let has_majority = |group: &StoredGroup| group.voters.intersection(&present).count() > group.voters.len() / 2;
+    let voters: BTreeSet<_> = groups.values().flat_map(|group| &group.voters).collect();
+    ensure!(
+        !groups.values().all(has_majority),
+        "refused: a majority of the nodes {voters:?} is still available; start them instead"
+    );
+    Ok(())
+}
+
 pub fn stored_groups(folders: &[StoppedNode]) -> anyhow::Result<BTreeMap<GroupId, StoredGroup<'_>>> {
     let mut groups = BTreeMap::new();
     for group in folders.iter().flat_map(|folder| folder.replicas.keys().copied()) {

@@ -1,0 +1,176 @@
+//! Runs seeds, each in a fresh process: no counter, cache or thread-local of a library carries over to the next one.
+
+use std::collections::BTreeMap;
+use std::process::{Command, ExitCode};
+use std::time::Instant;
+
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use crate::options::{Options, USAGE};
+use crate::plan::plan;
+use crate::report::Report;
+use crate::shared::Shared;
+use crate::{coverage, scenario};
+
+/// Lines of the timeline that a failure prints.
+const TIMELINE_LINES: usize = 60;
+
+#[derive(Default)]
+struct Totals {
+    /// The hash of each seed's timeline.
+    seeds: BTreeMap<u64, [u8; 32]>,
+    failures: BTreeMap<u64, (String, String)>,
+    coverage: BTreeMap<(String, String), u64>,
+    virtual_s: u64,
+}
+
+pub fn main() -> ExitCode {
+    let result = Options::parse(std::env::args().skip(1)).and_then(|options| {
+        if options.is_child {
+            scenario::simulate(&options)
+        }
+        run(&options)
+    });
+    result.map_or_else(
+        |why| {
+            eprintln!("simulate: {why}\n\n{USAGE}");
+            ExitCode::from(2)
+        },
+        |is_clean| ExitCode::from(u8::from(!is_clean)),
+    )
+}
+
+fn run(options: &Options) -> Result<bool, String> {
+    let start = Instant::now();
+    let mut totals = run_seeds(options);
+    if options.twice {
+        for (seed, hash) in &totals.seeds {
+            if Sha256::digest(simulate(options, *seed, &options.without).timeline)[..] != *hash {
+                totals.failures.insert(*seed, ("determinism".to_owned(), "the seed gave two timelines".to_owned()));
+            }
+        }
+    }
+    let mut shown = totals.seeds.keys().last().map(|seed| (*seed, options.without.clone()));
+    if options.keep_going {
+        for (seed, (invariant, why)) in &totals.failures {
+            println!("seed {seed} violates {invariant}: {why}");
+        }
+    } else if let Some((seed, violation)) = totals.failures.first_key_value() {
+        shown = Some((*seed, explain(options, *seed, violation)));
+    }
+    if let Some((file, (seed, without))) = options.trace.as_ref().zip(shown) {
+        std::fs::write(file, simulate(options, seed, &without).timeline).map_err(|error| format!("{file}: {error}"))?;
+        println!("The timeline of seed {seed} is in {file}");
+    }
+    let unreached = report_coverage(&totals, options.coverage);
+    let sum =
+        |wanted| totals.coverage.iter().filter(|((topic, _), _)| topic == wanted).map(|(_, count)| count).sum::<u64>();
+    let failure =
+        totals.failures.first_key_value().map(|(seed, (invariant, _))| json!({ "seed": seed, "invariant": invariant }));
+    let figures = json!({
+        "seeds": totals.seeds.len(), "calls": sum("tool"), "faults": sum("fault"), "violations": totals.failures.len(),
+        "unknown": totals.coverage.get(&("event".to_owned(), "UnknownOutcome".to_owned())).unwrap_or(&0),
+        "unreached": unreached, "virtual_s": totals.virtual_s, "seconds": start.elapsed().as_secs(), "failure": failure,
+    });
+    println!("{figures}");
+    Ok(totals.failures.is_empty() && (unreached == 0 || !options.coverage))
+}
+
+fn run_seeds(options: &Options) -> Totals {
+    let (start, totals) = (Instant::now(), Shared::<Totals>::default());
+    let seeds = Shared::new(options.first..options.first.saturating_add(options.seeds));
+    let goes_on =
+        || start.elapsed() < options.limit && (options.keep_going || totals.with(|totals| totals.failures.is_empty()));
+    std::thread::scope(|scope| {
+        for _ in 0..options.jobs {
+            scope.spawn(|| {
+                while goes_on()
+                    && let Some(seed) = seeds.with(Iterator::next)
+                {
+                    let report = simulate(options, seed, &options.without);
+                    totals.with(|totals| totals.add(seed, report));
+                }
+            });
+        }
+    });
+    totals.with(std::mem::take)
+}
+
+impl Totals {
+    fn add(&mut self, seed: u64, report: Report) {
+        self.seeds.insert(seed, Sha256::digest(report.timeline).into());
+        self.failures.extend(report.violation.map(|violation| (seed, violation)));
+        self.virtual_s += report.virtual_s;
+        for (topic, names) in report.coverage {
+            for (name, count) in names {
+                *self.coverage.entry((topic.clone(), name)).or_default() += count;
+            }
+        }
+        if self.seeds.len().is_multiple_of(100) {
+            eprintln!("{} seeds, {} failed", self.seeds.len(), self.failures.len());
+        }
+    }
+}
+
+fn simulate(options: &Options, seed: u64, without: &[u64]) -> Report {
+    let mut child = Command::new(std::env::current_exe().expect("the path of this program"));
+    child
+        .args(["--child", "--first", &seed.to_string(), "--without", &list(without)])
+        .args(options.late_flush.then_some("--late-flush"));
+    let output = child.output().expect("this program can start itself");
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| {
+        let why = format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr));
+        Report { violation: Some(("no_panic".to_owned(), why)), ..Report::default() }
+    })
+}
+
+fn list(numbers: &[u64]) -> String {
+    numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// Leaves out each fault without which the seed still violates the invariant, and prints what is left. Returns the others.
+fn explain(options: &Options, seed: u64, (invariant, why): &(String, String)) -> Vec<u64> {
+    println!("seed {seed} violates {invariant}: {why}");
+    let ((setup, faults), mut without) = (plan(seed), options.without.clone());
+    for number in
+        (1..=faults.len() as u64).rev().filter(|number| !options.no_shrink && !options.without.contains(number))
+    {
+        without.push(number);
+        if simulate(options, seed, &without).violation.is_none_or(|(violated, _)| violated != *invariant) {
+            without.pop();
+        }
+    }
+    without.sort_unstable();
+    println!("\n{setup:?}\n\nThese of its {} faults are enough:", faults.len());
+    for (number, fault) in (1..).zip(&faults).filter(|(number, _)| !without.contains(number)) {
+        println!("{number:3}. at {:?}: {:?} for {:?}", fault.at, fault.kind, fault.lasts);
+    }
+    let report = simulate(options, seed, &without);
+    let why = report.violation.map(|(_, why)| why).unwrap_or_default();
+    let ids: Vec<_> =
+        why.split([' ', ':', ',']).filter(|word| word.starts_with("r_") || word.starts_with("request-")).collect();
+    let is_shown = |line: &&str| !line.contains(" calls ") || line.split([' ', ':']).any(|word| ids.contains(&word));
+    let lines: Vec<_> = report.timeline.lines().filter(is_shown).collect();
+    println!(
+        "\nThe end of the timeline, without unrelated calls:\n{}",
+        lines[lines.len().saturating_sub(TIMELINE_LINES)..].join("\n")
+    );
+    println!("\n{invariant}: {why}\nReplay it: make sim SEED={seed} WITHOUT={}", list(&without));
+    without
+}
+
+/// Returns how many names were never reached.
+fn report_coverage(totals: &Totals, prints: bool) -> usize {
+    let mut unreached = 0;
+    for (topic, names) in coverage::expected() {
+        for name in names {
+            let count = totals.coverage.get(&(topic.to_owned(), name.clone()));
+            unreached += usize::from(count.is_none());
+            if prints {
+                println!("{topic:16} {name:30} {:>9}", count.map_or_else(|| "NEVER".to_owned(), u64::to_string));
+            }
+        }
+    }
+    unreached
+}

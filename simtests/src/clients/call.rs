@@ -1,0 +1,126 @@
+//! Calls of tools. A client repeats a call at other nodes, sends it twice at once, or gives up.
+
+use std::time::Duration;
+
+use futures_util::future::join;
+use quorate_proto::{Code, RunId};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::caller;
+use crate::coverage::count_variant;
+use crate::dice::dice;
+use crate::machine::RunningNode;
+use crate::report;
+use crate::shared::Shared;
+use crate::world::{elapsed, sleep_ms, world};
+
+#[derive(Debug, PartialEq)]
+pub struct Call {
+    pub caller: String,
+    pub tool: &'static str,
+    pub arguments: Value,
+}
+
+#[derive(Clone, Copy)]
+pub struct Attempt {
+    pub call: &'static Call,
+    pub sent: Duration,
+    /// `None`: the outcome is unknown. The call may take effect at any later time.
+    pub answer: Option<&'static Answer>,
+}
+
+pub struct Answer {
+    pub received: Duration,
+    pub time_of_day: agentprocess::time::Timestamp,
+    /// `data` or `error`.
+    pub result: Result<Value, Value>,
+}
+
+impl Attempt {
+    pub fn data(&self) -> Option<&'static Value> {
+        self.answer?.result.as_ref().ok()
+    }
+}
+
+pub fn run_id(value: &Value) -> Option<RunId> {
+    value.as_str()?.parse().ok()
+}
+
+impl Call {
+    pub fn read(caller: &str, tool: &'static str, arguments: Value) -> &'static Self {
+        Box::leak(Box::new(Self { caller: caller.to_owned(), tool, arguments }))
+    }
+
+    /// Adds a new request id, unless the arguments have one.
+    pub fn write(caller: &str, tool: &'static str, mut arguments: Value) -> &'static Self {
+        static LAST: Shared<u64> = Shared::new(0);
+        LAST.set(LAST.get() + 1);
+        if arguments["requestId"].is_null() {
+            arguments["requestId"] = json!(format!("request-{}", LAST.get()));
+        }
+        Self::read(caller, tool, arguments)
+    }
+
+    pub fn request(&self) -> Option<&str> {
+        self.arguments["requestId"].as_str()
+    }
+
+    /// Returns the data if the call succeeds.
+    pub async fn send(&'static self) -> Option<&'static Value> {
+        for _ in 0..dice().of(&[1, 3, 8]) {
+            let answer =
+                if dice().percent(10) { join(self.attempt(), self.attempt()).await.0 } else { self.attempt().await };
+            match answer {
+                Some(answer) => return answer.result.as_ref().ok(),
+                None => sleep_ms(dice().between(1, 300)).await,
+            }
+        }
+        None
+    }
+
+    pub async fn attempt(&'static self) -> Option<&'static Answer> {
+        let node = dice().any(&world().nodes())?;
+        // Sometimes the connection breaks right after the request.
+        let patience = if dice().percent(3) { 1 } else { world().setup.patience_ms };
+        self.attempt_at(&node, Duration::from_millis(patience)).await
+    }
+
+    pub async fn attempt_at(&'static self, node: &RunningNode, patience: Duration) -> Option<&'static Answer> {
+        let (history, sent) = (&world().history, elapsed());
+        let number = history.with(|history| {
+            history.attempts.push(Attempt { call: self, sent, answer: None });
+            history.attempts.len() - 1
+        });
+        report::count("tool", self.tool);
+        let called = node.ask(|node| async move {
+            node.api.call(&caller(&self.caller), self.tool, self.arguments.to_string()).await
+        });
+        let envelope = timeout(patience, called).await.ok().and_then(Result::ok).flatten();
+        let code = envelope
+            .as_ref()
+            .and_then(|envelope| envelope.error_code)
+            .inspect(|code| count_variant("error code", code));
+        let mut body =
+            envelope.map_or(Value::Null, |envelope| serde_json::from_str(&envelope.text).expect("an envelope is JSON"));
+        let run = body["data"]["run"]["id"].as_str().or(self.arguments["runId"].as_str()).unwrap_or("-");
+        let outcome = body["error"]["message"].as_str().unwrap_or(if body.is_null() { "no answer" } else { "ok" });
+        let (Self { caller, tool, .. }, request, machine) = (self, self.request().unwrap_or("-"), node.machine.number);
+        report::note(format_args!(
+            "{caller} calls {tool} {request} {run} at m{machine} since {:.3}: {outcome}",
+            sent.as_secs_f64()
+        ));
+        if body.is_null() || code == Some(Code::Retry) {
+            report::count("event", "UnknownOutcome");
+            return None;
+        }
+        let changed = (code.is_none() && self.request().is_some() && run != "-").then(|| json!(run));
+        let result = if code.is_none() { Ok(body["data"].take()) } else { Err(body["error"].take()) };
+        let answer = &*Box::leak(Box::new(Answer { received: elapsed(), time_of_day: world().now(), result }));
+        history.with(|history| {
+            history.attempts[number].answer = Some(answer);
+            history.runs.extend(changed);
+        });
+        Some(answer)
+    }
+}

@@ -1,0 +1,115 @@
+//! Agents, people and operators who call any node.
+
+mod agent;
+pub mod call;
+pub mod owner;
+mod person;
+pub mod processes;
+
+use std::collections::BTreeMap;
+
+use agentprocess::Document;
+use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::{Caller, CallerKind, ClientInfo};
+use serde_json::{Value, json};
+use tokio::task::spawn_local;
+
+use crate::dice::dice;
+use crate::world::{sleep_ms, world};
+
+use call::{Attempt, Call};
+
+pub const ORG: &str = "acme";
+/// The group of all tasks and approvals. `person-1` and `person-2` are its members.
+pub const DECIDERS: &str = "deciders";
+/// Decides escalations.
+pub const OPERATOR: &str = "operator";
+
+/// What the clients have seen.
+#[derive(Default)]
+pub struct History {
+    pub attempts: Vec<Attempt>,
+    /// By content hash.
+    pub documents: BTreeMap<String, &'static Document>,
+    /// In the order of their answers. The last is the run that was changed last.
+    runs: Vec<Value>,
+}
+
+pub fn caller(id: &str) -> Caller {
+    let is_agent = id.starts_with("agent");
+    let group = if id == OPERATOR { Some("operators") } else { id.starts_with("person").then_some(DECIDERS) };
+    Caller {
+        org: ORG.to_owned(),
+        kind: if is_agent { CallerKind::Agent } else { CallerKind::Human },
+        id: id.to_owned(),
+        person: (!is_agent).then(|| format!("{id}@example.com")),
+        groups: group.map(str::to_owned).into_iter().collect(),
+        operator: id == OPERATOR,
+        processes: None,
+        client: ClientInfo::default(),
+    }
+}
+
+/// The clients work until the handles are dropped.
+pub fn start() -> Vec<AbortOnDropHandle<()>> {
+    let mut clients = vec![
+        repeat(1200, owner::manage),
+        repeat(1200, start_run),
+        repeat(1200, start_run),
+        repeat(400, read),
+        repeat(600, read),
+        repeat(1000, repeat_a_write),
+    ];
+    clients.extend(
+        (1..=world().setup.agents)
+            .map(|number| repeat(500, async move || agent::work(&format!("agent-{number}")).await)),
+    );
+    clients.extend(["person-1", "person-2", OPERATOR].map(|id| repeat(1500, async move || person::decide(id).await)));
+    clients
+}
+
+fn repeat(pause_ms_max: u64, action: impl AsyncFn() -> Option<()> + 'static) -> AbortOnDropHandle<()> {
+    AbortOnDropHandle::new(spawn_local(async move {
+        loop {
+            action().await;
+            sleep_ms(dice().between(1, pause_ms_max)).await;
+        }
+    }))
+}
+
+fn recent_run() -> Option<Value> {
+    world().history.with(|history| dice().any(&history.runs[history.runs.len().saturating_sub(5)..]))
+}
+
+async fn start_run() -> Option<()> {
+    let mut arguments = processes::start_arguments(dice().of(&processes::NAMES));
+    arguments["mode"] = json!(if dice().percent(10) { "test" } else { "live" });
+    Call::write(dice().of(&["agent-1", "person-1"]), "start_run", arguments).send().await.map(drop)
+}
+
+async fn read() -> Option<()> {
+    let call = match dice().between(1, 16) {
+        1 => Call::read("agent-1", "describe", json!({})),
+        2 => Call::read("agent-1", "list_processes", json!({})),
+        3 => Call::read("person-1", "list_runs", json!({ "limit": 5, "state": "active" })),
+        _ => Call::read("person-1", "get_run", json!({ "runId": recent_run()? })),
+    };
+    // Readers do not wait for each other, so they also reach a node that is cut off.
+    spawn_local(async move { call.attempt().await });
+    sleep_ms(1).await;
+    Some(())
+}
+
+/// Sends an earlier write again, or another write with its request id.
+async fn repeat_a_write() -> Option<()> {
+    let earlier = world().history.with(|history| {
+        let writes: Vec<_> =
+            history.attempts.iter().map(|attempt| attempt.call).filter(|call| call.request().is_some()).collect();
+        dice().any(&writes)
+    })?;
+    if dice().percent(60) {
+        return earlier.send().await.map(drop);
+    }
+    let arguments = json!({ "runId": recent_run()?, "name": "other", "requestId": earlier.request() });
+    Call::write(&earlier.caller, "send_event", arguments).send().await.map(drop)
+}

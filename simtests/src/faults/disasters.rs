@@ -1,0 +1,121 @@
+//! The cluster is lost. The operator makes a new one from the backup or from remaining nodes, and other nodes join it.
+
+use futures_util::future::join;
+use quorate_cluster::cluster::recovery::{
+    StoppedNode, check_is_needed, create_new_cluster, open_folders, stored_groups,
+};
+use quorate_env::volume::{Store, Volume};
+use quorate_proto::FeatureLevels;
+use quorate_service::backup::RestoredNode;
+
+use super::Fault;
+use crate::invariants::{acknowledged, backup, digests, liveness, one_cluster};
+use crate::machine::{Hold, Machine};
+use crate::ports::disk::Disk;
+use crate::ports::network::address;
+use crate::report;
+use crate::world::{sleep_ms, world};
+
+impl Fault {
+    pub(super) async fn restore(&mut self) -> Option<()> {
+        let setup = Some(&world().setup).filter(|setup| setup.has_backup)?;
+        let (storage, through) = backup::check().await;
+        let (first, mut holds) = destroy();
+        first.disk.replace(&Disk::default());
+        let restore = || {
+            let member = RestoredNode::Member {
+                address: address(first.number),
+                zone: Some(first.zone()),
+                replication_factor: setup.replication_factor,
+            };
+            let (node, storage) =
+                (if setup.founders == 0 { RestoredNode::Single { shards: None } } else { member }, storage.clone());
+            async move { node.restore(&first.disk, &storage, None, |_| ()).await.map(drop) }
+        };
+
+        if self.is_killed(first, restore()).await && !first.disk.has(Store::Current) {
+            report::count("event", "KilledRestore");
+            if first.disk.has(Store::Restoring) {
+                drop(holds.remove(0));
+                sleep_ms(1000).await;
+                one_cluster::check_refuses_to_start(first);
+                holds.push(first.crash());
+            }
+            liveness::check_succeeded(first.execute(restore()).await);
+        }
+        drop(holds);
+        liveness::check().await;
+        acknowledged::check(&digests::check().await, through);
+        Some(())
+    }
+
+    pub(super) async fn recover(&mut self) -> Option<()> {
+        let machines = Some(world().machines.get()).filter(|machines| machines.len() >= 2)?;
+        let copies: Vec<_> =
+            machines[1..].iter().take(self.dice.of(&[0, 1])).map(|machine| machine.disk.copy()).collect();
+        let (first, holds) = destroy();
+        let (through, disks) = (world().now(), [vec![first.disk.clone()], copies].concat());
+        let folders = open(&disks).await.ok()?;
+        let groups = stored_groups(&folders).ok()?;
+        check_is_needed(&folders, &groups, []).ok()?;
+        let kept: Vec<_> = groups.iter().filter(|(_, stored)| stored.best.is_some()).map(|(group, _)| *group).collect();
+        if self.is_killed(first, recover(disks.clone())).await {
+            report::count("event", "KilledRecovery");
+            liveness::check_succeeded(first.execute(recover(disks)).await);
+        }
+        drop(holds);
+        liveness::check().await;
+        let mut states = digests::check().await;
+        states.retain(|group, _| kept.contains(group));
+        acknowledged::check(&states, through);
+        Some(())
+    }
+
+    /// Runs a command, and may kill it midway.
+    async fn is_killed(
+        &mut self,
+        machine: &'static Machine,
+        command: impl Future<Output = anyhow::Result<()>> + Send + 'static,
+    ) -> bool {
+        let kill = async {
+            if self.dice.percent(60) {
+                self.wait_for_activity(machine).await;
+                machine.crash();
+            }
+        };
+        let (result, ()) = join(machine.execute(command), kill).await;
+        let is_killed = result.is_none();
+        liveness::check_succeeded(result);
+        is_killed
+    }
+}
+
+/// Stops all machines. The first keeps its data, and up to two others get empty disks.
+fn destroy() -> (&'static Machine, Vec<Hold>) {
+    let world = world();
+    let mut holds: Vec<_> = world.machines.get().into_iter().map(Machine::crash).collect();
+    std::mem::forget(holds.split_off(holds.len().min(3)));
+    world.machines.with(|machines| machines.truncate(3));
+    for machine in &world.machines.get()[1..] {
+        machine.disk.replace(&Disk::default());
+    }
+    world.record.with(|record| record.is_closed = true);
+    world.cluster.set(None);
+    world.release.set(FeatureLevels::SUPPORTED);
+    (world.machines.get()[0], holds)
+}
+
+async fn open(disks: &[Disk]) -> anyhow::Result<Vec<StoppedNode>> {
+    let volumes: Vec<_> = disks.iter().map(|disk| disk as &dyn Volume).collect();
+    open_folders(&volumes).await
+}
+
+/// `quorate cluster recover --accept-data-loss`. It refuses if an earlier try has done everything.
+async fn recover(disks: Vec<Disk>) -> anyhow::Result<()> {
+    let folders = open(&disks).await?;
+    let groups = stored_groups(&folders)?;
+    if check_is_needed(&folders, &groups, []).is_ok() {
+        create_new_cluster(&folders[0], &groups, drop).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,156 @@
+//! Faults of processes, links, disks and clocks.
+
+use std::time::Duration;
+
+use futures_util::future::join;
+use madsim::runtime::Handle;
+use tokio::time::{sleep, timeout};
+
+use super::Fault;
+use super::operations::wait_for_redundancy;
+use crate::invariants::status;
+use crate::machine::Machine;
+use crate::ports::disk::DiskFaults;
+use crate::ports::network::LinkFaults;
+use crate::world::world;
+
+/// More than a simulation ever boots.
+const MACHINES_MAX: u16 = 24;
+
+impl Fault {
+    /// Returns right after one of the next writes or flushes. The scheduler runs ready tasks in random order, so the tasks of the node
+    /// are then at any of their awaits, not only at those that wait for time.
+    pub(super) async fn wait_for_activity(&mut self, machine: &Machine) {
+        for _ in 0..self.dice.between(0, 12) {
+            if timeout(Duration::from_millis(500), machine.disk.activity.notified()).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    pub(super) async fn crash(&mut self, target: &Machine, machines: &[&'static Machine]) {
+        self.wait_for_activity(target).await;
+        let (node, _holds) = (
+            target.node().map(|node| node.groups.node()),
+            machines.iter().map(|machine| machine.crash()).collect::<Vec<_>>(),
+        );
+        sleep(self.lasts).await;
+        status::check_dead_node(node).await;
+    }
+
+    /// Unlike after a crash, nothing refuses connections.
+    pub(super) async fn cut_power(&self, machines: &[&'static Machine]) {
+        let _holds: Vec<_> = machines.iter().map(|machine| machine.crash()).collect();
+        self.cut(|from, to| machines.iter().any(|machine| [from, to].contains(&machine.number))).await;
+    }
+
+    /// For longer than the limit after which dead nodes are removed.
+    pub(super) async fn take_zone_away(&mut self, target: &Machine) {
+        self.lasts = 2 * self.lasts + world().setup.remove_after.unwrap_or_default();
+        let zone: Vec<_> =
+            world().machines.get().into_iter().filter(|machine| machine.zone() == target.zone()).collect();
+        self.cut_power(&zone).await;
+    }
+
+    pub(super) async fn pause(&mut self, target: &Machine) -> Option<()> {
+        self.wait_for_activity(target).await;
+        let process = target.process()?.id();
+        Handle::current().pause(process);
+        // It answers no pings.
+        self.cut(|_, to| to == target.number).await;
+        Handle::current().resume(process);
+        Some(())
+    }
+
+    pub(super) async fn isolate(&self, target: &Machine) {
+        join(
+            self.cut(|from, to| [from, to].contains(&target.number)),
+            timeout(self.lasts, status::check_isolated_node(target)),
+        )
+        .await
+        .1
+        .ok();
+    }
+
+    pub(super) async fn cut(&self, links: impl Fn(u16, u16) -> bool) {
+        self.disturb_links(links, |link| &mut link.cut, 1).await;
+    }
+
+    pub(super) async fn disturb_links(
+        &self,
+        links: impl Fn(u16, u16) -> bool,
+        fault: fn(&mut LinkFaults) -> &mut u64,
+        amount: u64,
+    ) {
+        let all = (1..=MACHINES_MAX).flat_map(|from| (1..=MACHINES_MAX).map(move |to| (from, to)));
+        let ways: Vec<_> = all.filter(|(from, to)| from != to && links(*from, *to)).collect();
+        world().links.faults.with(|links| {
+            for way in &ways {
+                *fault(links.entry(*way).or_default()) += amount;
+            }
+        });
+        sleep(self.lasts).await;
+        world().links.faults.with(|links| {
+            for way in &ways {
+                *fault(links.entry(*way).or_default()) -= amount;
+            }
+        });
+    }
+
+    pub(super) async fn reset_connections(&mut self, target: &Machine) {
+        for _ in 0..5 {
+            self.wait_for_activity(target).await;
+            world().links.reset(target.number);
+            sleep(self.lasts / 5).await;
+        }
+    }
+
+    pub(super) async fn disturb_disks(
+        &self,
+        machines: &[&Machine],
+        fault: fn(&mut DiskFaults) -> &mut u64,
+        amount: u64,
+    ) {
+        for machine in machines {
+            machine.disk.faults.with(|disk| *fault(disk) += amount);
+        }
+        sleep(self.lasts).await;
+        for machine in machines {
+            machine.disk.faults.with(|disk| *fault(disk) -= amount);
+        }
+    }
+
+    pub(super) async fn fill_disk(&self, target: &Machine) {
+        join(
+            self.disturb_disks(&[target], |disk| &mut disk.full, 1),
+            timeout(self.lasts, status::check_full_disk(target)),
+        )
+        .await
+        .1
+        .ok();
+    }
+
+    /// Beside other faults, the nodes cannot always tell which clock is right. So this one may count.
+    pub(super) async fn skew_clock(&mut self, target: &Machine) {
+        let step = self.dice.of(&[100, 400, 700, 3000]);
+        world().skew_max.with(|skew| skew.0 += step);
+        let sign = self.dice.of(&[-1, 1]);
+        self.step_clock(target, sign * step.cast_signed()).await;
+    }
+
+    /// In a healthy cluster, a clock that is an hour ahead must never count.
+    pub(super) async fn set_wrong_clock(&mut self, target: &'static Machine) -> Option<()> {
+        wait_for_redundancy().await?;
+        if self.dice.percent(30) {
+            target.crash();
+        }
+        self.step_clock(target, 3_600_000).await;
+        wait_for_redundancy().await
+    }
+
+    async fn step_clock(&self, target: &Machine, step_ms: i64) {
+        target.clock_ahead_ms.with(|ahead| *ahead += step_ms);
+        sleep(self.lasts).await;
+        target.clock_ahead_ms.with(|ahead| *ahead -= step_ms);
+    }
+}

@@ -1,0 +1,123 @@
+//! What an operator does to a running cluster, by the guide. Nodes are also killed in the middle of it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_cluster::cluster::topology::Topology;
+use quorate_proto::FeatureLevels;
+use quorate_proto::catalog::{CatalogCommand, NodeCommand};
+use quorate_raft::groups::Groups as _;
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout};
+
+use super::{Fault, Kind};
+use crate::clients::owner::change_catalog;
+use crate::clients::{OPERATOR, ORG};
+use crate::invariants::{backup, liveness};
+use crate::machine::Machine;
+use crate::ports::disk::Disk;
+use crate::world::{within, world};
+
+/// Held while a replica is missing for good. The operator never gives up a second one meanwhile.
+pub(super) static REPLACING: Mutex<()> = Mutex::const_new(());
+
+/// Waits a little until the cluster is healthy, and each group can lose a replica.
+pub(super) async fn wait_for_redundancy() -> Option<()> {
+    (world().setup.replication_factor >= 3 && world().machines.get().len() >= 3).then_some(())?;
+    within(Duration::from_secs(5), liveness::is_healthy).await.ok()
+}
+
+async fn change_nodes(command: NodeCommand) -> Option<()> {
+    change_catalog(CatalogCommand::NodeByOperator { org: ORG.to_owned(), by: OPERATOR.to_owned(), command }).await.ok()
+}
+
+fn has_spare_node() -> bool {
+    world().machines.get().len() > usize::from(world().setup.replication_factor)
+}
+
+impl Fault {
+    async fn maybe_kill(&mut self, machine: &'static Machine) {
+        if self.dice.percent(40) {
+            self.wait_for_activity(machine).await;
+            machine.crash();
+        }
+    }
+
+    /// A rolling upgrade, which may stop halfway.
+    pub(super) async fn upgrade(&mut self) -> Option<()> {
+        (world().setup.old_release && world().cluster.get().is_some()).then_some(())?;
+        world().release.set(FeatureLevels::SUPPORTED);
+        for machine in world().machines.get().into_iter().skip(self.dice.of(&[0, 0, 1])) {
+            machine.stop().await;
+            sleep(self.lasts / 4).await;
+        }
+        Some(())
+    }
+
+    pub(super) async fn join(&mut self) -> Option<()> {
+        (world().setup.founders > 0 && world().machines.get().len() < 9).then_some(())?;
+        let machine = Machine::boot(Disk::default());
+        world().machines.with(|machines| machines.push(machine));
+        self.maybe_kill(machine).await;
+        change_nodes(NodeCommand::CreateJoinToken { expires_at: world().now() }).await
+    }
+
+    pub(super) async fn drain(&mut self, target: &'static Machine) -> Option<()> {
+        let groups = target.node().filter(|_| world().setup.founders > 0)?.groups;
+        let (node, catalog) = (groups.node(), groups.all_stats().swap_remove(0).voters);
+        change_nodes(NodeCommand::Drain { node, by: OPERATOR.to_owned(), catalog }).await?;
+        self.maybe_kill(target).await;
+        sleep(self.lasts).await;
+        change_nodes(NodeCommand::Resume { node }).await
+    }
+
+    /// The node hands over its replicas, and joins again as a new one.
+    pub(super) async fn remove(&mut self, target: &'static Machine) -> Option<()> {
+        let _replacing = REPLACING.try_lock().ok().filter(|_| has_spare_node())?;
+        within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
+        change_nodes(NodeCommand::Remove { node: target.node()?.groups.node() }).await?;
+        self.maybe_kill(target).await;
+        Some(())
+    }
+
+    /// The orchestrator drops the last machine. If it is killed before it has left, the operator brings it back.
+    pub(super) async fn scale_down(&mut self) -> Option<()> {
+        let _replacing = REPLACING.try_lock().ok().filter(|_| has_spare_node())?;
+        within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
+        let machine = world().machines.with(|machines| machines.pop_if(|last| last.number > world().setup.founders))?;
+        let stopped = timeout(self.lasts * 3, machine.stop()).await;
+        let hold = machine.crash();
+        if stopped.is_ok() && liveness::is_healthy().await.is_ok() {
+            std::mem::forget(hold);
+        } else {
+            world().machines.with(|machines| machines.push(machine));
+        }
+        Some(())
+    }
+
+    pub(super) async fn add_shards(&mut self, target: &'static Machine) -> Option<()> {
+        let groups = target.node()?.groups;
+        let topology = Topology::read_local(&groups)
+            .filter(|topology| topology.nodes.is_empty() == (world().setup.founders == 0))?;
+        let from = topology.shards.unwrap_or(groups.shards().total);
+        (from < 6).then_some(())?;
+        change_nodes(NodeCommand::AddShards {
+            from,
+            placement: topology.place_new_shards(from..from + self.dice.of(&[1, 2])),
+        })
+        .await?;
+        self.maybe_kill(target).await;
+        Some(())
+    }
+
+    /// `quorate backup now`, and a drill if it reports success.
+    pub(super) async fn back_up(&mut self, target: &'static Machine) -> Option<()> {
+        static STORE: Mutex<()> = Mutex::const_new(());
+        let _store = STORE.try_lock().ok().filter(|_| world().setup.has_backup)?;
+        if self.kind == Kind::EmptyStore {
+            world().services.backups.set(Arc::default());
+        }
+        futures_util::future::join(backup::back_up_and_check(self.lasts), self.maybe_kill(target)).await.0.ok();
+        Some(())
+    }
+}

@@ -1,0 +1,48 @@
+//! No acknowledged write is lost.
+
+use agentprocess::time::Timestamp;
+use quorate_proto::{FileId, GroupId};
+use quorate_statemachine::shard::event::{Event, Record};
+use quorate_statemachine::shard::keys::Key;
+use quorate_statemachine::store::Read as _;
+
+use super::States;
+use crate::record::Run;
+use crate::world::world;
+
+/// Checks the writes that were answered before a time.
+pub fn check(states: &States, before: Timestamp) {
+    if let Some(request) = find_lost(states, before) {
+        violated!("{request} was acknowledged, and is lost");
+    }
+}
+
+/// Ignores the shards that are not in `states`.
+pub fn find_lost(states: &States, before: Timestamp) -> Option<&'static str> {
+    let deleted: Vec<_> = Run::all().into_iter().filter(Run::may_be_deleted).collect();
+    let has = |shard, key: Key| {
+        states.get(&GroupId::Shard(shard)).is_none_or(|state| matches!(state.get(&key.encode()), Ok(Some(_))))
+    };
+    world().history.with(|history| history.attempts.clone()).into_iter().find_map(|attempt| {
+        let (request, data) = attempt.call.request().zip(attempt.data())?;
+        let is_there = if attempt.answer?.time_of_day >= before {
+            true
+        } else if attempt.call.tool == "upload" {
+            let file: FileId = data["id"].as_str()?.parse().ok()?;
+            has(file.0.shard, Key::File { file }) || deleted.iter().any(|run| cites(run, file))
+        } else {
+            let rows = world().record.with(|record| record.writes.get(request).cloned().unwrap_or_default());
+            rows.into_iter().any(|(run, revision)| {
+                has(run.0.shard, Key::Journal { run, revision }) || deleted.iter().any(|deleted| deleted.id == run)
+            })
+        };
+        (!is_there).then_some(request)
+    })
+}
+
+fn cites(run: &Run, file: FileId) -> bool {
+    run.events().any(|(_, event)| {
+        let Event::Completed { record: Record::Work(work), .. } = event else { return false };
+        work.evidence.iter().any(|item| item.reference == file.to_string())
+    })
+}

@@ -1,0 +1,31 @@
+//! Guarantee 5: a version never changes, and a run keeps its version. No replica ever has another record of a run.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::RunId;
+
+use crate::clients::call::{Attempt, run_id};
+use crate::record::{Run, decode};
+
+pub fn check(runs: &[Run], attempts: &[Attempt]) {
+    let mut hashes = BTreeMap::new();
+    for Run { started, .. } in runs {
+        let hash = hashes.entry((&started.process, started.version)).or_insert(&started.hash);
+        require!(**hash == started.hash, "version {} of {} has two contents", started.version, started.process);
+    }
+    for view in attempts.iter().filter_map(Attempt::data) {
+        let Some(run) = run_id(&view["run"]["id"]).and_then(|id| runs.iter().find(|run| run.id == id)) else {
+            continue;
+        };
+        require!(
+            view["run"]["version"] == run.started.version && view["body"] == run.document.body,
+            "{} shows another version: {view}",
+            run.id
+        );
+    }
+}
+
+/// A replica writes a journal row that was written before.
+pub fn check_row(run: RunId, revision: u64, before: &[u8], now: &[u8]) {
+    require!(before == now, "row {revision} of {run} was {:?}, and is {:?}", decode(before), decode(now));
+}

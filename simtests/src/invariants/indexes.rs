@@ -1,0 +1,45 @@
+//! The index rows of each shard equal a recomputation from its journals: none is missing, and none is left over.
+
+use std::collections::BTreeSet;
+
+use quorate_proto::{GroupId, codec};
+use quorate_statemachine::shard::index;
+use quorate_statemachine::shard::keys::{Facet, Key};
+use quorate_statemachine::shard::verify::verify;
+use quorate_statemachine::store::Read as _;
+
+use super::States;
+
+pub fn check(states: &States) {
+    for (group, state) in states.iter().filter(|(group, _)| **group != GroupId::Catalog) {
+        // Compares each head with its journal, and looks for its index rows.
+        if let Err(error) = verify(state) {
+            violated!("{group:?}: {error}");
+        }
+        let (mut expected, mut found) = (BTreeSet::new(), Vec::new());
+        for (bytes, value) in state.scan(vec![0]..vec![u8::MAX], false, usize::MAX).expect("readable rows") {
+            match Key::decode(&bytes) {
+                Some(Key::Head { .. }) => expected.extend(index::rows(&codec::decode(&value).expect("a head"))),
+                Some(key) if is_from_head(&key) => found.push(key),
+                Some(_) => {}
+                None => violated!("{group:?} has the unknown key {bytes:?}"),
+            }
+        }
+        for key in found {
+            require!(expected.contains(&key.encode()), "{group:?} still has {key:?}");
+        }
+    }
+}
+
+fn is_from_head(key: &Key) -> bool {
+    matches!(key, Key::RunList { facet, .. } if !matches!(facet, Facet::Person(_) | Facet::Word(_)))
+        || matches!(
+            key,
+            Key::Ready { .. }
+                | Key::Item { .. }
+                | Key::Inbox { .. }
+                | Key::Timer { .. }
+                | Key::Ended { .. }
+                | Key::LegalHold { .. }
+        )
+}

@@ -1,0 +1,92 @@
+//! What must hold, one file for each invariant. A violation ends the seed, and has the name of its file.
+
+/// Ends the seed with a violation of the invariant of this file.
+macro_rules! violated {
+    ($($why:tt)*) => {
+        crate::report::finish(Some((module_path!().rsplit("::").next().unwrap_or_default(), format!($($why)*))))
+    };
+}
+
+macro_rules! require {
+    ($holds:expr, $($why:tt)*) => {
+        if !$holds {
+            violated!($($why)*)
+        }
+    };
+}
+
+/// Repeats an async check until it returns `Ok`, for at most [`HEALING_LIMIT`].
+macro_rules! eventually {
+    ($check:expr) => {
+        crate::world::within(super::HEALING_LIMIT, $check).await.unwrap_or_else(|why| violated!("{why}"))
+    };
+}
+
+mod acceptance;
+pub mod acknowledged;
+pub mod backup;
+pub mod digests;
+pub mod immutability;
+mod indexes;
+mod linearizable;
+pub mod liveness;
+mod notices;
+pub mod one_actor;
+pub mod one_cluster;
+mod order;
+pub mod people_decide;
+pub mod queues;
+mod request_ids;
+mod retention;
+pub mod status;
+mod subscriptions;
+pub mod timers;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_proto::GroupId;
+use quorate_raft::groups::GroupState;
+
+use crate::record::Run;
+use crate::world::world;
+
+/// Virtual time for background work after the last fault, such as moving all replicas of a replaced node.
+const HEALING_LIMIT: Duration = Duration::from_mins(2);
+
+pub type States = BTreeMap<GroupId, GroupState>;
+
+/// After the last fault.
+pub async fn check_all() {
+    // First, because a broken safety rule explains more than the stall that may follow it.
+    check_history();
+    liveness::check().await;
+    subscriptions::check().await;
+    timers::check_none_is_lost().await;
+    notices::check().await;
+    queues::check_drained().await;
+    if world().setup.has_backup {
+        backup::check().await;
+    }
+    let states = digests::check().await;
+    acknowledged::check(&states, world().now());
+    indexes::check(&states);
+    retention::check(&states);
+    check_history();
+}
+
+fn check_history() {
+    let (runs, attempts) = (Run::all(), world().history.with(|history| history.attempts.clone()));
+    for run in &runs {
+        order::check(run);
+        one_actor::check(run);
+        acceptance::check(run);
+        people_decide::check(run);
+        timers::check_none_is_early(run);
+    }
+    immutability::check(&runs, &attempts);
+    request_ids::check(&runs, &attempts);
+    for run in runs.iter().filter(|run| !run.may_be_deleted()) {
+        linearizable::check(run, &attempts);
+    }
+}

@@ -1,0 +1,49 @@
+//! Guarantee 2: a claimed step belongs to one agent until it is submitted or escalated, or its lease ends.
+
+use std::collections::BTreeMap;
+
+use quorate_statemachine::shard::event::Event;
+
+use crate::clients::call::Call;
+use crate::record::Run;
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "other events do not change a claim")]
+pub fn check(run: &Run) {
+    let (id, mut claims) = (run.id, BTreeMap::new());
+    for (row, event) in run.events() {
+        let (step, extended_until) = match event {
+            Event::Claimed { step, holder, expires } => {
+                require!(claims.insert(*step, (holder, *expires)).is_none(), "two agents hold step {step} of {id}");
+                continue;
+            }
+            Event::LeaseEnded { step } => {
+                claims.remove(step);
+                continue;
+            }
+            // A claim lasts while a model checks its work.
+            Event::Renewed { step, expires: until, .. } | Event::EvaluationStarted { step, until, .. } => {
+                (*step, Some(*until))
+            }
+            Event::Completed { step, record: quorate_statemachine::shard::event::Record::Work(_), .. }
+            | Event::Escalated { step, .. } => (*step, None),
+            Event::CheckEscalated(escalation) => (escalation.step, None),
+            _ => continue,
+        };
+        let Some((holder, until)) = claims.remove(&step) else {
+            require!(!row.by.starts_with("agent"), "{} worked on step {step} of {id} without a claim", row.by);
+            continue;
+        };
+        require!(
+            *holder == row.by && row.at < until,
+            "{} worked on {id} at {}, but {holder} held it until {until}",
+            row.by,
+            row.at
+        );
+        claims.extend(extended_until.map(|extended| (step, (holder, extended.max(until)))));
+    }
+}
+
+/// For a call with a replaced token, or with that of another agent.
+pub async fn check_refused(call: &'static Call) {
+    require!(call.send().await.is_none(), "a wrong token was accepted: {call:?}");
+}

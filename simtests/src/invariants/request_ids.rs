@@ -1,0 +1,62 @@
+//! A request id has at most one effect. Its call always gets the original result, and a refused call leaves nothing behind.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::clients::call::Attempt;
+use crate::record::Run;
+use crate::world::world;
+
+pub fn check(runs: &[Run], attempts: &[Attempt]) {
+    let mut by_request: BTreeMap<&str, Vec<&Attempt>> = BTreeMap::new();
+    for attempt in attempts {
+        if let Some(request) = attempt.call.request() {
+            by_request.entry(request).or_default().push(attempt);
+        }
+    }
+    let deleted: Vec<_> = runs.iter().filter(|run| run.may_be_deleted()).map(|run| run.id).collect();
+    for (request, attempts) in by_request {
+        let effects = world().record.with(|record| record.writes.get(request).cloned().unwrap_or_default());
+        // Retention frees the ids of deleted runs and of their files.
+        if effects.iter().any(|(run, _)| deleted.contains(run))
+            || (attempts[0].call.tool == "upload" && !deleted.is_empty())
+        {
+            continue;
+        }
+        require!(effects.len() <= 1, "{request} took effect twice: in {} and {}", effects[0].0, effects[1].0);
+        let accepted =
+            attempts.iter().filter_map(|attempt| Some((attempt.call, attempt.answer?.received, attempt.data()?)));
+        let Some((call, accepted_at, original)) = accepted.min_by_key(|(_, received, _)| *received) else {
+            require!(
+                effects.is_empty() || attempts.iter().any(|attempt| attempt.answer.is_none()),
+                "{request} was refused, but took effect"
+            );
+            continue;
+        };
+        for attempt in attempts {
+            match attempt.answer.map(|answer| &answer.result) {
+                Some(Ok(data)) => {
+                    require!(attempt.call == call && is_same(data, original), "{request} gave {original} and {data}")
+                }
+                Some(Err(error)) => {
+                    require!(attempt.call != call || attempt.sent < accepted_at, "the replay of {request} gave {error}")
+                }
+                None => {}
+            }
+        }
+    }
+}
+
+/// Each answer has new file URLs.
+fn is_same(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        (Value::Object(one), Value::Object(other)) => {
+            one.keys().eq(other.keys()) && one.iter().all(|(key, value)| key == "url" || is_same(value, &other[key]))
+        }
+        (Value::Array(one), Value::Array(other)) => {
+            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| is_same(one, other))
+        }
+        _ => one == other,
+    }
+}

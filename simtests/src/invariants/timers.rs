@@ -1,0 +1,60 @@
+//! No timer fires early, and none is lost.
+
+use std::collections::BTreeMap;
+
+use agentprocess::time::{Span, Timestamp};
+use quorate_proto::RunId;
+use quorate_statemachine::shard::event::{Event, Record};
+
+use crate::record::Run;
+use crate::world::world;
+
+/// Returns the timers that are still set, by step and kind.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other events do not change a timer")]
+pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp> {
+    let mut timers = BTreeMap::new();
+    for (row, event) in run.events() {
+        let mut fire = |step: &u32, kind| {
+            require!(
+                timers.remove(&(*step, kind)).is_some_and(|at| at <= row.at),
+                "the {kind} of step {step} of {} ended early",
+                run.id
+            )
+        };
+        match event {
+            Event::LeaseEnded { step } => fire(step, "lease"),
+            Event::Overdue { step } => fire(step, "due time"),
+            Event::Completed { step, record: Record::Waited, .. } => fire(step, "wait"),
+            Event::Reached { step, due, fires, .. } => {
+                timers.extend(due.filter(|_| !run.started.test).map(|at| ((*step, "due time"), at)));
+                timers.extend(fires.map(|at| ((*step, "wait"), at)));
+            }
+            Event::Claimed { step, expires, .. } | Event::Renewed { step, expires, .. } => {
+                drop(timers.insert((*step, "lease"), *expires))
+            }
+            Event::Escalated { step, .. } => drop(timers.remove(&(*step, "lease"))),
+            Event::CheckEscalated(escalation) => drop(timers.remove(&(escalation.step, "lease"))),
+            Event::Completed { step, .. } => timers.retain(|(other, _), _| other != step),
+            Event::Ended { .. } => timers.clear(),
+            _ => {}
+        }
+    }
+    timers
+}
+
+/// Timers follow the agreed time. So it must not be ahead of the true time.
+pub fn check_time(run: RunId, at: Timestamp) {
+    let now = world().now();
+    require!(at <= now.plus(world().skew_max.get()), "{run} has the time {at} at {now}");
+}
+
+/// Without any call.
+pub async fn check_none_is_lost() {
+    let soon = world().now().plus(Span(1000));
+    eventually!(async || Run::all().iter().try_for_each(|run| {
+        let late = check_none_is_early(run).into_iter().find(|(_, at)| *at < soon);
+        late.map_or(Ok(()), |((step, kind), at)| {
+            Err(format!("the {kind} of step {step} of {} did not end at {at}", run.id))
+        })
+    }));
+}

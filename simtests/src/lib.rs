@@ -1,0 +1,20 @@
+//! Runs whole nodes under madsim, with faults, clients and an operator (`docs/simulation.md`). Start reading at [`scenario`].
+#![cfg(madsim)]
+
+mod batch;
+mod clients;
+mod coverage;
+mod dice;
+mod faults;
+mod invariants;
+mod machine;
+mod options;
+mod plan;
+mod ports;
+mod record;
+mod report;
+mod scenario;
+mod shared;
+mod world;
+
+pub use batch::main;

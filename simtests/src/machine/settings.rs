@@ -1,0 +1,103 @@
+//! The settings and ports of a simulated node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::time::{Span, Timestamp};
+use madsim::runtime::NodeHandle;
+use quorate_cluster::cluster::bootstrap::BootstrapSettings;
+use quorate_cluster::cluster::fitness::HealthLimits;
+use quorate_cluster::peers::{ClusterSecret, Connector};
+use quorate_env::clock::Clock;
+use quorate_env::live::Live;
+use quorate_service::api::Settings;
+use quorate_service::backup::BackupOptions;
+use quorate_service::evaluator::{Evaluator, Limits};
+use quorate_service::node::{MemberOptions, NodeOptions, Ports};
+use quorate_service::organization::Organization;
+use quorate_service::retention::{OrganizationRules, Rules};
+
+use super::Machine;
+use crate::clients::processes::{RETENTION, SHORT_LIVED};
+use crate::clients::{DECIDERS, ORG};
+use crate::ports::metrics::Metrics;
+use crate::ports::network::{Interface, address, listen};
+use crate::ports::services::Outside;
+use crate::ports::store::seal;
+use crate::world::world;
+
+impl Machine {
+    pub fn zone(&self) -> String {
+        let zones = &world().setup.zones;
+        format!("zone-{}", zones[usize::from(self.number - 1) % zones.len()])
+    }
+
+    pub(super) fn options(&self, process: NodeHandle) -> NodeOptions {
+        let (setup, factor) = (&world().setup, if self.has_other_settings.get() { 3 } else { 1 });
+        let mut settings = Settings { lease: Span(setup.lease_ms * factor), ..Settings::new("https://quorate.test") };
+        settings.checks.timeout = Duration::from_secs(2 * factor);
+        let members =
+            [DECIDERS, &settings.operators].map(|group| (group.to_owned(), vec![format!("{group}@example.com")]));
+        let rules = OrganizationRules { default: None, processes: [(SHORT_LIVED.to_owned(), Some(RETENTION))].into() };
+        NodeOptions {
+            shards: Some(setup.shards),
+            cluster: (setup.founders > 0).then(|| self.member_options(process)),
+            organizations: Live::fixed(
+                [(ORG.to_owned(), Organization { members: members.into(), ..Organization::default() })].into(),
+            ),
+            settings_problems: Live::fixed(Vec::new()),
+            // So each escalation causes a notification.
+            has_members: Box::new(|_, _| false),
+            retention: Rules { default: None, organizations: [(ORG.to_owned(), rules)].into() },
+            evaluator: Some(Evaluator::new(
+                Box::new(Outside),
+                Limits { timeout: settings.checks.timeout, concurrent_max: 8 },
+            )),
+            backup: setup.has_backup.then(|| BackupOptions {
+                url: "s3://backup".to_owned(),
+                seal: seal(),
+                interval: Duration::from_secs(3 * factor),
+                base_every: Duration::from_secs(12),
+                keep: Duration::from_mins(1),
+            }),
+            health_limits: HealthLimits { digest_every_s: 8, ..HealthLimits::default() },
+            upgrade_after: Span(1000),
+            snapshot_entries: Some(setup.snapshot_entries * factor),
+            settings,
+        }
+    }
+
+    /// As the Helm chart sets them: a shared secret, and the addresses of the initial nodes.
+    fn member_options(&self, process: NodeHandle) -> MemberOptions {
+        let (setup, secret) = (&world().setup, concat!(env!("CARGO_MANIFEST_DIR"), "/cluster-secret.txt"));
+        let settings = BootstrapSettings {
+            address: address(self.number),
+            join: (1..=setup.founders).map(address).collect(),
+            expect: setup.founders,
+            shards: setup.shards,
+            replication_factor: setup.replication_factor,
+            zone: Some(if self.has_other_settings.get() { "another-zone".to_owned() } else { self.zone() }),
+            join_token: None,
+            dead_node_remove_after: setup.remove_after,
+            levels: world().release.get(),
+        };
+        let connector = Connector::new(Arc::new(Interface(self.number)), Some(ClusterSecret(secret.into())));
+        MemberOptions { settings, connector, accept: listen(self.number, process) }
+    }
+
+    pub(super) fn ports(&'static self, metrics: Arc<Metrics>) -> Ports {
+        // A single node follows each step of its clock.
+        let step_ms_max =
+            if world().setup.founders == 0 { u64::MAX } else { HealthLimits::default().clock_skew_ms_max };
+        Ports {
+            clock: Arc::new(Clock::steady(|| Timestamp(world().now().0 + self.clock_ahead_ms.get()), step_ms_max)),
+            volume: Arc::new(self.disk.clone()),
+            metrics,
+            notifications: Live::fixed(()).map(|()| Arc::new(Outside) as _),
+            notices: Live::fixed(()).map(|()| Arc::new(Outside) as _),
+            open_store: Arc::new(|_| Box::pin(async { Ok(Arc::new(Outside) as _) })),
+            upload_store: world().setup.has_upload_store.then(|| Arc::new(Outside) as _),
+            archive: Some(Arc::new(Outside)),
+        }
+    }
+}

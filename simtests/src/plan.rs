@@ -1,0 +1,79 @@
+//! What a seed decides in advance: the cluster, its settings, the workload and the faults.
+
+use std::time::Duration;
+
+use crate::dice::Dice;
+use crate::faults::{Fault, KINDS};
+
+#[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent choices")]
+pub struct Setup {
+    pub nodes: u16,
+    /// The initial nodes. The others join. 0: a single node without cluster settings.
+    pub founders: u16,
+    /// The zone of each machine, by its number.
+    pub zones: [u8; 9],
+    pub shards: u16,
+    pub replication_factor: u16,
+    /// Whether the nodes start with the release of the oldest feature level.
+    pub old_release: bool,
+    /// The longest flush without a fault.
+    pub flush_ms: u64,
+    /// The longest way of a frame without a fault.
+    pub latency_ms: u64,
+    pub lease_ms: u64,
+    pub remove_after: Option<Duration>,
+    pub snapshot_entries: u64,
+    pub has_backup: bool,
+    pub has_mail: bool,
+    pub has_upload_store: bool,
+    pub agents: u64,
+    /// How long a client waits for an answer.
+    pub patience_ms: u64,
+    /// Faults start within this time.
+    pub duration_ms: u64,
+}
+
+pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
+    let mut dice = Dice(Dice(seed).roll());
+    let nodes = dice.of(&[1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7, 8, 9]);
+    let (flush_ms, latency_ms) = match dice.between(1, 20) {
+        1 => (dice.of(&[160, 400]), 2),
+        2 => (2, dice.of(&[85, 150])),
+        _ => (dice.of(&[1, 4, 20]), dice.of(&[1, 3, 15])),
+    };
+    let setup = Setup {
+        nodes,
+        founders: if nodes == 1 { dice.of(&[0, 1]) } else { dice.of(&[1, nodes.min(3), nodes.min(3), nodes]) },
+        zones: dice.of(&[[0; 9], [0, 1, 2, 0, 1, 2, 0, 1, 2], [0, 0, 0, 1, 1, 2, 2, 3, 3]]),
+        shards: dice.of(&[1, 1, 2, 2, 3, 4]),
+        replication_factor: dice.of(&[1, 3, 3, 3, 3, 3, 3, 5]),
+        old_release: dice.percent(25),
+        flush_ms,
+        latency_ms,
+        lease_ms: dice.of(&[1000, 2000, 5000]),
+        remove_after: dice.percent(50).then_some(dice.ms(2000, 6000)),
+        snapshot_entries: dice.of(&[16, 64, 10_000]),
+        has_backup: dice.percent(50),
+        has_mail: dice.percent(30),
+        has_upload_store: dice.percent(30),
+        agents: dice.between(2, 4),
+        patience_ms: dice.of(&[500, 2000, 12_000]) + 8 * (flush_ms + latency_ms),
+        duration_ms: dice.between(8000, 20_000),
+    };
+    // With a few kinds for each seed, faults of one kind meet each other.
+    let kinds: Vec<_> = (0..dice.between(2, 10)).map(|_| dice.of(KINDS)).collect();
+    let mut faults: Vec<_> = (0..dice.between(2, 12))
+        .map(|_| {
+            let longest = dice.of(&[500, 3000, 10_000]);
+            Fault {
+                kind: dice.of(&kinds),
+                at: dice.ms(2500, setup.duration_ms),
+                lasts: dice.ms(10, longest),
+                dice: Dice(dice.roll()),
+            }
+        })
+        .collect();
+    faults.sort_by_key(|fault| fault.at);
+    (setup, faults)
+}

@@ -1,0 +1,198 @@
+//! A simulated disk. Flushes take time, and a crash loses some or all of the batches that were not flushed.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_env::engine::{Batch, Engine, EngineError, EngineRead, FlushCallback, Result, Row, StoreHealth, Table};
+use quorate_env::volume::{Store, Volume};
+use tokio::sync::Notify;
+
+use super::rows::{Rows, View};
+use crate::dice::dice;
+use crate::shared::Shared;
+use crate::world::world;
+
+type Stores = BTreeMap<Store, Arc<Shared<Rows>>>;
+
+/// Clones are the same disk.
+#[derive(Clone, Default)]
+pub struct Disk {
+    stores: Arc<Shared<Stores>>,
+    pub faults: Arc<Shared<DiskFaults>>,
+    /// After each write and each flush.
+    pub activity: Arc<Notify>,
+}
+
+/// Faults can overlap, so each is a sum.
+#[derive(Clone, Copy, Default)]
+pub struct DiskFaults {
+    pub slower_ms: u64,
+    pub failing: u64,
+    pub full: u64,
+}
+
+impl Disk {
+    /// What a crash would leave now.
+    pub fn copy(&self) -> Self {
+        let left = |rows: &mut Rows| {
+            rows.as_of(if dice().percent(50) { rows.flushed } else { dice().between(rows.flushed, rows.written) })
+        };
+        let stores = self.stores.get().into_iter().map(|(store, rows)| (store, Arc::new(Shared::new(rows.with(left)))));
+        Self { stores: Arc::new(Shared::new(stores.collect())), ..Self::default() }
+    }
+
+    pub fn replace(&self, content: &Self) {
+        self.stores.set(content.stores.get());
+    }
+
+    pub fn damage(&self, keys: Range<Vec<u8>>) {
+        self.rows(Store::Current).with(|rows| rows.damaged = Some(keys));
+    }
+
+    pub fn engine(&self, store: Store) -> Arc<dyn Engine> {
+        Arc::new(OpenStore { disk: self.clone(), store, rows: self.rows(store), state: Arc::default() })
+    }
+
+    fn rows(&self, store: Store) -> Arc<Shared<Rows>> {
+        self.stores.with(|stores| Arc::clone(stores.entry(store).or_default()))
+    }
+}
+
+impl fmt::Display for Disk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("/data")
+    }
+}
+
+impl Volume for Disk {
+    fn free_bytes(&self) -> Option<u64> {
+        Some(if self.faults.get().full > 0 { 100 << 20 } else { 100 << 30 })
+    }
+
+    fn has(&self, store: Store) -> bool {
+        self.stores.with(|stores| stores.contains_key(&store))
+    }
+
+    fn open(&self, store: Store) -> BoxFuture<'_, Result<Arc<dyn Engine>>> {
+        Box::pin(async move { Ok(self.engine(store)) })
+    }
+
+    fn rename(&self, from: Store, to: Store) -> anyhow::Result<()> {
+        anyhow::ensure!(self.has(from) && !self.has(to), "cannot rename {from:?} to {to:?}");
+        let rows = self.rows(from);
+        self.stores.with(|stores| stores.insert(to, rows));
+        self.delete(from)
+    }
+
+    fn delete(&self, store: Store) -> anyhow::Result<()> {
+        self.stores.with(|stores| stores.remove(&store));
+        Ok(())
+    }
+}
+
+#[derive(Clone)]
+struct OpenStore {
+    disk: Disk,
+    store: Store,
+    rows: Arc<Shared<Rows>>,
+    state: Arc<Shared<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    health: StoreHealth,
+    is_closed: bool,
+    /// Who waits for the next flush. `None`: no flush is running.
+    waiting: Option<Vec<FlushCallback>>,
+}
+
+impl OpenStore {
+    fn current(&self) -> Result<View> {
+        if self.state.with(|state| state.is_closed) {
+            return Err(EngineError::Closed);
+        }
+        Ok(View { rows: Arc::clone(&self.rows), batches: self.rows.with(|rows| rows.written) })
+    }
+
+    /// After one failure, all writes fail until the store is opened again.
+    fn check_writable(&self) -> Result<()> {
+        self.state.with(|state| {
+            if self.disk.faults.get().failing > 0 {
+                state.health.failure = Some("Input/output error".to_owned());
+            }
+            state.health.failure.clone().map_or(Ok(()), |why| Err(EngineError::Failed(why)))
+        })
+    }
+
+    /// Group commit: one flush serves all who have asked before its start.
+    async fn flush_all(self) {
+        let next = |state: &mut State| {
+            state.waiting.take_if(|waiting| waiting.is_empty());
+            state.waiting.as_mut().map(std::mem::take)
+        };
+        while let Some(waiting) = self.state.with(next) {
+            let (batches, longest) =
+                (self.rows.with(|rows| rows.written), world().setup.flush_ms + self.disk.faults.get().slower_ms);
+            let duration = dice().ms(longest - longest.min(10) + 1, longest);
+            tokio::time::sleep(duration).await;
+            self.state.with(|state| state.health.flush_duration = duration);
+            if self.check_writable().is_ok() && !(world().late_flush && dice().percent(97)) {
+                self.rows.with(|rows| rows.flushed = rows.flushed.max(batches));
+            }
+            self.disk.activity.notify_waiters();
+            for done in waiting {
+                done(self.check_writable());
+            }
+        }
+    }
+}
+
+impl EngineRead for OpenStore {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.current()?.get(table, key)
+    }
+
+    fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
+        self.current()?.scan(table, range, reverse, limit)
+    }
+}
+
+impl Engine for OpenStore {
+    fn write(&self, batch: Batch) -> Result<()> {
+        self.current()?;
+        self.check_writable()?;
+        if self.store == Store::Current {
+            world().record.with(|record| record.observe(&batch));
+        }
+        self.rows.with(|rows| rows.write(batch));
+        self.disk.activity.notify_waiters();
+        Ok(())
+    }
+
+    fn flush(&self, done: FlushCallback) {
+        self.state.with(|state| {
+            if state.waiting.is_none() {
+                tokio::spawn(self.clone().flush_all());
+            }
+            state.waiting.get_or_insert_default().push(done);
+        });
+    }
+
+    fn health(&self) -> StoreHealth {
+        self.state.with(|state| state.health.clone())
+    }
+
+    fn view(&self) -> Result<Arc<dyn EngineRead>> {
+        Ok(Arc::new(self.current()?))
+    }
+
+    fn close(&self) -> Result<()> {
+        self.state.with(|state| state.is_closed = true);
+        self.check_writable()?;
+        self.rows.with(|rows| rows.flushed = rows.written);
+        Ok(())
+    }
+}

@@ -1,0 +1,106 @@
+//! What the replicas have applied, seen on its way to the disks. So the invariants also know the rows that were deleted or lost later.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::Document;
+use quorate_env::engine::{Batch, Change, Table};
+use quorate_proto::{RunId, codec};
+use quorate_statemachine::shard::event::{Event, JournalRow, Started};
+use quorate_statemachine::shard::fold::fold_rows;
+use quorate_statemachine::shard::head::Head;
+use quorate_statemachine::shard::keys::Key;
+
+use crate::clients::processes::SHORT_LIVED;
+use crate::coverage;
+use crate::invariants::{immutability, timers};
+use crate::world::world;
+
+#[derive(Default)]
+pub struct Record {
+    /// By run and revision.
+    pub journals: BTreeMap<RunId, BTreeMap<u64, Vec<u8>>>,
+    /// The run and revision of each write, by its request id.
+    pub writes: BTreeMap<String, Vec<(RunId, u64)>>,
+    /// The ids of all notifications.
+    pub notifications: BTreeSet<String>,
+    /// After a restore or a recovery, history may continue differently.
+    pub is_closed: bool,
+    log_keys: BTreeSet<Vec<u8>>,
+}
+
+impl Record {
+    pub fn observe(&mut self, batch: &Batch) {
+        for change in &batch.0 {
+            match change {
+                Change::Put(Table::Log, key, row) if self.log_keys.insert(key.clone()) => coverage::count_log_row(row),
+                Change::Put(Table::State, key, value) if !self.is_closed => self.observe_state(key, value),
+                Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => {}
+            }
+        }
+    }
+
+    /// The key starts with the group and the generation of its state.
+    fn observe_state(&mut self, key: &[u8], value: &[u8]) {
+        let Some(shard) = u16::from_be_bytes([key[0], key[1]]).checked_sub(1) else { return };
+        match Key::decode(&key[6..]) {
+            Some(Key::Journal { run, revision }) => {
+                if let Some(before) = self.journals.entry(run).or_default().insert(revision, value.to_vec()) {
+                    return immutability::check_row(run, revision, &before, value);
+                }
+                let row = decode(value);
+                timers::check_time(run, row.at);
+                if let Some(write) = row.write {
+                    self.writes.entry(write.request).or_default().push((run, revision));
+                }
+            }
+            Some(Key::Outbox { sequence }) => drop(self.notifications.insert(format!("n_{shard}_{sequence}"))),
+            Some(_) | None => {}
+        }
+    }
+}
+
+pub fn decode(row: &[u8]) -> JournalRow {
+    codec::decode(row).expect("a journal row")
+}
+
+/// A run with all that ever happened to it.
+pub struct Run {
+    pub id: RunId,
+    pub started: Started,
+    pub document: &'static Document,
+    pub rows: Vec<JournalRow>,
+}
+
+impl Run {
+    pub fn all() -> Vec<Self> {
+        let run = |(id, rows): (&RunId, &BTreeMap<u64, Vec<u8>>)| {
+            let rows: Vec<_> = rows.values().map(|row| decode(row)).collect();
+            let Event::Started(started) = rows[0].events[0].clone() else { panic!("the journal of {id} has no start") };
+            Self {
+                id: *id,
+                document: world().history.with(|history| history.documents[&started.hash]),
+                started: *started,
+                rows,
+            }
+        };
+        world().record.with(|record| record.journals.iter().map(run).collect())
+    }
+
+    pub fn events(&self) -> impl Iterator<Item = (&JournalRow, &Event)> {
+        self.rows.iter().flat_map(|row| row.events.iter().map(move |event| (row, event)))
+    }
+
+    /// Its state after this number of rows.
+    pub fn head_at(&self, revision: usize) -> Head {
+        fold_rows(self.id, self.rows[..revision].iter().map(Ok)).expect("a valid journal")
+    }
+
+    pub fn head(&self) -> Head {
+        self.head_at(self.rows.len())
+    }
+
+    /// Whether retention may have deleted it, with its request ids and files.
+    pub fn may_be_deleted(&self) -> bool {
+        self.started.process == SHORT_LIVED && self.events().any(|(_, event)| matches!(event, Event::Ended { .. }))
+    }
+}
