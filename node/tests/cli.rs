@@ -26,6 +26,8 @@ mod released_names;
 mod reload;
 #[path = "cli/serve.rs"]
 mod serve;
+#[path = "cli/workflow.rs"]
+mod workflow;
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;

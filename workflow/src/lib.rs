@@ -3,7 +3,7 @@
 
 use agentprocess::workflow::{Workflow, Workflows};
 use agentprocess::{Document, Issue};
-use cel::parser::PrattParser;
+use cel::parser::{ParseErrors, PrattParser};
 
 /// Deeper expressions are refused, so that parsing one fits on the stack of any thread.
 const DEPTH_MAX: u16 = 32;
@@ -23,14 +23,12 @@ fn cel_syntax(expression: &str) -> Result<(), String> {
     if expression.len() > EXPRESSION_BYTES_MAX {
         return Err(format!("longer than {EXPRESSION_BYTES_MAX} bytes; split it over several steps"));
     }
-    PrattParser::new()
-        .enable_ident_escape_syntax(true)
-        .max_recursion_depth(DEPTH_MAX)
-        .parse(expression)
-        .map(drop)
-        .map_err(|errors| {
-            let first =
-                errors.errors.first().map(|error| format!("{} (at {}:{})", error.msg, error.pos.0, error.pos.1));
-            first.unwrap_or_default().replace(['\n', '\r'], " ")
-        })
+    let parser = PrattParser::new().enable_ident_escape_syntax(true).max_recursion_depth(DEPTH_MAX);
+    let Err(ParseErrors { errors }) = parser.parse(expression) else { return Ok(()) };
+    // Errors about the parser's limits have no position.
+    let message = match errors.iter().find(|error| error.pos.0 > 0) {
+        Some(error) => format!("{} (at {}:{})", error.msg, error.pos.0, error.pos.1),
+        None => errors.first().map(|error| error.msg.clone()).unwrap_or_default(),
+    };
+    Err(message.replace(['\n', '\r'], " "))
 }

@@ -13,7 +13,7 @@ use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use quorate_proto::{Code, Command, GroupId, Outcome, Refusal};
+use quorate_proto::{Code, Command, FeatureLevels, GroupId, Outcome, Refusal};
 use quorate_statemachine::shard::topics::Topic;
 use quorate_statemachine::store::{Fatal, Read, Row};
 use serde::{Deserialize, Serialize};
@@ -115,6 +115,11 @@ pub const REMOVED: &str = "the node that you called was removed from the cluster
 /// The groups of a cluster, seen from one of its nodes.
 pub trait Groups: Send + Sync + 'static {
     fn shards(&self) -> Shards;
+
+    /// The feature level of the cluster, as far as this node knows.
+    fn feature_level(&self) -> u32 {
+        FeatureLevels::SUPPORTED.newest
+    }
 
     /// Returns the outcome once a majority has stored the command and this group has applied it.
     fn propose(&self, group: GroupId, command: Command) -> impl Future<Output = Result<Outcome, Unavailable>> + Send;

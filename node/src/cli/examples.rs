@@ -6,12 +6,11 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use agentprocess::Document;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use include_dir::{Dir, include_dir};
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
-use quorate_proto::{Command, GroupId};
+use quorate_proto::{Command, FeatureLevels, GroupId};
 use quorate_raft::groups::{Groups, Unavailable};
 use quorate_statemachine::catalog::read;
 
@@ -81,7 +80,12 @@ pub(super) async fn publish(groups: &impl Groups, org: &str) -> anyhow::Result<(
             continue;
         }
         let file = EXAMPLES.get_file(format!("{name}/PROCESS.md")).with_context(|| format!("example {name}"))?;
-        let document = Document::read(file.contents()).map_err(|issues| anyhow!("example {name}: {issues:?}"))?;
+        let (document, workflows) = quorate_workflow::read_process(None, file.contents())
+            .map_err(|issues| anyhow!("example {name}: {issues:?}"))?;
+        // The folder of an earlier release gets this example at the next start.
+        if !workflows.is_empty() && groups.feature_level() < FeatureLevels::WORKFLOWS {
+            continue;
+        }
         let draft = ImportDraft {
             org: org.to_owned(),
             source: String::from_utf8_lossy(file.contents()).into_owned(),

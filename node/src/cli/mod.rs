@@ -41,6 +41,7 @@ mod terminal;
 mod token;
 mod watch;
 mod work;
+mod workflow;
 
 use std::process::ExitCode;
 
@@ -77,6 +78,8 @@ enum Command {
     Ready(ready::Ready),
     Token(token::Token),
     Process(process::Process),
+    Worker(Box<quorate_worker::Args>),
+    Workflow(workflow::Workflow),
     Cluster(cluster::Cluster),
     Backup(backup::Backup),
     Restore(restore::Restore),
@@ -118,6 +121,8 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Ready(ready) => ready.run().await,
         Command::Token(token) => token.run(),
         Command::Process(process) => process.run().await,
+        Command::Worker(args) => Box::pin(quorate_worker::run(*args)).await,
+        Command::Workflow(workflow) => workflow.run(),
         Command::Cluster(cluster) => Box::pin(cluster.run()).await,
         Command::Backup(backup) => backup.run().await,
         Command::Restore(restore) => restore.run().await,

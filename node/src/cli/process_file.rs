@@ -44,10 +44,12 @@ impl ProcessFile {
 
     /// Prints all issues if the file is invalid.
     pub(super) fn document(&self, json: bool) -> anyhow::Result<Document> {
-        Document::read_in_folder(self.folder.as_deref(), &self.bytes).map_err(|issues| {
-            let (code, message) = ("invalid".to_owned(), "The process is invalid. Fix all issues.".to_owned());
-            print_error_body(&ErrorBody { error: ErrorDetails { code, message, issues: texts(&issues) } }, json)
-        })
+        quorate_workflow::read_process(self.folder.as_deref(), &self.bytes).map(|(document, _)| document).map_err(
+            |issues| {
+                let (code, message) = ("invalid".to_owned(), "The process is invalid. Fix all issues.".to_owned());
+                print_error_body(&ErrorBody { error: ErrorDetails { code, message, issues: texts(&issues) } }, json)
+            },
+        )
     }
 
     /// Prints the result: all issues, or the hash and the warnings.
@@ -76,6 +78,6 @@ impl ProcessFile {
     }
 }
 
-fn texts(issues: &[Issue]) -> Vec<String> {
+pub(super) fn texts(issues: &[Issue]) -> Vec<String> {
     issues.iter().map(ToString::to_string).collect()
 }

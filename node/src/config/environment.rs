@@ -11,7 +11,8 @@ use super::{Config, ConfigError, LoadedConfig};
 
 const PREFIX: &str = "QUORATE_";
 /// Variables with this prefix that are not settings of a node.
-const NOT_SETTINGS: [&str; 4] = ["QUORATE_CACHE", "QUORATE_CONFIG", "QUORATE_SERVER", "QUORATE_TOKEN"];
+const NOT_SETTINGS: [&str; 6] =
+    ["QUORATE_CACHE", "QUORATE_CLIENT_SECRET", "QUORATE_CONFIG", "QUORATE_FILES", "QUORATE_SERVER", "QUORATE_TOKEN"];
 
 /// Overrides the settings of the file with those of the environment.
 pub(super) fn apply(settings: &mut Value, environment: &BTreeMap<String, String>, loaded: &mut LoadedConfig) {

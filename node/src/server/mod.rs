@@ -37,7 +37,7 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 pub use options::{AdminListen, ClusterOptions, LiveSettings, Options};
 use startup::StartupRouter;
 
-/// Profiles that this version of Quorate supports. `check-1` also needs an evaluator.
+/// Profiles that this version of Quorate supports at every feature level. `check-1` also needs an evaluator.
 pub(crate) const PROFILES: [&str; 2] = [PARALLEL_PROFILE, CHECK_PROFILE];
 
 fn profiles(has_evaluator: bool) -> Vec<&'static str> {

@@ -86,7 +86,7 @@ fn python_computes_the_same_content_hashes() {
     let lines = String::from_utf8(out.stdout).unwrap();
     assert_eq!(lines.lines().count(), files.len());
     for (line, file) in lines.lines().zip(&files) {
-        let document = Document::read(&std::fs::read(file).unwrap()).unwrap();
+        let (document, _) = quorate_workflow::read_process(None, &std::fs::read(file).unwrap()).unwrap();
         assert_eq!(line.split_whitespace().next(), Some(document.hash.as_str()), "{}", file.display());
     }
 }

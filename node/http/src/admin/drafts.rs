@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use agentprocess::{Document, Issue, ServerCapabilities};
+use agentprocess::workflow::Workflows;
+use agentprocess::{Document, Issue, ServerCapabilities, WORKFLOW_PROFILE};
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery, RoleToBind};
-use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
+use quorate_proto::{Code, FeatureLevels};
 use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
+use quorate_workflow::read_process;
 
 use super::Admin;
 use super::error::AdminError;
@@ -35,7 +37,7 @@ pub(super) async fn import(
     FileChange(id, file): FileChange,
 ) -> Result<Json<Draft>, AdminError> {
     // Also checks the name of the folder (V-32).
-    let document = Document::read_in_folder(query.folder.as_deref(), &file).map_err(|issues| {
+    let (document, _) = read_process(query.folder.as_deref(), &file).map_err(|issues| {
         AdminError::invalid("The process is invalid. Fix all issues and import it again.", to_strings(&issues))
     })?;
     let (name, hash) = (document.process.name.clone(), document.hash.clone());
@@ -76,7 +78,7 @@ pub(super) async fn list(
     for row in rows.into_iter().take(limit) {
         let latest = latest_version(&catalog, &caller.org, &row.draft.process.name)?;
         // Without diffs: they would need the source of each latest version.
-        items.push(admin.report(row, latest.as_ref(), None));
+        items.push(admin.report(row, latest.as_ref(), None, read::feature_level(&catalog)?));
     }
     Ok(Json(DraftPage { items, next }))
 }
@@ -120,29 +122,44 @@ impl Admin {
             Some(latest) => read::source(&catalog, org, process, latest.number)?,
             None => None,
         };
-        Ok(self.report(row, latest.as_ref(), source.as_deref()))
+        Ok(self.report(row, latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?))
     }
 
-    /// Requirements of the file that this server does not support.
-    pub(super) fn not_offered(&self, source: &str) -> Vec<String> {
+    /// Requirements of the file that this server does not support at this feature level.
+    pub(super) fn not_offered(&self, file: &Result<(Document, Workflows), Vec<Issue>>, level: u32) -> Vec<String> {
+        let (document, workflows) = match file {
+            Ok(file) => file,
+            Err(issues) => return to_strings(issues),
+        };
         let server = ServerCapabilities { profiles: &self.profiles, tools: &self.tools };
-        Document::read(source.as_bytes())
-            .map_or_else(|issues| to_strings(&issues), |d| to_strings(&d.unsupported_features(&server)))
+        let mut issues = to_strings(&document.unsupported_features(&server));
+        let needed = FeatureLevels::WORKFLOWS;
+        if level < needed {
+            issues.extend(workflows.keys().filter_map(|id| document.process.step_index(id)).map(|index| {
+                format!(
+                    "steps[{index}].workflow: needs profile {WORKFLOW_PROFILE}, which this server offers from feature level \
+                     {needed} on; quorate cluster status says when that begins"
+                )
+            }));
+        }
+        issues
     }
 
-    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>) -> Draft {
+    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>, level: u32) -> Draft {
         let DraftRow { draft, imported_at } = row;
         let process = &draft.process;
         let group = |role: &str| latest.and_then(|version| version.roles.get(role).cloned());
         let roles = process.roles().into_iter().map(|role| RoleToBind { role: role.to_owned(), group: group(role) });
-        let warnings = Document::read(draft.source.as_bytes()).map(|d| to_strings(&d.warnings)).unwrap_or_default();
+        let file = read_process(None, draft.source.as_bytes());
+        let warnings = file.as_ref().map(|(document, _)| to_strings(&document.warnings)).unwrap_or_default();
+        let workflow = file.as_ref().is_ok_and(|(_, workflows)| !workflows.is_empty()).then_some(WORKFLOW_PROFILE);
         Draft {
             process: process.name.clone(),
             description: process.description.clone(),
             roles: roles.collect(),
             systems: process.systems.clone(),
-            profiles: process.required_profiles().into_iter().map(str::to_owned).collect(),
-            not_offered: self.not_offered(&draft.source),
+            profiles: process.required_profiles().into_iter().chain(workflow).map(str::to_owned).collect(),
+            not_offered: self.not_offered(&file, level),
             warnings,
             latest_version: latest.map(|version| version.number),
             identical: latest.is_some_and(|version| version.hash == draft.hash),

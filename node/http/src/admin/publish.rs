@@ -106,7 +106,8 @@ impl Admin {
         let escalations = request.escalations.or_else(|| settings.and_then(|s| s.escalation_group.clone()));
         let mut issues = role_issues(&draft.process, &roles);
         issues.extend(self.undeclared_groups(&caller.org, &roles));
-        issues.extend(self.not_offered(&draft.source));
+        let file = quorate_workflow::read_process(None, draft.source.as_bytes());
+        issues.extend(self.not_offered(&file, read::feature_level(catalog)?));
         if !issues.is_empty() {
             return Err(AdminError::invalid(
                 format!("{process} was not published. Fix all issues and try again."),

@@ -295,6 +295,10 @@ fn unexpected(group: GroupId) -> Unavailable {
 }
 
 impl Groups for RaftGroups {
+    fn feature_level(&self) -> u32 {
+        self.feature_level.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     fn shards(&self) -> Shards {
         let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner).len();
         Shards { initial: self.initial_shards, total: u16::try_from(groups.saturating_sub(1)).unwrap_or(u16::MAX) }

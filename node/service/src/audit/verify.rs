@@ -200,8 +200,9 @@ impl Facts {
 
 /// The name and the content hash of the process, computed from its text.
 fn check_process(fields: &Object) -> Result<(String, String), String> {
-    let document = Document::read(string(fields, "source").as_bytes());
-    let document = document.map_err(|_| "this release cannot read the process in it; use a newer one")?;
+    // The hash does not depend on whether the CEL expressions are valid.
+    let document = Document::read_with_workflows(None, string(fields, "source").as_bytes(), |_| Ok(()));
+    let (document, _) = document.map_err(|_| "this release cannot read the process in it; use a newer one")?;
     let hash = string(fields, "hash");
     if document.hash != hash {
         return Err(format!("the process in it has content hash {}, not {hash}", document.hash));

@@ -15,6 +15,7 @@ use serde_json::json;
 use super::bindings::{RoleForm, chosen, groups};
 use super::changes::{Change, compare};
 use super::lines::{Line, difference};
+use super::workflow::compare_workflows;
 use super::{Maps, admin_path, catalog, damaged, new_request, words};
 use crate::Web;
 use crate::error::PageError;
@@ -94,7 +95,12 @@ async fn page(
         roles,
         escalations: escalations.unwrap_or_default(),
         needs_person: process.initiator_step().is_some(),
-        changes: latest.as_ref().map(|latest| compare(&latest.process, process)).unwrap_or_default(),
+        changes: latest
+            .as_ref()
+            .map(|latest| {
+                [compare(&latest.process, process), compare_workflows(process, &source, &row.draft.source)].concat()
+            })
+            .unwrap_or_default(),
         lines: if latest.is_some() { difference(&source, &row.draft.source) } else { Vec::new() },
         maps: Maps::of(process),
         draft,

@@ -14,6 +14,7 @@ mod steps;
 mod tests;
 mod versions;
 mod words;
+mod workflow;
 
 use std::sync::Arc;
 

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use agentprocess::WORKFLOW_PROFILE;
+use agentprocess::workflow::workflows_of;
 use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::http::Method;
@@ -71,6 +73,10 @@ pub(super) async fn show(
         None
     };
     let process = &row.process;
+    let source = read::source(&catalog, &visitor.caller.org, &name, row.number).map_err(|fatal| damaged(&fatal))?;
+    let workflows = workflows_of(&source.unwrap_or_default());
+    let mut profiles = process.required_profiles();
+    profiles.extend((!workflows.is_empty()).then_some(WORKFLOW_PROFILE));
     let roles = process.roles().into_iter().map(|role| {
         let group = row.roles.get(role).cloned().unwrap_or_default();
         (words::title(role), group)
@@ -80,12 +86,12 @@ pub(super) async fn show(
         process: Head::new(&row, &visitor, ""),
         latest,
         maps: Maps::of(process),
-        steps: steps(process),
+        steps: steps(process, &workflows),
         roles: roles.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
         systems: process.systems.clone(),
-        profiles: process.required_profiles(),
+        profiles,
         body: prose::body(&row.body, 3),
         manage,
     }))

@@ -2,10 +2,12 @@
 
 use agentprocess::json::Object;
 use agentprocess::time::Span;
+use agentprocess::workflow::Workflows;
 use agentprocess::{Fields, Next, Process, Step, StepKind, Target};
 
 use super::prose::prose;
 use super::words;
+use super::workflow::WorkflowText;
 
 /// A step for `process.html`.
 pub(super) struct StepText {
@@ -22,6 +24,7 @@ pub(super) struct StepText {
     pub(super) evidence: Option<String>,
     /// What a model is asked about the work.
     pub(super) questions: Vec<String>,
+    pub(super) workflow: Option<WorkflowText>,
     pub(super) ways: Vec<Way>,
 }
 
@@ -45,11 +48,11 @@ pub(super) struct Way {
     pub(super) icon: &'static str,
 }
 
-pub(super) fn steps(process: &Process) -> Vec<StepText> {
-    (0..process.steps.len()).map(|index| step_text(process, index)).collect()
+pub(super) fn steps(process: &Process, workflows: &Workflows) -> Vec<StepText> {
+    (0..process.steps.len()).map(|index| step_text(process, workflows, index)).collect()
 }
 
-fn step_text(process: &Process, index: usize) -> StepText {
+fn step_text(process: &Process, workflows: &Workflows, index: usize) -> StepText {
     let step = &process.steps[index];
     let (who_class, who) = words::who(process, step);
     let work = step.work();
@@ -64,6 +67,7 @@ fn step_text(process: &Process, index: usize) -> StepText {
         fields: work.map(|work| fields(&work.output)).unwrap_or_default(),
         evidence: work.and_then(|work| words::evidence(work.evidence.as_deref()?)),
         questions: questions(step),
+        workflow: workflows.get(&step.id).map(WorkflowText::new),
         ways: ways(process, index),
     }
 }

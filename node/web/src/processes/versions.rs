@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 use super::changes::{Change, compare, compare_bindings};
 use super::lines::{Line, difference};
+use super::workflow::compare_workflows;
 use super::{Head, catalog, damaged, version, words};
 use crate::Web;
 use crate::error::PageError;
@@ -89,7 +90,9 @@ fn comparison(
     let (old, new) = (version(catalog, visitor, name, Some(from))?, version(catalog, visitor, name, Some(to))?);
     let mut changes = compare(&old.process, &new.process);
     changes.extend(compare_bindings(&old.roles, &new.roles));
-    let lines = difference(&source(catalog, visitor, name, from)?, &source(catalog, visitor, name, to)?);
+    let (before, now) = (source(catalog, visitor, name, from)?, source(catalog, visitor, name, to)?);
+    changes.extend(compare_workflows(&new.process, &before, &now));
+    let lines = difference(&before, &now);
     Ok(Comparison { from, to, changes, lines })
 }
 

@@ -217,9 +217,9 @@ fn different_settings_are_an_error() {
     );
     let five = NodeInfo { replication_factor: 5, ..new_node(2, 3, 0) };
     assert!(failure(&new_node(1, 3, 0), &[five]).contains("replication_factor 5"));
-    let newer = NodeInfo { levels: FeatureLevels { oldest: 1, newest: 2 }, ..new_node(2, 3, 0) };
+    let newer = NodeInfo { levels: FeatureLevels { oldest: 1, newest: 99 }, ..new_node(2, 3, 0) };
     let reason = failure(&new_node(1, 3, 0), &[newer]);
-    assert!(reason.starts_with("the release on n2:7000 supports feature levels 1 to 2"), "{reason}");
+    assert!(reason.starts_with("the release on n2:7000 supports feature levels 1 to 99"), "{reason}");
 }
 
 #[test]

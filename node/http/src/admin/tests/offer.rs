@@ -1,3 +1,9 @@
+use std::sync::Arc;
+
+use quorate_env::clock::Clock;
+use quorate_env::engine::memory::Memory;
+use quorate_proto::FeatureLevels;
+use quorate_raft::raft::{Options, RaftGroups};
 use quorate_service::api::tools;
 use serde_json::json;
 
@@ -36,7 +42,7 @@ async fn check_needs_an_evaluator() {
         "{issues:?}"
     );
     let described = server.call_tool("demo", "describe", json!({})).await;
-    assert_eq!(described["data"]["profiles"], json!(["parallel-1"]));
+    assert_eq!(described["data"]["profiles"], json!(["parallel-1", "workflow-1"]));
 
     server.restart(vec!["parallel-1", "check-1"], all_tools(), None);
     server.publish("p", json!({})).await;
@@ -71,5 +77,28 @@ async fn evidence_and_events_need_their_tools() {
 
     let described = server.call_tool("demo", "describe", json!({})).await;
     assert_eq!(described["data"]["tools"], json!(all_tools()));
-    assert_eq!(described["data"]["profiles"], json!(["parallel-1"]));
+    assert_eq!(described["data"]["profiles"], json!(["parallel-1", "workflow-1"]));
+}
+
+/// Nodes of the previous release could not read the log entry that installs a workflow.
+#[tokio::test]
+async fn workflows_need_feature_level_2() {
+    let example = include_str!("../../../../../examples/supplier-screening/PROCESS.md");
+    let roles = json!({ "finance-approver": "g_finance" });
+    for level in [1, 2] {
+        let clock = Arc::new(Clock::system());
+        let levels = FeatureLevels { oldest: 1, newest: level };
+        let options = Options { levels, ..Options::alone(1, Arc::clone(&clock), Arc::new(Memory::new())) };
+        let server = TestServer::over(RaftGroups::start(options).await.unwrap(), clock);
+        let (_, issues) = server.error("POST", "/drafts", example.replace(" : 'decline'", "")).await;
+        assert!(issues[0].starts_with("line 29: steps[0].workflow.steps.route.value: CEL: "), "{issues:?}");
+        assert_eq!(server.import(example).await["profiles"], json!(["workflow-1"]));
+        if level == 1 {
+            let request = json!({ "roles": roles }).to_string();
+            let (_, issues) = server.error("POST", "/processes/supplier-screening/publish", request).await;
+            assert!(issues[0].starts_with("steps[0].workflow: needs profile workflow-1"), "{issues:?}");
+        } else {
+            server.publish("supplier-screening", roles.clone()).await;
+        }
+    }
 }

@@ -45,7 +45,7 @@ macro_rules! catalog_keys {
 }
 
 kinds! {
-    Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Head Journal Held DeletedRun
+    Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source Head Journal Held DeletedRun
         Participant Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
         Fence FenceAge Fences File FileChunk IncompleteFile FileExpiry FileUse Outbox Notice LastMessage Usage;
     Facet: All Process State ProcessState Input Outcome Person Word;
@@ -57,7 +57,7 @@ kinds! {
     Delivery: Now Held;
     Command: Catalog Shard ComputeDigest ReplaceRows;
     ShardCommand: InstallVersion Write Tick StoreChunk OutboxSent Request DeleteRuns ReleaseRequests EraseRuns
-        DeleteFiles RecordMessages Remind;
+        DeleteFiles RecordMessages Remind InstallWithWorkflows;
     Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release;
     Decision: Completed Approved Rejected Returned Failed;
     RequestIdStatus: AtHome Reserved Used;

@@ -25,9 +25,13 @@ fn frontmatter(file: &Path) -> Value {
     let text = std::fs::read_to_string(file).unwrap();
     let (yaml, body) = text.strip_prefix("---\n").unwrap().split_once("\n---\n").unwrap();
     let frontmatter = serde_saphyr::from_str(yaml).unwrap();
-    let hash = |text: &str| Document::read(text.as_bytes()).unwrap().hash;
+    let hash = |text: &str| document(text).unwrap().hash;
     assert_eq!(hash(&text), hash(&(process_file(&frontmatter) + body)), "{}", file.display());
     frontmatter
+}
+
+fn document(text: &str) -> Option<Document> {
+    Document::read_with_workflows(None, text.as_bytes(), |_| Ok(())).ok().map(|(document, _)| document)
 }
 
 /// JSON is YAML, too.
@@ -154,7 +158,7 @@ fn for_each_frontmatter(mut check: impl FnMut(&Value)) {
 fn valid_documents_match_the_schema() {
     let schema = validator(&read(&ours().join("process-document.json")));
     for_each_frontmatter(|frontmatter| {
-        if Document::read(process_file(frontmatter).as_bytes()).is_ok() {
+        if document(&process_file(frontmatter)).is_some() {
             assert!(schema.is_valid(frontmatter), "{:?} {frontmatter}", schema.validate(frontmatter));
         }
     });
@@ -169,7 +173,7 @@ fn document_schema_differs_only_as_documented() {
     for_each_frontmatter(|frontmatter| {
         if theirs.is_valid(frontmatter) {
             schema.iter_errors(frontmatter).for_each(|error| add_places(&error, &mut narrower));
-        } else {
+        } else if !frontmatter.to_string().contains(r#""workflow":"#) {
             assert!(!schema.is_valid(frontmatter), "{:?} {frontmatter}", theirs.validate(frontmatter));
         }
     });

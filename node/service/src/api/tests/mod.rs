@@ -23,3 +23,4 @@ pub(crate) mod server;
 mod stored_formats;
 mod supplier;
 mod usage_limits;
+mod workflows;

@@ -77,6 +77,8 @@ fn nothing_of_a_deleted_run_remains() {
                     | Key::AuditLast
                     | Key::Version { .. }
                     | Key::Definition { .. }
+                    | Key::Workflow { .. }
+                    | Key::Source { .. }
                     | Key::Fence { .. }
                     | Key::FenceAge { .. }
                     | Key::Fences { .. }

@@ -60,7 +60,7 @@ impl<G: TestGroups> TestServer<G> {
 
     /// Publishes a document in the organization `demo`. Returns the number of the version.
     pub fn publish(&self, source: &str) -> u32 {
-        let document = Document::read(source.as_bytes()).unwrap();
+        let (document, _) = Document::read_with_workflows(None, source.as_bytes(), |_| Ok(())).unwrap();
         let roles: BTreeMap<_, _> = [("finance-approver".to_owned(), "g_finance".to_owned())].into();
         let process = document.process.name.clone();
         let roles = if source.contains("finance-approver") { roles } else { BTreeMap::new() };

@@ -16,6 +16,7 @@ use tokio::runtime::Runtime;
 
 use super::server::{TestServer, simple, test_clock, text, wait};
 use super::supplier::run_supplier_process;
+use super::workflows::WORKFLOW;
 
 const GROUPS: [GroupId; 3] = [GroupId::Catalog, GroupId::Shard(0), GroupId::Shard(1)];
 /// What the supplier process lacks: events and waits.
@@ -115,7 +116,7 @@ fn node_commands() -> Vec<NodeCommand> {
 fn write_samples() {
     let (engine, server) = start(&[], 0);
     run_supplier_process(&server);
-    server.publish(DELIVERY);
+    server.publish(&DELIVERY.replace("due: 1h", &format!("due: 1h\n    workflow: {WORKFLOW}")));
     let ended = start_run(&server, "ended");
     send_event(&server, &ended);
     finish(&server, &ended);
@@ -177,19 +178,24 @@ fn the_data_of_each_feature_level_can_be_read() {
     write_samples();
     for level in levels() {
         let rows = read(level, "store");
-        check_runs(&rows);
+        check_runs(level, &rows);
         check_state(level, &rows);
     }
 }
 
 /// The runs continue where they were.
-fn check_runs(rows: &[Sample]) {
+fn check_runs(level: u32, rows: &[Sample]) {
     let (_, server) = start(rows, 2);
     let runs = server.ok("mira", "list_runs", "{}");
     let mut states = [0, 1, 2, 3, 4, 5].map(|position| text(&runs, &format!("items.{position}.state")));
     states.sort();
     assert_eq!(states, ["active", "active", "cancelled", "ended", "ended", "waiting"]);
-    finish(&server, &start_run(&server, "ready"));
+    let run = start_run(&server, "ready");
+    finish(&server, &run);
+    let has_workflows = level >= FeatureLevels::WORKFLOWS;
+    assert_eq!(server.ok("a1", "describe", "{}").to_string().contains("workflow-1"), has_workflows);
+    let claim = server.ok("a1", "claim", &format!(r#"{{"runId":"{run}","stepId":"order","requestId":"claim-{run}"}}"#));
+    assert_eq!(claim.to_string().contains(WORKFLOW), has_workflows);
 }
 
 /// The log leads to the same state. Otherwise, replicas of two releases would differ.

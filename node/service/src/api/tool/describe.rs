@@ -1,7 +1,8 @@
 //! `describe` (DESC-LIMITS).
 
 use agentprocess::json::{Number, Object, Value};
-use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE};
+use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
+use quorate_proto::FeatureLevels;
 use quorate_raft::groups::Groups;
 
 use crate::api::{Api, tools};
@@ -19,6 +20,7 @@ impl<G: Groups> Api<G> {
             .set("checkStateBytes", checks.data_bytes_max);
         let mut profiles = vec![Value::from(PARALLEL_PROFILE)];
         profiles.extend(self.evaluator.as_ref().map(|_| Value::from(CHECK_PROFILE)));
+        profiles.extend((self.groups.feature_level() >= FeatureLevels::WORKFLOWS).then(|| WORKFLOW_PROFILE.into()));
         let mut data = Object::new();
         data.set("protocol", "agentprocess")
             .set("version", "core-2")

@@ -1,5 +1,6 @@
 //! `start_run`.
 
+use agentprocess::workflow::workflows_of;
 use quorate_proto::shard::{Action, InstallVersion, ShardCommand};
 use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, RunId, ShardedId, Usage};
 use quorate_raft::groups::Groups;
@@ -61,9 +62,24 @@ impl<G: Groups> Api<G> {
         // An outdated state is good enough: installing a version twice changes nothing.
         let state = self.groups.state_with_own_writes(group).await?;
         let installed = read::version(&state, org, &row.process.name, row.number).map_err(|e| storage_error(&e))?;
-        if !installed.is_some_and(|installed| is_up_to_date(&installed, &wanted)) {
-            self.propose_install(group, wanted).await?;
+        match installed {
+            None => self.install_first(group, wanted).await,
+            Some(installed) if is_up_to_date(&installed, &wanted) => Ok(()),
+            Some(_) => self.propose_install(group, wanted).await,
         }
+    }
+
+    /// Also installs the workflows of the version. If it has any, its publication has checked the feature level.
+    async fn install_first(&self, group: GroupId, wanted: InstallVersion) -> Result<(), Refusal> {
+        let (org, process) = (&wanted.org, &wanted.process.name);
+        let source = self.read(GroupId::Catalog, |state| catalog::source(state, org, process, wanted.version));
+        let source = source.await?.unwrap_or_default();
+        let workflows = workflows_of(&source);
+        if workflows.is_empty() {
+            return self.propose_install(group, wanted).await;
+        }
+        let command = ShardCommand::InstallWithWorkflows { install: Box::new(wanted), workflows, source };
+        self.groups.propose(group, Command::Shard(command)).await??;
         Ok(())
     }
 

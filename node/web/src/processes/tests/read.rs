@@ -103,3 +103,20 @@ async fn a_retired_process_can_be_read_and_restored() {
     browser.post(Operator, &format!("{path}/retire"), &[("request", "retire")]).await;
     assert!(browser.show(Person, "/processes").await.contains("Supplier"));
 }
+
+#[tokio::test]
+async fn a_workflow_is_shown_as_text_and_its_changes_are_named() {
+    let browser = Browser::new().await;
+    let example = include_str!("../../../../../examples/supplier-screening/PROCESS.md");
+    browser.server.import_and_publish(example, json!({ "finance-approver": "g_finance" })).await;
+    browser.server.import(&example.replace("report.txt", "<marquee>")).await;
+    assert_in_order(&browser.show(Operator, "/drafts/supplier-screening").await, &["the workflow has changed"]);
+    browser.server.publish("supplier-screening", json!({})).await;
+    let page = browser.show(Person, "/processes/supplier-screening").await;
+    assert_in_order(&page, &["Workflow screen", "<dt>start</dt>", "kind: manual", "marquee", "workflow-1"]);
+    assert!(!page.contains("<marquee"));
+    assert_in_order(
+        &browser.show(Person, "/processes/supplier-screening/versions").await,
+        &["the workflow has changed"],
+    );
+}
