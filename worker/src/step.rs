@@ -69,10 +69,10 @@ impl<'a> Executor<'a> {
 }
 
 /// Returns only when all processes of the step have ended.
-pub async fn run(worker: Arc<Worker>, ready: ReadyStep, stop: CancellationToken) -> Result<Report, CallError> {
+pub async fn run(worker: Arc<Worker>, ready: ReadyStep, shutdown: CancellationToken) -> Result<Report, CallError> {
     let start = Instant::now();
     let claim = worker.server.write("claim", json!({ "runId": ready.run_id, "stepId": ready.step_id }), CALL_TIMEOUT);
-    let mut task = match stop.run_until_cancelled(claim).await {
+    let mut task = match shutdown.run_until_cancelled(claim).await {
         None => return Ok(Report::Ended),
         Some(Err(CallError::Refused(refusal))) if refusal.code == "conflict" => return Ok(Report::Taken),
         Some(claim) => Task::new(ready.clone(), claim?),
@@ -93,7 +93,7 @@ pub async fn run(worker: Arc<Worker>, ready: ReadyStep, stop: CancellationToken)
         biased;
         outcome = Box::pin(step.settle(executor, task)) => outcome.unwrap_or_else(|error| Outcome::Stopped(error.to_string())),
         reason = Box::pin(step.lease.keep(&ready)) => Outcome::Stopped(reason),
-        () = stop.cancelled() => Outcome::Stopped("the worker exits; the step is ready again when its lease ends".into()),
+        () = shutdown.cancelled() => Outcome::Stopped("the worker exits; the step is ready again when its lease ends".into()),
     };
     step.children.wait().await;
     if let Ok(folder) = step.folder {
