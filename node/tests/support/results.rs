@@ -22,13 +22,18 @@ pub fn check_result(tool: &str, data: &Value) -> Result<(), String> {
     if errors.is_empty() { Ok(()) } else { Err(format!("{tool}: {}\n{data}", errors.join("; "))) }
 }
 
+/// Crates at different depths include this file.
+fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|folder| folder.join("Cargo.lock").exists()).unwrap()
+}
+
 /// The folder of our schemas.
 pub fn ours() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../schemas")
+    repository().join("schemas")
 }
 
 fn upstream_folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/upstream/schemas/core-2")
+    repository().join("../shared/upstream/schemas/core-2")
 }
 
 /// The folder of the protocol's schemas. If it does not exist, the calling test counts as skipped.

@@ -39,7 +39,8 @@ fn repository_examples_are_valid() {
         let path = entry.unwrap().path();
         let Ok(file) = std::fs::read(path.join("PROCESS.md")) else { continue };
         let folder = path.file_name().unwrap().to_str();
-        Document::read_in_folder(folder, &file).unwrap_or_else(|issues| panic!("{}: {issues:?}", path.display()));
+        Document::read_with_workflows(folder, &file, |_| Ok(()))
+            .unwrap_or_else(|issues| panic!("{}: {issues:?}", path.display()));
         count += 1;
     }
     assert!(count >= 6);
