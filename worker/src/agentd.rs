@@ -196,5 +196,5 @@ fn progress_of(line: String) -> Option<String> {
     if event["event"] == "step.start" && event["run"].as_str()?.starts_with(WORK) {
         return Some(format!("workflow step {}", event["step"].as_str()?));
     }
-    event["err"].as_str().or(event["msg"].as_str()).map(str::to_owned)
+    event["err"].as_str().or(event["msg"].as_str().filter(|_| event["level"] == "error")).map(str::to_owned)
 }

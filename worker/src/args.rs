@@ -18,6 +18,7 @@ use reqwest::Url;
 ///   quorate worker --process supplier-screening --agentd
 #[derive(clap::Args)]
 #[command(verbatim_doc_comment)]
+#[command(override_usage = "quorate worker [OPTIONS] <--model <NAME> | --agentd | -- <PROGRAM>...>")]
 #[command(group(ArgGroup::new("executor").required(true).multiple(true).args(["command", "model", "agentd"])))]
 #[expect(clippy::doc_markdown, reason = "the help shows this text as it is")]
 pub struct Args {

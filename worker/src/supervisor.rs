@@ -42,9 +42,7 @@ async fn supervise(worker: i32, command: &[OsString], readable: Option<&[PathBuf
     process::set_child_subreaper(Some(process::getpid()))?;
     process::set_parent_process_death_signal(Some(Signal::HUP))?;
     ensure!(Pid::as_raw(process::getppid()) == worker, "the worker has ended");
-    // The sandbox confines only the thread that enters it. This thread still needs /proc.
-    let program = std::thread::scope(|scope| scope.spawn(|| spawn(command, readable)).join());
-    let program = program.map_err(|_| anyhow!("cannot start the program"))??;
+    let program = readable.map_or_else(|| spawn(command), |readable| spawn_confined(command, readable))?;
     let exit = async {
         loop {
             while let Some((pid, status)) = process::wait(WaitOptions::NOHANG)? {
@@ -69,9 +67,14 @@ async fn supervise(worker: i32, command: &[OsString], readable: Option<&[PathBuf
     Ok(SIGNALED + Signal::KILL.as_raw())
 }
 
-fn spawn(command: &[OsString], readable: Option<&[PathBuf]>) -> anyhow::Result<Pid> {
+/// The sandbox confines only the thread that enters it. The main thread still needs /proc.
+fn spawn_confined(command: &[OsString], readable: &[PathBuf]) -> anyhow::Result<Pid> {
+    let confined = || sandbox::enter(readable).and_then(|()| spawn(command));
+    std::thread::scope(|scope| scope.spawn(confined).join()).map_err(|_| anyhow!("cannot enter the sandbox"))?
+}
+
+fn spawn(command: &[OsString]) -> anyhow::Result<Pid> {
     let (program, arguments) = command.split_first().context("there is no program to start")?;
-    readable.map(sandbox::enter).transpose()?;
     let child = std::process::Command::new(program).args(arguments).process_group(0).spawn();
     let child =
         child.with_context(|| format!("cannot start {} (a script needs a valid #! line)", program.display()))?;

@@ -44,10 +44,15 @@ pub async fn connect(http: &Client, config: StreamableHttpClientTransportConfig)
     let transport = StreamableHttpClientTransport::with_client(http.clone(), config);
     let lifecycle =
         ClientLifecycleMode::Auto { preferred_versions: vec![ProtocolVersion::LATEST], legacy_version: None };
-    Box::pin(().serve_with_lifecycle(transport, lifecycle)).await.map_err(|error| {
-        // rmcp does not report this error as the source.
-        if let ClientInitializeError::TransportError { error, .. } = error { error.into() } else { error.into() }
-    })
+    Box::pin(().serve_with_lifecycle(transport, lifecycle)).await.map_err(cause_of)
+}
+
+/// rmcp does not report these inner errors as sources.
+fn cause_of(error: ClientInitializeError) -> anyhow::Error {
+    if let ClientInitializeError::LegacyFallbackFailed { fallback, .. } = error {
+        return cause_of(*fallback);
+    }
+    if let ClientInitializeError::TransportError { error, .. } = error { error.into() } else { error.into() }
 }
 
 pub async fn call_tool(mcp: &Mcp, name: &str, arguments: &Value) -> anyhow::Result<CallToolResult> {
@@ -65,6 +70,9 @@ pub fn explain(error: &anyhow::Error) -> String {
     match http_error(error) {
         Some(HttpError::Client(cause)) => anyhow::Chain::new(cause).last().map(ToString::to_string).unwrap_or_default(),
         Some(HttpError::AuthRequired(cause)) => format!("the token is refused ({})", cause.www_authenticate_header),
+        Some(HttpError::UnexpectedServerResponse(text)) if text.starts_with("HTTP 404") => {
+            "HTTP 404; use the URL of the MCP endpoint, not an administration URL".to_owned()
+        }
         Some(cause) => cause.to_string(),
         None => format!("{error:#}"),
     }

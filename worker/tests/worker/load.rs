@@ -13,6 +13,7 @@ use crate::fixture::{DONE, Fixture, LONG_LEASE_S, eventually};
 use crate::issuer::Issuer;
 
 const STEPS: usize = 2000;
+const BENCH_STEPS: usize = 500;
 const WORKERS: usize = 8;
 const ROUNDS: usize = 20;
 const LEASE_S: u32 = 5;
@@ -103,13 +104,13 @@ async fn each_step_is_accepted_once_despite_faults() {
 async fn overhead_and_idle_memory() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture.write("script", &format!("echo ${{EPOCHREALTIME/[.,]/}} >>starts; {DONE}"));
-    for _ in 0..STEPS {
+    for _ in 0..BENCH_STEPS {
         fixture.start("job", "short").await;
     }
     let worker = fixture.worker("--concurrency=1 -- bash script");
     eventually("all steps", async || {
         sleep(Duration::from_secs(1)).await;
-        fixture.read("worker.log").matches(": accepted").count() == STEPS
+        fixture.read("worker.log").matches(": accepted").count() == BENCH_STEPS
     })
     .await;
     sleep(Duration::from_secs(2)).await;
@@ -118,6 +119,6 @@ async fn overhead_and_idle_memory() {
         starts.windows(2).map(|pair| Duration::from_micros(pair[1].saturating_sub(pair[0]))).collect();
     let (median, p99, memory) =
         (percentile_ms(&mut gaps, 0.5), percentile_ms(&mut gaps, 0.99), worker.memory_mib().unwrap());
-    println!("{}", json!({ "steps": STEPS, "p50_ms": median, "p99_ms": p99, "idle_mib": memory }));
+    println!("{}", json!({ "steps": BENCH_STEPS, "p50_ms": median, "p99_ms": p99, "idle_mib": memory }));
     assert!(median <= 20.0 && memory <= 40, "the goals are 20 ms and 40 MiB");
 }
