@@ -7,11 +7,13 @@ use anyhow::{Context, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::{Args, ValueEnum};
+use quorate_model::sentence::after_without_process;
+use quorate_model::view::{RunView, WorkItem};
 use serde::Deserialize;
 
 use super::fields::{Given, ask_for_missing, parse_value, values};
 use super::mcp::{Mcp, read};
-use super::run_view::{RunView, WorkItem, item_text};
+use super::run_view::{item_text, state_text};
 use super::terminal::{ask, confirm, is_interactive, line};
 use super::work::find;
 
@@ -78,19 +80,6 @@ impl Decision {
     fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }
-
-    /// What it does to the run.
-    fn effect(self, item: &WorkItem, next: Option<&str>) -> String {
-        let step = line(&item.step_id);
-        match (self, next) {
-            (Self::Completed, Some(next)) => format!("{step} is done, and the run continues with {next}"),
-            (Self::Completed, None) => format!("{step} is done, and the run continues"),
-            (Self::Approved, _) => format!("{step} is approved, and the run continues"),
-            (Self::Rejected, _) => format!("{step} is rejected: the run goes back or ends, as the process says"),
-            (Self::Returned, _) => format!("{step} goes back, to be done again with your note"),
-            (Self::Failed, _) => "the run ends as failed".to_owned(),
-        }
-    }
 }
 
 impl Decide {
@@ -102,13 +91,12 @@ impl Decide {
             eprintln!("{}\n", item_text(&view, item));
         }
         let decision = self.choose(item, is_asked)?;
-        let declared = item.output.as_ref().and_then(|output| output.0.as_object()).cloned().unwrap_or_default();
-        let mut output = values(&declared, &self.outputs)?;
+        let mut output = values(&item.output, &self.outputs)?;
         if is_asked {
-            self.ask_for_rest(decision, item, &declared, &mut output)?;
+            self.ask_for_rest(decision, item, &mut output)?;
         }
-        let effect = decision.effect(item, self.next.as_deref());
-        confirm(&format!("Then {effect}. Send it?"), self.yes)?;
+        let effect = after_without_process(&item.step_id, &item.kind, &decision.name(), self.next.as_deref());
+        confirm(&line(&format!("Then {effect}. Send it?")), self.yes)?;
 
         let mut arguments = Object::new();
         arguments.set("runId", view.run.id.as_str()).set("workItemId", item.id.as_str());
@@ -126,7 +114,7 @@ impl Decide {
             }
         }
         let decided = mcp.change("decide", arguments).await?;
-        mcp.print(&decided, |view: &RunView| println!("Sent. Run {} is {}.", view.run.id, view.run.state_text()))
+        mcp.print(&decided, |view: &RunView| println!("Sent. Run {} is {}.", view.run.id, state_text(&view.run)))
     }
 
     /// There is no default: a person or a script has to name the decision.
@@ -144,17 +132,11 @@ impl Decide {
         decision.with_context(|| format!("{answer:?} is none of {possible}; nothing was changed"))
     }
 
-    fn ask_for_rest(
-        &mut self,
-        decision: Decision,
-        item: &WorkItem,
-        declared: &Object,
-        output: &mut Object,
-    ) -> anyhow::Result<()> {
+    fn ask_for_rest(&mut self, decision: Decision, item: &WorkItem, output: &mut Object) -> anyhow::Result<()> {
         let answer = |text: String| Some(text).filter(|text| !text.is_empty());
         match decision {
             Decision::Completed => {
-                ask_for_missing(declared, output)?;
+                ask_for_missing(&item.output, output)?;
                 let asked = item.evidence.iter().flatten();
                 for kind in asked {
                     if kind == "file" && self.files.is_empty() {

@@ -1,10 +1,13 @@
 //! Values that people type, for the fields that a process declares.
 
-use agentprocess::json::{self, DEPTH_MAX, Number, Object, Value};
-use anyhow::{Context, bail};
+use agentprocess::json::{Object, Value};
+use anyhow::bail;
+use quorate_model::input::{Declared, value};
+use quorate_model::view::exact_object;
+use serde::Deserialize;
 use similar::get_close_matches;
 
-use super::mcp::{Exact, Mcp, read};
+use super::mcp::{Mcp, read};
 use super::terminal::{ask, line};
 
 /// How similar a name must be to be suggested.
@@ -25,11 +28,11 @@ pub(super) fn values(declared: &Object, given: &[Given]) -> anyhow::Result<Objec
         if values.get(name).is_some() {
             bail!("{name} is set twice; remove one");
         }
-        if declared.get(name).is_none() {
+        let Some(shape) = declared.get(name) else {
             let names: Vec<_> = declared.iter().map(|(name, _)| name).collect();
             bail!("there is no field {name}{}", suggestion(name, &names));
-        }
-        values.set(name, value(type_of(declared, name), text));
+        };
+        values.set(name, value(Declared::parse(shape).kind, text));
     }
     Ok(values)
 }
@@ -40,52 +43,36 @@ pub(super) fn ask_for_missing(declared: &Object, values: &mut Object) -> anyhow:
         if values.get(name).is_some() {
             continue;
         }
-        let detail = |key: &str| shape.as_object().and_then(|shape| shape.get(key));
-        let mut question = format!("{} ({}", line(name), type_of(declared, name));
-        if let Some(choices) = detail("one_of").and_then(Value::as_array) {
-            let choices: Vec<_> = choices.iter().map(show).collect();
-            question = format!("{question}: {}", choices.join(", "));
-        }
-        if detail("optional").and_then(Value::as_bool) == Some(true) {
-            question.push_str(", optional");
-        }
-        question.push(')');
-        if let Some(description) = detail("description").and_then(Value::as_str) {
-            question = format!("{question} {}", line(description));
-        }
+        let field = Declared::parse(shape);
+        let choices = if field.choices.is_empty() { String::new() } else { format!(": {}", field.choices.join(", ")) };
+        let optional = if field.is_optional { ", optional" } else { "" };
+        let question = line(&format!("{name} ({}{choices}{optional}) {}", field.kind.as_str(), field.help));
         let answer = ask(&format!("{question}:"))?;
         if !answer.is_empty() {
-            values.set(name, value(type_of(declared, name), &answer));
+            values.set(name, value(field.kind, &answer));
         }
     }
     Ok(())
 }
 
-/// `string`, `number` and so on.
-fn type_of<'a>(declared: &'a Object, name: &str) -> &'a str {
-    let shape = declared.get(name);
-    let long = || shape?.as_object()?.get("type")?.as_str();
-    shape.and_then(Value::as_str).or_else(long).unwrap_or("string")
-}
-
-/// A text that does not fit stays a string, which the server refuses with the name of the field.
-fn value(type_of_field: &str, text: &str) -> Value {
-    let parsed = match type_of_field {
-        "number" => Number::parse(text).map(Value::Number),
-        "boolean" => match text {
-            "true" | "yes" => Some(true.into()),
-            "false" | "no" => Some(false.into()),
-            _ => None,
-        },
-        "list" | "object" => json::parse(text.as_bytes(), DEPTH_MAX).ok(),
-        _ => None,
-    };
-    parsed.unwrap_or_else(|| text.into())
-}
-
 /// A value for people: strings without quotes.
 pub(super) fn show(value: &Value) -> String {
     value.as_str().map_or_else(|| line(&value.to_string()), line)
+}
+
+/// The answer of `list_processes`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ProcessPage {
+    items: Vec<ListedProcess>,
+    next_cursor: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct ListedProcess {
+    name: String,
+    #[serde(deserialize_with = "exact_object")]
+    inputs: Object,
 }
 
 /// The inputs that the latest version of a process declares.
@@ -96,16 +83,14 @@ pub(super) async fn inputs_of(mcp: &Mcp, process: &str) -> anyhow::Result<Object
         if let Some(cursor) = cursor.take() {
             arguments.set("cursor", cursor);
         }
-        let page: Exact = read(&mcp.call("list_processes", arguments).await?)?;
-        let page = page.0.as_object().context("unexpected response")?;
-        for item in page.get("items").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_object) {
-            let name = item.get("name").and_then(Value::as_str).unwrap_or_default();
-            if name == process {
-                return Ok(item.get("inputs").and_then(Value::as_object).cloned().unwrap_or_default());
+        let page: ProcessPage = read(&mcp.call("list_processes", arguments).await?)?;
+        for item in page.items {
+            if item.name == process {
+                return Ok(item.inputs);
             }
-            names.push(name.to_owned());
+            names.push(item.name);
         }
-        cursor = page.get("nextCursor").and_then(Value::as_str).map(str::to_owned);
+        cursor = page.next_cursor;
         if cursor.is_none() {
             break;
         }
@@ -131,7 +116,7 @@ mod tests {
     fn values_get_the_declared_types() {
         let declared =
             br#"{"name":"string","amount":{"type":"number"},"urgent":"boolean","tags":{"type":"list"},"due":"date"}"#;
-        let declared = json::parse(declared, 9).unwrap().as_object().unwrap().clone();
+        let declared = agentprocess::json::parse(declared, 9).unwrap().as_object().unwrap().clone();
         let given = ["name=12=b", "amount=5.10", "urgent=yes", r#"tags=["a"]"#, "due=2026-01-31"];
         let given = given.map(|text| parse_value(text).unwrap());
         let typed = values(&declared, &given).unwrap().to_string();

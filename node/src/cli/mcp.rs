@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use agentprocess::json::{self, DEPTH_MAX, Object, Value};
+use agentprocess::json::Object;
 use anyhow::{Context, bail};
 use quorate_model::admin::{ErrorBody, ErrorDetails};
 use reqwest::{Client as Http, RequestBuilder, Response, StatusCode};
@@ -78,19 +78,6 @@ struct CallResult {
 struct Envelope {
     data: Option<Box<RawValue>>,
     error: Option<ErrorDetails>,
-}
-
-/// Data of a run, with all digits of its numbers.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(try_from = "Box<RawValue>")]
-pub(super) struct Exact(pub(super) Value);
-
-impl TryFrom<Box<RawValue>> for Exact {
-    type Error = json::ParseError;
-
-    fn try_from(raw: Box<RawValue>) -> Result<Self, json::ParseError> {
-        json::parse(raw.get().as_bytes(), DEPTH_MAX).map(Self)
-    }
 }
 
 impl Mcp {

@@ -4,13 +4,14 @@
 use agentprocess::json::Object;
 use clap::{Args, Subcommand, ValueEnum};
 use quorate_model::admin::{HoldRequest, LegalHold};
+use quorate_model::view::{RunView, exact_object};
 use reqwest::Method;
 use serde::Deserialize;
 
 use super::client::Connection;
 use super::fields::{Given, ask_for_missing, inputs_of, parse_value, show, values};
-use super::mcp::{Exact, Mcp, read};
-use super::run_view::{RunView, run_text};
+use super::mcp::{Mcp, read};
+use super::run_view::{run_text, state_text};
 use super::terminal::{confirm, is_interactive, relative, table};
 use super::watch::watch;
 
@@ -122,7 +123,8 @@ struct Item {
     state: String,
     outcome: Option<String>,
     started_at: String,
-    inputs: Exact,
+    #[serde(deserialize_with = "exact_object")]
+    inputs: Object,
 }
 
 impl Runs {
@@ -163,7 +165,7 @@ impl List {
         }
         mcp.list("list_runs", &filter, self.limit).await?.print(mcp.json, |items: Vec<Item>| {
             let rows = items.into_iter().map(|item| {
-                let inputs = item.inputs.0.as_object().into_iter().flat_map(Object::iter);
+                let inputs = item.inputs.iter();
                 let inputs: Vec<_> = inputs.map(|(name, value)| format!("{name}={}", show(value))).collect();
                 let state = item.outcome.map_or(item.state, |outcome| format!("ended as {outcome}"));
                 [item.id, item.process, state, relative(&item.started_at), inputs.join(" ")]
@@ -208,7 +210,7 @@ async fn cancel(mcp: &Mcp, run: &str, reason: &str, yes: bool) -> anyhow::Result
     let mut arguments = Object::new();
     arguments.set("runId", run).set("reason", reason);
     let cancelled = mcp.change("cancel", arguments).await?;
-    mcp.print(&cancelled, |view: &RunView| println!("Run {} is {}.", view.run.id, view.run.state_text()))
+    mcp.print(&cancelled, |view: &RunView| println!("Run {} is {}.", view.run.id, state_text(&view.run)))
 }
 
 impl Hold {

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_model::view::RunView;
+
 use super::mcp::{Mcp, read};
-use super::run_view::RunView;
+use super::run_view::state_text;
 use super::runs::get_run;
 
 /// Between two subscriptions. Without subscriptions, this is how often the run is read.
@@ -47,7 +49,7 @@ pub(super) async fn watch(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
 /// The steps in a new state, and then the state of the run if it is new.
 fn changed(seen: &mut BTreeMap<String, String>, view: &RunView) -> Vec<String> {
     let states = view.steps.iter().filter_map(|step| Some((step.id.clone(), step.state.clone()?)));
-    let run = (format!("run {}", view.run.id), view.run.state_text());
+    let run = (format!("run {}", view.run.id), state_text(&view.run));
     let new =
         states.chain([run]).filter(|(name, state)| seen.insert(name.clone(), state.clone()).as_ref() != Some(state));
     new.map(|(name, state)| format!("{}  {name}: {state}", view.run.updated_at)).collect()

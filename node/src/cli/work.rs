@@ -4,13 +4,14 @@
 use agentprocess::json::Object;
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use quorate_model::view::{RunView, WorkItem};
 use quorate_proto::WorkItemId;
 use serde::Deserialize;
 
 use super::client::Connection;
 use super::decide::Decide;
 use super::mcp::{Mcp, read};
-use super::run_view::{RunView, WorkItem, item_text};
+use super::run_view::item_text;
 use super::runs::get_run;
 use super::terminal::{relative, table};
 
@@ -53,14 +54,7 @@ enum WorkCommand {
 struct ListItem {
     process: String,
     /// Agents have none.
-    work_item: Option<Summary>,
-}
-
-#[derive(Deserialize)]
-struct Summary {
-    id: String,
-    text: String,
-    due: Option<String>,
+    work_item: Option<WorkItem>,
 }
 
 impl Work {

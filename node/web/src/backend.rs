@@ -3,15 +3,22 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
+use std::time::Duration;
 
-use agentprocess::json::{self, Object};
+use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
+use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::request::Builder;
 use axum::http::{Method, Request, StatusCode, header};
 use axum::response::Response;
 use futures_util::future::BoxFuture;
+use quorate_env::live::Live;
+use quorate_http::auth::Authenticator;
+use quorate_http::http::observe::Metrics;
+use quorate_http::http::rate_limit::RateLimit;
 use quorate_model::admin::{ErrorBody, ErrorDetails};
+use quorate_model::view::{self, RunView};
 use quorate_proto::catalog::NoticeChoices;
 use quorate_proto::{Caller, GroupId, Inbox, InboxQuery, Refusal};
 use quorate_raft::groups::{GroupState, Groups, Unavailable};
@@ -20,16 +27,41 @@ use quorate_service::api::{Api, FileBody, FileError, FileInfos, RunQueries, Sess
 use quorate_statemachine::shard::data::hex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
-use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tower::ServiceExt as _;
 
-use super::Web;
 use super::error::PageError;
 
 /// Larger answers of the administration API are not shown on a page.
 const ADMIN_BYTES_MAX: usize = 16 << 20;
+
+/// What the pages need from the server.
+pub struct Web {
+    pub tools: Arc<dyn Tools>,
+    /// [`admin::api`](quorate_http::admin::api).
+    pub admin: Router,
+    pub authenticator: Live<Authenticator>,
+    /// URL of the public listener, without a slash at the end.
+    pub public_url: String,
+    /// The people to choose from at `quorate dev`. Elsewhere there are none.
+    pub dev_people: Vec<DevPerson>,
+    /// The same as for bearer tokens.
+    pub rate_limit: Arc<RateLimit>,
+    pub metrics: Arc<Metrics>,
+    /// See [`require_pace`](quorate_http::http::transfer::require_pace).
+    pub stall_timeout: Duration,
+}
+
+/// A person whom anybody can choose to be, at `quorate dev` only.
+#[derive(Clone, Debug)]
+pub struct DevPerson {
+    /// E-mail address.
+    pub name: String,
+    /// What the person does in the examples.
+    pub role: &'static str,
+    pub token: String,
+}
 
 /// The tools, and what only the pages need.
 pub trait Tools: Send + Sync {
@@ -132,6 +164,11 @@ impl<G: Groups> Tools for Api<G> {
     }
 }
 
+/// Reads an answer of a shard.
+pub(super) fn read_view<T: DeserializeOwned>(answer: &Object) -> Result<T, PageError> {
+    view::read(answer).map_err(|error| PageError::internal(&format!("the answer of a shard: {error}")))
+}
+
 /// An answer of a tool.
 #[derive(Deserialize)]
 struct Answer<T> {
@@ -169,18 +206,8 @@ impl Web {
         }
     }
 
-    /// The same for `data` with numbers as they were sent, and fields in their order.
-    pub(super) async fn call_exact(
-        &self,
-        caller: &Caller,
-        tool: &str,
-        arguments: &impl Display,
-    ) -> Result<Object, PageError> {
-        let data: Box<RawValue> = self.call(caller, tool, arguments).await?;
-        match json::parse(data.get().as_bytes(), json::DEPTH_MAX) {
-            Ok(json::Value::Object(data)) => Ok(data),
-            Ok(_) | Err(_) => Err(PageError::internal(&format!("the answer of {tool} is not an object"))),
-        }
+    pub(super) async fn get_run(&self, caller: &Caller, run: &str) -> Result<RunView, PageError> {
+        self.call(caller, "get_run", &json!({ "runId": run })).await
     }
 
     /// Calls the administration API, such as `GET /admin/v1/cluster`.

@@ -3,11 +3,11 @@
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
 
 use super::frame::{Frame, Section, html};
-use super::sign_in;
 
 #[derive(Debug)]
 pub(super) enum PageError {
@@ -61,7 +61,7 @@ struct NotSentPage {
 impl IntoResponse for PageError {
     fn into_response(self) -> Response {
         let details = match self {
-            Self::SignedOut { path } => return Redirect::to(&sign_in::address(&path)).into_response(),
+            Self::SignedOut { path } => return Redirect::to(&sign_in_address(&path)).into_response(),
             Self::NotSent => {
                 let frame = Frame::without_person("Sign in to send this form", Section::None);
                 return (StatusCode::FORBIDDEN, html(&NotSentPage { frame })).into_response();
@@ -95,4 +95,9 @@ impl IntoResponse for PageError {
 
 pub(super) async fn no_page() -> PageError {
     PageError::not_found("There is no page at this address. It may belong to another organization, or have ended.")
+}
+
+/// The address of the sign-in page. The person continues at `path`.
+fn sign_in_address(path: &str) -> String {
+    format!("/sign-in?to={}", utf8_percent_encode(path, NON_ALPHANUMERIC))
 }

@@ -3,19 +3,18 @@
 //! A form has no rules of its own: what it cannot read is sent as text, and the tool names the issue. A page needs
 //! [`fields`] to show a form, [`read`] to turn what was posted into arguments, and the macros of `fields.html`.
 
-mod declared;
 mod posted;
 mod text;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
+use quorate_model::input::{Column, Declared, object};
+use quorate_model::sentence::title;
 
-use super::sentence::title;
 use super::time::Clock;
 
-use declared::{Column, Declared};
 pub(super) use posted::Posted;
-use text::{Reader, object};
+use text::Reader;
 
 /// A declared field with its control.
 #[derive(Clone, Debug)]

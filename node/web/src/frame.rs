@@ -5,7 +5,6 @@ use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 
 use super::assets;
-use super::next_item::UrgentItem;
 
 /// The sections of the navigation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +31,13 @@ pub(super) struct Frame {
     /// The person's most urgent items, for the palette.
     pub(super) urgent: Vec<UrgentItem>,
     pub(super) assets: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct UrgentItem {
+    pub(super) address: String,
+    /// Such as “Northwind: Approve, today, 17:04”.
+    pub(super) text: String,
 }
 
 impl Frame {

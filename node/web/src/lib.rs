@@ -19,7 +19,6 @@ mod next_item;
 mod processes;
 mod runs;
 mod same_origin;
-mod sentence;
 mod session;
 mod sign_in;
 #[cfg(test)]
@@ -30,42 +29,19 @@ mod time;
 mod visitor;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::Request;
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::middleware::{from_fn, map_request, map_response};
 use axum::response::Response;
-use quorate_env::live::Live;
-use quorate_http::auth::Authenticator;
-use quorate_http::http::observe::Metrics;
-use quorate_http::http::rate_limit::RateLimit;
 use quorate_http::http::transfer::require_pace;
 
-pub use backend::Tools;
-pub use sign_in::DevPerson;
+pub use backend::{DevPerson, Tools, Web};
 
 /// Only what this server sends may run or show.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; \
      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
-
-/// What the pages need from the server.
-pub struct Web {
-    pub tools: Arc<dyn Tools>,
-    /// [`admin::api`](quorate_http::admin::api).
-    pub admin: Router,
-    pub authenticator: Live<Authenticator>,
-    /// URL of the public listener, without a slash at the end.
-    pub public_url: String,
-    /// The people to choose from at `quorate dev`. Elsewhere there are none.
-    pub dev_people: Vec<DevPerson>,
-    /// The same as for bearer tokens.
-    pub rate_limit: Arc<RateLimit>,
-    pub metrics: Arc<Metrics>,
-    /// See [`require_pace`].
-    pub stall_timeout: Duration,
-}
 
 /// All pages.
 pub fn pages(web: Web) -> Router {

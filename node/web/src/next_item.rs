@@ -3,24 +3,17 @@
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
+use quorate_model::sentence::{subject_name, title};
 use quorate_proto::{Caller, Inbox, InboxItem, InboxQuery};
 
 use super::Web;
-use super::frame::Frame;
-use super::sentence::{subject_name, title};
+use super::frame::{Frame, UrgentItem};
 use super::time::Clock;
 
 /// How long a page waits for the number of its navigation.
 const NAVIGATION_LIMIT: Duration = Duration::from_millis(300);
 /// In the palette.
 const URGENT_MAX: usize = 5;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct UrgentItem {
-    pub(super) address: String,
-    /// Such as “Northwind: Approve, today, 17:04”.
-    pub(super) text: String,
-}
 
 impl Web {
     /// The address of the caller's most urgent item except `decided`, which is the id of a work item. `None` if nothing waits, or if

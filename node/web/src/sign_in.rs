@@ -16,7 +16,7 @@ use quorate_http::auth::sign_in::{Answer, PendingSignIn, SignedIn};
 use quorate_proto::codec;
 use serde::{Deserialize, Serialize};
 
-use super::Web;
+use super::backend::{DevPerson, Web};
 use super::error::PageError;
 use super::frame::{Frame, Section, html};
 use super::session::{cookie, with_cookies};
@@ -33,26 +33,11 @@ const ID_BYTES_MAX: usize = 3800;
 /// Longer paths do not fit into the cookie.
 const PATH_BYTES_MAX: usize = 1024;
 
-/// A person whom anybody can choose to be, at `quorate dev` only.
-#[derive(Clone, Debug)]
-pub struct DevPerson {
-    /// E-mail address.
-    pub name: String,
-    /// What the person does in the examples.
-    pub role: &'static str,
-    pub token: String,
-}
-
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
         .route("/sign-in", get(show).post(choose))
         .route(CALLBACK, get(finish))
         .route("/sign-out", post(sign_out))
-}
-
-/// The address of the sign-in page. The person continues at `path`.
-pub(super) fn address(path: &str) -> String {
-    format!("/sign-in?to={}", utf8_percent_encode(path, NON_ALPHANUMERIC))
 }
 
 #[derive(Default, Deserialize)]

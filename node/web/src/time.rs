@@ -4,6 +4,7 @@ use agentprocess::time::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp as Instant, ZonedDateTime};
+use quorate_model::sentence::quantity;
 
 /// The present time at the person's place.
 pub(super) struct Clock {
@@ -111,11 +112,6 @@ impl Clock {
         let start = date.to_zoned_datetime(self.now.time_zone().clone()).ok()?;
         Some(Timestamp(start.timestamp().as_millisecond()))
     }
-}
-
-/// Such as “1 hour” and “3 hours”.
-pub(super) fn quantity(count: u64, unit: &str) -> String {
-    format!("{count} {unit}{}", if count == 1 { "" } else { "s" })
 }
 
 fn zoned(at: Timestamp, zone: TimeZone) -> ZonedDateTime {

@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use agentprocess::{Next, Process, Step, StepKind, Target};
+use agentprocess::{Process, Step, StepIndex, StepKind};
 use askama::Template;
 use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 use quorate_env::delivery::{Item, Letter};
+use quorate_model::sentence::after;
+use quorate_model::view::{self, NoticeDetails, Record, RunData, RunView, WorkItem};
 use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::{Definitions, read};
@@ -50,11 +52,11 @@ pub(super) fn write_letter(
     let zone = zone.and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC);
     let (mut items, mut more, mut seen, mut is_reminder) = (Vec::new(), 0, BTreeSet::new(), true);
     for notice in notices {
-        let id = text(&notice.details, &["item"]);
-        if !seen.insert((notice.run, id.unwrap_or(&notice.step))) {
+        let details: NoticeDetails = view::read(&notice.details).map_err(|error| unreadable(notice, &error))?;
+        if !seen.insert((notice.run, details.item.as_ref().unwrap_or(&notice.step).clone())) {
             continue;
         }
-        let Some(item) = item(state, definitions, notice, (public_url, &zone))? else { continue };
+        let Some(item) = item(state, definitions, notice, &details, (public_url, &zone))? else { continue };
         is_reminder &= notice.kind != "work_opened";
         if items.len() < ITEMS_MAX { items.push(item) } else { more += 1 }
     }
@@ -87,38 +89,35 @@ fn item(
     state: &GroupState,
     definitions: &Definitions,
     notice: &Notification,
+    details: &NoticeDetails,
     (public_url, zone): (&str, &TimeZone),
 ) -> Result<Option<Item>, Fatal> {
-    let Notification { org, run, step, details, .. } = notice;
+    let Notification { org, run, process, step, .. } = notice;
     let Some(view) = read::get_run(state, definitions, org, *run, state.at)? else { return Ok(None) };
-    let id = text(details, &["item"]);
-    let found = match id {
-        Some(id) => list(&view, "workItems").iter().find(|item| text(item, &["id"]) == Some(id)),
+    let view: RunView = view::read(&view).map_err(|error| unreadable(notice, &error))?;
+    let found = match &details.item {
+        Some(id) => view.work_item(id).map(|item| (Some(item), &item.due)),
         // A step of an agent.
-        None => list(&view, "steps").iter().find(|found| {
-            text(found, &["id"]) == Some(step) && at(found, &["overdue"]).and_then(Value::as_bool) == Some(true)
-        }),
+        None => view.steps.iter().find(|found| found.id == *step && found.overdue).map(|step| (None, &step.due)),
     };
-    let Some(found) = found else { return Ok(None) };
-    let (process, version) = (notice.process.clone(), at(&view, &["run", "version"]).and_then(Value::as_u64));
-    let version = version.and_then(|version| u32::try_from(version).ok()).unwrap_or(0);
-    let definition = definitions.get(state, org, &process, version)?;
-    let step = definition.process.steps.iter().find(|known| known.id == *step);
+    let Some((item, due)) = found else { return Ok(None) };
+    let definition = definitions.get(state, org, process, view.run.version)?;
+    let step = definition.process.step_index(step);
     let step = step.ok_or_else(|| Fatal(format!("run {run}: a notice about an unknown step")))?;
-    let is_escalated = at(found, &["escalation"]).is_some_and(|escalation| !escalation.is_null());
-    let due = text(found, &["due"]).and_then(Timestamp::parse);
-    let path = id.map_or(String::new(), |id| format!("/items/{id}"));
-    let waits_for = text(found, &["assignedTo", "group"]).or_else(|| text(found, &["assignedTo", "person"]));
+    let is_escalated = item.is_some_and(WorkItem::is_escalated);
+    let due = due.as_deref().and_then(Timestamp::parse);
+    let path = item.map_or(String::new(), |item| format!("/items/{}", item.id));
+    let waits_for = item.and_then(WorkItem::assignee);
     Ok(Some(Item {
-        ask: ask(step, id.is_some(), is_escalated),
-        process,
+        ask: ask(&definition.process.steps[step], item.is_some(), is_escalated),
+        process: process.clone(),
         run: run.to_string(),
         url: format!("{public_url}/runs/{run}{path}"),
         waits_for: cut(waits_for.unwrap_or("an agent"), TEXT_MAX),
         due: due.map(|due| moment(due, zone)),
         is_overdue: due.is_some_and(|due| due <= state.at),
-        facts: facts(&view),
-        notes: notes(&view, found, text(details, &["by"])),
+        facts: facts(&view.data.inputs),
+        notes: notes(&view.data, item, details.by.as_deref()),
         then: consequences(&definition.process, step, is_escalated),
     }))
 }
@@ -133,73 +132,45 @@ fn ask(step: &Step, is_for_person: bool, is_escalated: bool) -> String {
     cut(&format!("{verb}: {}", step.text().unwrap_or(&step.id)), TEXT_MAX)
 }
 
-fn facts(view: &Value) -> Vec<(String, String)> {
-    let inputs = at(view, &["data", "inputs"]).and_then(Value::as_object);
+fn facts(inputs: &Object) -> Vec<(String, String)> {
     let shown = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let facts = inputs.into_iter().flat_map(Object::iter).filter(|(_, value)| !value.is_null());
+    let facts = inputs.iter().filter(|(_, value)| !value.is_null());
     facts.take(FACTS_MAX).map(|(name, value)| (cut(name, TEXT_MAX), cut(&shown(value), TEXT_MAX))).collect()
 }
 
 /// The notes of earlier decisions, the latest summary of work, why the item was escalated or returned, and who reminds.
-fn notes(view: &Value, item: &Value, reminded_by: Option<&str>) -> Vec<String> {
-    let steps = at(view, &["data", "steps"]).and_then(Value::as_object);
-    let said = |field: &'static str| {
-        steps.into_iter().flat_map(Object::iter).filter_map(move |(step, record)| {
-            Some((text(record, &["at"])?, format!("{} ({step}): {}", text(record, &["by"])?, text(record, &[field])?)))
+fn notes(data: &RunData, item: Option<&WorkItem>, reminded_by: Option<&str>) -> Vec<String> {
+    let said = |text: fn(&Record) -> &Option<String>| {
+        data.records().filter_map(move |(step, record)| {
+            Some((&record.at, format!("{} ({step}): {}", record.by, text(record).as_ref()?)))
         })
     };
-    let earlier: BTreeSet<_> = said("note").chain(said("summary").max()).collect();
+    let earlier: BTreeSet<_> = said(|record| &record.note).chain(said(|record| &record.summary).max()).collect();
     let left_out = earlier.len().saturating_sub(NOTES_MAX);
     let more = (left_out > 0).then(|| format!("Earlier notes on the page: {left_out}."));
-    let signed = |path: &[&str]| {
-        let note = at(item, path)?;
-        Some(format!("{}: {}", text(note, &["by"])?, text(note, &["note"])?))
-    };
-    let returned = signed(&["handoff", "returned"]);
+    let returned = item.and_then(|item| item.handoff.as_ref()?.returned.as_ref());
+    let returned = returned.map(|said| format!("{}: {}", said.by, said.note));
+    let escalation = item.and_then(|item| item.escalation.as_ref()).map(|said| format!("{}: {}", said.by, said.note));
     let reminder = reminded_by.map(|by| format!("{by} reminds you."));
     more.into_iter()
         .chain(earlier.into_iter().skip(left_out).map(|(_, said)| said))
-        .chain([returned, signed(&["escalation"]), reminder].into_iter().flatten())
+        .chain([returned, escalation, reminder].into_iter().flatten())
         .map(|note| cut(&note, TEXT_MAX))
         .collect()
 }
 
-fn consequences(process: &Process, step: &Step, is_escalated: bool) -> Vec<String> {
+fn consequences(process: &Process, step: StepIndex, is_escalated: bool) -> Vec<String> {
     if is_escalated {
         return vec!["You can return the step with a note, complete it yourself, or let the run fail.".to_owned()];
     }
-    match &step.kind {
-        StepKind::Approve { next, on_reject, .. } => {
-            let reject =
-                on_reject.map_or("the run ends as rejected".to_owned(), |to| describe(process, Target::Step(to)));
-            vec![format!("If you approve: {}", describe(process, *next)), format!("If you reject: {reject}")]
-        }
-        StepKind::Agent(work) | StepKind::Task { work, .. } => match &work.next {
-            Next::One(to) => vec![format!("After that: {}", describe(process, *to))],
-            Next::Choice(_) => vec!["After that: one of several steps, as chosen with the result".to_owned()],
-        },
-        StepKind::Wait { .. }
-        | StepKind::WaitUntil { .. }
-        | StepKind::WaitFor { .. }
-        | StepKind::Finish { .. }
-        | StepKind::Parallel { .. } => Vec::new(),
-    }
-}
-
-fn describe(process: &Process, target: Target) -> String {
-    let Target::Step(index) = target else { return "the run continues once its other branches are done".to_owned() };
-    let Some(step) = process.steps.get(index) else { return "the run continues".to_owned() };
-    let does = |who: &str| format!("{who}: {}", step.text().unwrap_or(&step.id));
-    let text = match &step.kind {
-        StepKind::Agent(_) => does("an agent continues"),
-        StepKind::Task { .. } => does("a person continues"),
-        StepKind::Approve { .. } => does("a person approves"),
-        StepKind::Wait { .. } | StepKind::WaitUntil { .. } => "the run waits for a while".to_owned(),
-        StepKind::WaitFor { event, .. } => format!("the run waits for the event {event}"),
-        StepKind::Finish { outcome } => format!("the run ends as {outcome}"),
-        StepKind::Parallel { .. } => "several steps start".to_owned(),
+    let line = |case: &str, decision: &str| {
+        let then = after(process, step, decision).map(|then| cut(&then.to_string(), TEXT_MAX));
+        format!("{case}: {}", then.as_deref().unwrap_or("one of several steps, as chosen with the result"))
     };
-    cut(&text, TEXT_MAX)
+    if matches!(process.steps[step].kind, StepKind::Approve { .. }) {
+        return vec![line("If you approve", "approved"), line("If you reject", "rejected")];
+    }
+    vec![line("After that", "completed")]
 }
 
 fn moment(at: Timestamp, zone: &TimeZone) -> String {
@@ -217,14 +188,6 @@ fn cut(text: &str, max: usize) -> String {
     line.chars().take(max - 1).chain(['…']).collect()
 }
 
-fn at<'a>(value: &'a Value, path: &[&str]) -> Option<&'a Value> {
-    path.iter().try_fold(value, |value, name| value.as_object()?.get(name))
-}
-
-fn text<'a>(value: &'a Value, path: &[&str]) -> Option<&'a str> {
-    at(value, path)?.as_str()
-}
-
-fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
-    at(value, &[name]).and_then(Value::as_array).unwrap_or_default()
+fn unreadable(notice: &Notification, error: &serde_json::Error) -> Fatal {
+    Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run))
 }

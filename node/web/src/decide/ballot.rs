@@ -1,10 +1,10 @@
 //! The choices of a work item, and what each leads to.
 
 use agentprocess::{Assignee, StepKind, Target};
+use quorate_model::sentence::{after, capital, leads_to, title};
 
 use super::run::{Item, Run};
 use crate::form::Posted;
-use crate::sentence::{after, capital, leads_to, title};
 
 /// A choice. Its button shows once it is chosen.
 #[derive(Clone, Debug)]
@@ -69,14 +69,14 @@ impl Ballot {
             let ways = vec![way("approved", "yes", "Approve", "a", "on"), way("rejected", "no", "Reject", "r", icon)];
             let buttons = vec![("yes", format!("Approve {subject}")), ("no", "Reject".to_owned()), end_button];
             ("Your decision", ways, end, buttons, "")
-        } else if item.candidate().is_some() {
+        } else if item.view.candidate().is_some() {
             let accept = way("accepted", "yes", "Accept the result", "a", "on");
             let ways = vec![accept, way("corrected", "third", "Correct it", "c", "on"), give_back("no")];
             let complete = ("third", "Complete with your result".to_owned());
             let buttons =
                 vec![("yes", "Accept the result".to_owned()), complete, ("no", "Give it back".to_owned()), end_button];
             ("Is the result right?", ways, end, buttons, "on-no on-end")
-        } else if item.is_escalated() {
+        } else if item.view.is_escalated() {
             let fail = Way { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
             let ways = vec![give_back("yes"), way("completed", "third", "Do it yourself", "c", "on"), fail];
             let complete = ("third", format!("Complete {step_title}"));
@@ -135,12 +135,12 @@ pub(super) fn routes(run: &Run, item: &Item, posted: &Posted) -> Vec<Way> {
 
 /// Who may decide, in words.
 pub(super) fn deciders(run: &Run, item: &Item) -> String {
-    let assigned = item.object("assignedTo");
-    let Some(group) = super::run::text(&assigned, "group") else {
-        return format!("Only {} may decide.", super::run::text(&assigned, "person").unwrap_or("one person"));
+    let assigned = &item.view.assigned_to;
+    let Some(group) = assigned.group.as_deref() else {
+        return format!("Only {} may decide.", assigned.person.as_deref().unwrap_or("one person"));
     };
     let group = match run.step(item).person() {
-        Some(Assignee::Role(role)) if !item.is_escalated() => title(role),
+        Some(Assignee::Role(role)) if !item.view.is_escalated() => title(role),
         Some(_) | None => group.to_owned(),
     };
     format!("Anybody in {group} may decide. The first decision counts.")

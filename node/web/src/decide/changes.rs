@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 
 use agentprocess::Step;
-use agentprocess::json::Object;
+use quorate_model::sentence::title;
+use quorate_model::view::{self, StepData};
 
 use super::record::{Reader, Record};
-use super::run::{Run, object, objects, text};
-use crate::sentence::title;
+use super::run::Run;
 
 /// The changes of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,52 +35,49 @@ impl Row {
 /// The steps with data, such as `check_vendor:1+,approve:0`: the length of the history, and `+` for a present record. A
 /// form sends it back, to find out what has changed since.
 pub(super) fn seen(run: &Run) -> String {
-    let steps = run.steps();
-    let marks = steps.iter().filter_map(|(id, data)| Some(format!("{id}:{}", mark(data.as_object()?))));
+    let marks = run.view.data.steps.iter().map(|data| format!("{}:{}", data.id, mark(data)));
     marks.collect::<Vec<_>>().join(",")
 }
 
-fn mark(data: &Object) -> String {
-    let check = object(data, "check");
-    let present = match (text(data, "by"), text(&check, "at")) {
+fn mark(data: &StepData) -> String {
+    let present = match (&data.record, &data.open_check) {
         (Some(_), _) => "+",
-        (None, Some(at)) => at,
+        (None, Some(check)) => check.at.as_str(),
         (None, None) => "",
     };
-    format!("{}{present}", objects(data, "history").count())
+    format!("{}{present}", data.history.len())
 }
 
 /// What changed since the run looked like `seen`.
 pub(super) fn since(reader: &Reader, seen: &str) -> Vec<StepChanges> {
     let seen: BTreeMap<&str, &str> = seen.split(',').filter_map(|step| step.split_once(':')).collect();
-    let steps = reader.run.steps();
     let changed = reader.run.process.steps.iter().filter_map(|step| {
-        let data = steps.get(&step.id)?.as_object()?;
+        let data = reader.run.view.data.step(&step.id)?;
         let before = seen.get(step.id.as_str()).copied().unwrap_or_default();
         if before == mark(data) {
             return None;
         }
-        let earlier = before.strip_suffix('+').and_then(|length| objects(data, "history").nth(length.parse().ok()?));
-        Some(compare(reader, step, earlier, text(data, "by").map(|_| data)))
+        let earlier = before.strip_suffix('+').and_then(|length| data.history.get(length.parse::<usize>().ok()?));
+        Some(compare(reader, step, earlier, data.record.as_ref()))
     });
     changed.collect()
 }
 
 /// What the steps did differently after a rejection at `rejected`, the time of its record.
 pub(super) fn since_rejection(reader: &Reader, rejected: &str) -> Vec<StepChanges> {
-    let steps = reader.run.steps();
     let repeated = reader.run.process.steps.iter().filter_map(|step| {
-        let data = steps.get(&step.id)?.as_object()?;
+        let data = reader.run.view.data.step(&step.id)?;
         // Times have one form, so that their texts have their order.
-        let earlier = objects(data, "history").rfind(|record| text(record, "at").is_some_and(|at| at <= rejected))?;
-        let is_repeated = step.work().is_some() && text(data, "at").is_some_and(|at| at >= rejected);
-        is_repeated.then(|| compare(reader, step, Some(earlier), Some(data)))
+        let earlier = data.history.iter().rfind(|record| record.at.as_str() <= rejected)?;
+        let now = data.record.as_ref().filter(|record| step.work().is_some() && record.at.as_str() >= rejected)?;
+        Some(compare(reader, step, Some(earlier), Some(now)))
     });
     repeated.collect()
 }
 
-fn compare(reader: &Reader, step: &Step, before: Option<&Object>, now: Option<&Object>) -> StepChanges {
-    let rows_of = |record: Option<&Object>| record.map(|record| rows(&reader.record(step, record))).unwrap_or_default();
+fn compare(reader: &Reader, step: &Step, before: Option<&view::Record>, now: Option<&view::Record>) -> StepChanges {
+    let rows_of =
+        |record: Option<&view::Record>| record.map(|record| rows(&reader.record(step, record))).unwrap_or_default();
     let (before, now) = (rows_of(before), rows_of(now));
     let value = |rows: &[(String, String)], label: &str| {
         rows.iter().find(|(known, _)| known == label).map(|(_, text)| text.clone()).unwrap_or_default()

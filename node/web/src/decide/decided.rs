@@ -1,17 +1,17 @@
 //! Work items that somebody has decided.
 
-use agentprocess::json::Object;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use quorate_model::sentence::{after, title};
+use quorate_model::view::ClosedItem;
 use quorate_proto::{Caller, WorkItemId};
 use serde::Deserialize;
 
-use super::run::{Run, text};
-use crate::Web;
+use super::run::Run;
+use crate::backend::{Web, read_view};
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
-use crate::sentence::{after, title};
 use crate::visitor::Visitor;
 
 /// The query of the page that opens after a decision.
@@ -30,27 +30,23 @@ pub(crate) struct Done {
 }
 
 /// How a work item was closed.
-pub(super) struct Closed(Object);
+pub(super) struct Closed(ClosedItem);
 
 impl Closed {
     /// `None` if it is open, or there is no such item.
     pub(super) async fn read(web: &Web, caller: &Caller, item: &str) -> Result<Option<Self>, PageError> {
-        Ok(web.tools.closed_item(&caller.org, item).await?.map(Self))
-    }
-
-    fn text(&self, name: &str) -> &str {
-        text(&self.0, name).unwrap_or_default()
+        web.tools.closed_item(&caller.org, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
     }
 
     /// Whether this is the effect of the caller's `decision`. A check can hold completed work.
     pub(super) fn is_by(&self, caller: &Caller, decision: Option<&str>) -> bool {
-        let what = if self.text("what") == "submitted" { "completed" } else { self.text("what") };
-        self.text("by") == caller.id && decision == Some(what)
+        let what = if self.0.what == "submitted" { "completed" } else { self.0.what.as_str() };
+        self.0.by == caller.id && decision == Some(what)
     }
 
     /// What the person did to the run, and what it leads to.
     fn act(&self, run: &Run) -> (&'static str, String) {
-        let what = self.text("what");
+        let what = self.0.what.as_str();
         let act = match what {
             "approved" => "approved",
             "rejected" => "rejected",
@@ -59,7 +55,7 @@ impl Closed {
             "cancelled" => "cancelled",
             _ => "completed",
         };
-        let then = run.process.step_index(self.text("step")).and_then(|step| after(&run.process, step, what));
+        let then = run.process.step_index(self.0.step.as_str()).and_then(|step| after(&run.process, step, what));
         (act, then.map(|then| then.to_string()).unwrap_or_default())
     }
 }
@@ -70,7 +66,7 @@ impl Web {
         let item = after.decided.as_deref()?;
         let id: WorkItemId = item.parse().ok()?;
         let closed = Closed::read(self, caller, item).await.ok()??;
-        if closed.text("by") != caller.id {
+        if closed.0.by != caller.id {
             return None;
         }
         let run = Run::read(self, caller, &id.run.to_string()).await.ok()?;
@@ -108,24 +104,24 @@ pub(super) async fn page(
 ) -> Result<Response, PageError> {
     let closed = Closed::read(web, &visitor.caller, item).await?;
     let closed = closed.ok_or_else(|| PageError::not_found("This run has no such item."))?;
-    let who = if closed.text("by") == visitor.caller.id { "You" } else { closed.text("by") };
+    let who = if closed.0.by == visitor.caller.id { "You" } else { closed.0.by.as_str() };
     let has = if who == "You" { "have" } else { "has" };
-    let heading = match closed.text("what") {
+    let heading = match closed.0.what.as_str() {
         "withdrawn" => "This is no longer needed".to_owned(),
         "cancelled" => format!("{who} {has} cancelled this run"),
         _ => format!("{who} {has} decided this already"),
     };
     let (act, then) = closed.act(run);
-    let at = agentprocess::time::Timestamp::parse(closed.text("at"));
+    let at = agentprocess::time::Timestamp::parse(closed.0.at.as_str());
     let page = Decided {
         frame: visitor.frame(&heading, Section::Inbox),
-        run: run.field("id"),
+        run: run.view.run.id.clone(),
         who: who.to_owned(),
         act,
-        what: format!("{} for {}", title(closed.text("step")), run.name()),
+        what: format!("{} for {}", title(closed.0.step.as_str()), run.name()),
         when: at.map(|at| visitor.clock.moment(at).text).unwrap_or_default(),
-        then: if closed.text("what") == "withdrawn" { String::new() } else { then },
-        note: closed.text("note").to_owned(),
+        then,
+        note: closed.0.note.clone().unwrap_or_default(),
         unused_note: unused_note.map(str::to_owned),
         next: web.next_item(&visitor.caller, item).await,
     };

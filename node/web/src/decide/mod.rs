@@ -23,6 +23,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use quorate_model::admin::ErrorDetails;
+use serde::de::IgnoredAny;
 
 use super::Web;
 use super::error::PageError;
@@ -70,7 +71,7 @@ async fn decide(
         }
         if refused.issues.is_empty() {
             let arguments = send::arguments(&run_id, &item, &posted, &visitor.clock);
-            match web.call_exact(caller, "decide", &arguments).await {
+            match web.call::<IgnoredAny>(caller, "decide", &arguments).await {
                 Ok(_) => return Ok(continue_after(&web, &visitor, &id).await),
                 Err(PageError::Refused(error)) if is_about_the_form(&error.code) => refused = error,
                 Err(error) => return Err(error),

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::Object;
 use askama::Template;
+use quorate_model::sentence::{after, title};
+use quorate_model::view::{self, RunData};
 use uuid::Uuid;
 
 use super::ballot::{Ballot, Way, deciders, routes};
 use super::changes::{StepChanges, seen, since, since_rejection};
 use super::decided::Done;
 use super::files::texts;
-use super::record::{Datum, Reader, Record, size};
-use super::run::{Item, Run, object, objects, text};
+use super::record::{Datum, Reader, Record, read_check, size};
+use super::run::{Item, Run};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section};
-use crate::sentence::{after, title};
 use crate::time::Moment;
 use crate::visitor::Visitor;
 
@@ -46,7 +46,7 @@ pub(super) struct Page {
     run: String,
     item: String,
     process: String,
-    version: u64,
+    version: u32,
     done: Option<Done>,
     changes: Vec<StepChanges>,
     message: String,
@@ -96,18 +96,17 @@ impl Page {
         done: Option<Done>,
     ) -> Result<Self, PageError> {
         let (clock, step) = (&visitor.clock, run.step(item));
-        let declared = item.object("output");
         let is_first = draft.posted.one("request").is_none();
-        let posted = if is_first { candidate_form(item, &declared, visitor) } else { draft.posted };
+        let posted = if is_first { candidate_form(item, visitor) } else { draft.posted };
         let mut cited: BTreeSet<String> = run.files().into_iter().map(|(file, _)| file).collect();
         cited.extend(posted.all("uploaded").iter().cloned());
         let files = web.tools.file_infos(&visitor.caller.org, &cited).await?;
         let reader = Reader { run, clock, files: &files };
 
-        let fields = form::fields(&declared, &posted, ("output", &draft.issues), clock);
+        let fields = form::fields(&item.view.output, &posted, ("output", &draft.issues), clock);
         let issues = issue_lines(&fields, &draft.issues);
         let work = step.work().map(|_| Work {
-            class: if item.is_escalated() { "on-third" } else { "" },
+            class: if item.view.is_escalated() { "on-third" } else { "" },
             fields,
             files: posted
                 .all("uploaded")
@@ -117,37 +116,37 @@ impl Page {
                     Some((file.clone(), info.name.clone(), size(info)))
                 })
                 .collect(),
-            needs_file: item.needs("file"),
-            needs_link: item.needs("link"),
-            routes: if item.is_escalated() { routes(run, item, &posted) } else { Vec::new() },
+            needs_file: item.view.needs("file"),
+            needs_link: item.view.needs("link"),
+            routes: if item.view.is_escalated() { routes(run, item, &posted) } else { Vec::new() },
         });
         let (records, is_unsure) = records(&reader, item);
         let mut page = Self {
             frame: visitor.frame(&heading(run, item), Section::Inbox),
-            run: run.field("id"),
-            item: item.text("id").to_owned(),
+            run: run.view.run.id.clone(),
+            item: item.view.id.clone(),
             process: title(&run.process.name),
-            version: run.version(),
+            version: run.view.run.version,
             done,
             changes: posted.one("seen").map(|seen| since(&reader, seen)).unwrap_or_default(),
             message: draft.message,
             issues,
-            is_test: run.field("mode") == "test",
-            asked: run.with_values(item.text("text")),
+            is_test: run.view.run.mode == "test",
+            asked: run.with_values(&item.view.text),
             notes: notes(&reader, item),
             rejection: rejection(&reader),
             records,
             is_unsure,
-            inputs: reader.data(&run.process.inputs, &run.inputs()),
-            started_by: run.field("startedBy"),
-            started: reader.moment(&run.field("startedAt")),
+            inputs: reader.data(&run.process.inputs, &run.view.data.inputs),
+            started_by: run.view.run.started_by.clone(),
+            started: reader.moment(&run.view.run.started_at),
             work,
             ballot: item.may_decide(&visitor.caller).then(|| Ballot::new(run, item, &posted)),
             deciders: deciders(run, item),
-            due: reader.moment(item.text("due")),
+            due: item.view.due.as_deref().and_then(|due| reader.moment(due)),
             is_overdue: run.is_overdue(item),
             request: Uuid::new_v4().to_string(),
-            snapshot: item.text("snapshot").to_owned(),
+            snapshot: item.view.snapshot.clone(),
             seen: seen(run),
             people: people(run, visitor),
             posted,
@@ -183,15 +182,15 @@ fn files_of(files: &[String], infos: &quorate_service::api::FileInfos) -> quorat
 }
 
 /// The form starts with the work that a check was unsure about.
-fn candidate_form(item: &Item, declared: &Object, visitor: &Visitor) -> Posted {
-    let Some(candidate) = item.candidate() else { return Posted::default() };
-    let mut posted = form::posted(declared, &object(&candidate, "output"), &visitor.clock);
-    for name in ["summary", "next", "reason"] {
-        posted.add(name.to_owned(), text(&candidate, name).unwrap_or_default().to_owned());
+fn candidate_form(item: &Item, visitor: &Visitor) -> Posted {
+    let Some(candidate) = item.view.candidate() else { return Posted::default() };
+    let mut posted = form::posted(&item.view.output, &candidate.output, &visitor.clock);
+    for (name, text) in [("summary", &candidate.summary), ("next", &candidate.next), ("reason", &candidate.reason)] {
+        posted.add(name.to_owned(), text.clone().unwrap_or_default());
     }
-    let evidence = |kind| {
-        let items = objects(&candidate, "evidence").filter(move |item| text(item, "kind") == Some(kind));
-        items.filter_map(|item| text(item, "ref")).map(str::to_owned).collect::<Vec<_>>()
+    let evidence = |kind: &str| {
+        let items = candidate.evidence.iter().filter(|item| item.kind == kind);
+        items.map(|item| item.reference.clone()).collect::<Vec<_>>()
     };
     for file in evidence("file") {
         posted.add("uploaded".to_owned(), file);
@@ -202,10 +201,10 @@ fn candidate_form(item: &Item, declared: &Object, visitor: &Visitor) -> Posted {
 
 fn heading(run: &Run, item: &Item) -> String {
     let (name, step) = (run.name(), title(&run.step(item).id));
-    if item.candidate().is_some() {
+    if item.view.candidate().is_some() {
         return format!("A check is unsure of {step} for {name}");
     }
-    if item.is_escalated() {
+    if item.view.is_escalated() {
         return format!("{step} for {name} needs help");
     }
     if run.step(item).work().is_some() {
@@ -216,21 +215,25 @@ fn heading(run: &Run, item: &Item) -> String {
 }
 
 fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
-    let handoff = item.object("handoff");
-    let note = |heading, source: Object| {
-        let text = text(&source, "note").filter(|text| !text.trim().is_empty())?.to_owned();
-        let by = super::run::text(&source, "by").unwrap_or_default().to_owned();
-        Some(Note { heading, text, at: reader.moment(super::run::text(&source, "at").unwrap_or_default()), by })
+    let handoff = item.view.handoff.as_ref();
+    let note = |heading, text: &str, by: &str, at: &str| {
+        (!text.trim().is_empty()).then(|| Note {
+            heading,
+            text: text.to_owned(),
+            by: by.to_owned(),
+            at: reader.moment(at),
+        })
     };
-    let escalation = Some(item.object("escalation")).filter(|_| item.candidate().is_none());
+    let escalation = item.view.escalation.as_ref().filter(|escalation| escalation.candidate.is_none());
+    let returned = handoff.and_then(|handoff| handoff.returned.as_ref());
     let plain = |heading, text: String| (!text.is_empty()).then(|| Note { heading, text, by: String::new(), at: None });
-    let issues = handoff.get("issues").map(super::record::shown).unwrap_or_default();
-    let progress = text(&handoff, "progress").unwrap_or_default().to_owned();
+    let issues = handoff.map(|handoff| handoff.issues.join("\n")).unwrap_or_default();
+    let progress = handoff.and_then(|handoff| handoff.progress.clone()).unwrap_or_default();
     [
-        escalation.and_then(|escalation| note("Why it is here", escalation)),
-        note("Given back to you", object(&handoff, "returned")),
+        escalation.and_then(|said| note("Why it is here", &said.note, &said.by, &said.at)),
+        returned.and_then(|said| note("Given back to you", &said.note, &said.by, &said.at)),
         plain("Done so far", progress),
-        plain("Not accepted before", issues).filter(|_| item.candidate().is_none()),
+        plain("Not accepted before", issues).filter(|_| item.view.candidate().is_none()),
     ]
     .into_iter()
     .flatten()
@@ -238,49 +241,45 @@ fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
 }
 
 /// The step and the record of the last rejection.
-fn last_rejection(steps: &Object) -> Option<(&str, &Object)> {
-    let records = steps.iter().filter_map(|(id, step)| Some((id, step.as_object()?)));
-    records.filter(|(_, step)| text(step, "decision") == Some("rejected")).max_by_key(|(_, step)| text(step, "at"))
+fn last_rejection(data: &RunData) -> Option<(&str, &view::Record)> {
+    let rejections = data.records().filter(|(_, record)| record.decision.as_deref() == Some("rejected"));
+    rejections.max_by_key(|&(_, record)| &record.at)
 }
 
 /// The last rejection that led back here, and what changed since.
 fn rejection(reader: &Reader) -> Option<(Note, Vec<StepChanges>)> {
-    let steps = reader.run.steps();
-    let (_, rejected) = last_rejection(&steps)?;
-    let field = |name| text(rejected, name).unwrap_or_default().to_owned();
-    let at = reader.moment(&field("at"));
-    let note = Note { heading: "Since it was sent back", text: field("note"), by: field("by"), at };
-    Some((note, since_rejection(reader, &field("at"))))
+    let (_, rejected) = last_rejection(&reader.run.view.data)?;
+    let (text, at) = (rejected.note.clone().unwrap_or_default(), reader.moment(&rejected.at));
+    let note = Note { heading: "Since it was sent back", text, by: rejected.by.clone(), at };
+    Some((note, since_rejection(reader, &rejected.at)))
 }
 
 /// Newest first. The work that a check was unsure about comes before all others.
 fn records(reader: &Reader, item: &Item) -> (Vec<Record>, bool) {
-    let (steps, run) = (reader.run.steps(), reader.run);
+    let run = reader.run;
     // It has its own part of the page.
-    let rejected = last_rejection(&steps).map(|(id, _)| id);
+    let rejected = last_rejection(&run.view.data).map(|(id, _)| id);
     let completed = run.process.steps.iter().filter_map(|step| {
-        let data = steps.get(&step.id)?.as_object()?;
+        let record = run.view.data.step(&step.id)?.record.as_ref()?;
         let is_shown = rejected != Some(step.id.as_str()) && (step.work().is_some() || step.person().is_some());
-        Some((text(data, "at").filter(|_| is_shown)?.to_owned(), reader.record(step, data)))
+        is_shown.then(|| (record.at.clone(), reader.record(step, record)))
     });
     let mut completed: Vec<_> = completed.collect();
     completed.sort_by(|(a, _), (b, _)| b.cmp(a));
-    let candidate = item.candidate().map(|candidate| reader.record(run.step(item), &candidate));
+    let candidate = item.view.candidate().map(|candidate| reader.record(run.step(item), candidate));
     let is_unsure = candidate.is_some();
     let candidate = candidate.map(|record| {
-        let check = object(&item.object("escalation"), "check");
-        Record { check: record.check.or_else(|| super::record::read_check(&check)), ..record }
+        let check = item.view.escalation.as_ref().and_then(|escalation| escalation.check.as_ref());
+        Record { check: record.check.or_else(|| check.map(read_check)), ..record }
     });
     (candidate.into_iter().chain(completed.into_iter().map(|(_, record)| record)).collect(), is_unsure)
 }
 
 /// Addresses to choose from: the visitor's, and those in the run.
 fn people(run: &Run, visitor: &Visitor) -> BTreeSet<String> {
-    let steps = run.steps();
-    let deciders = steps.iter().filter_map(|(_, step)| text(step.as_object()?, "by").map(str::to_owned));
-    let inputs = run.inputs();
-    let inputs = inputs.iter().filter_map(|(_, value)| value.as_str().map(str::to_owned));
-    let all = deciders.chain(inputs).chain([visitor.name().to_owned(), run.field("startedBy")]);
+    let deciders = run.view.data.records().map(|(_, record)| record.by.clone());
+    let inputs = run.view.data.inputs.iter().filter_map(|(_, value)| value.as_str().map(str::to_owned));
+    let all = deciders.chain(inputs).chain([visitor.name().to_owned(), run.view.run.started_by.clone()]);
     all.filter(|text| agentprocess::is_valid_person(text)).collect()
 }
 

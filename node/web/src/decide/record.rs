@@ -4,11 +4,13 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{FieldType, Fields, Step, StepKind};
 use quorate_http::http::files::preview_type;
+use quorate_model::input::Declared;
+use quorate_model::sentence::title;
+use quorate_model::view::{self, Question, Verdict};
 use quorate_proto::FileInfo;
 use quorate_service::api::FileInfos;
 
-use super::run::{Run, object, objects, text};
-use crate::sentence::title;
+use super::run::Run;
 use crate::time::{Clock, Moment};
 
 /// A name and its value.
@@ -89,27 +91,22 @@ impl Reader<'_> {
     }
 
     /// `record` is the present record of a step, an earlier one, or submitted work.
-    pub(super) fn record(&self, step: &Step, record: &Object) -> Record {
-        let field = |name| text(record, name).unwrap_or_default().to_owned();
-        let by = field("by");
-        let check = object(record, "check");
+    pub(super) fn record(&self, step: &Step, record: &view::Record) -> Record {
         let nothing = Fields::default();
         let declared = step.work().map_or(&nothing, |work| &work.output);
-        let evidence =
-            objects(record, "evidence").filter_map(|item| Some(self.evidence(text(item, "kind")?, text(item, "ref")?)));
         Record {
             step: title(&step.id),
             // People have an address, unless their identity provider does not tell it.
-            is_agent: matches!(step.kind, StepKind::Agent(_)) && !by.contains('@'),
-            at: self.moment(&field("at")),
-            summary: field(if text(record, "note").is_some() { "note" } else { "summary" }),
-            decision: field("decision"),
-            next: title(&field("next")),
-            reason: field("reason"),
-            data: self.data(declared, &object(record, "output")),
-            evidence: evidence.collect(),
-            check: read_check(&check),
-            by,
+            is_agent: matches!(step.kind, StepKind::Agent(_)) && !record.by.contains('@'),
+            by: record.by.clone(),
+            at: self.moment(&record.at),
+            summary: record.note.as_ref().or(record.summary.as_ref()).cloned().unwrap_or_default(),
+            decision: record.decision.clone().unwrap_or_default(),
+            next: record.next.as_deref().map(title).unwrap_or_default(),
+            reason: record.reason.clone().unwrap_or_default(),
+            data: self.data(declared, &record.output),
+            evidence: record.evidence.iter().map(|item| self.evidence(&item.kind, &item.reference)).collect(),
+            check: record.check.as_ref().map(read_check),
         }
     }
 
@@ -118,7 +115,7 @@ impl Reader<'_> {
         let source = declared.source.clone().unwrap_or_default();
         let datum = |(name, value): (&str, &Value)| {
             let kind = declared.declared.iter().find(|field| field.name == name).map(|field| field.schema.kind);
-            let help = text(&object(&source, name), "description").unwrap_or_default().to_owned();
+            let help = source.get(name).map(|source| Declared::parse(source).help).unwrap_or_default();
             let time = value.as_str().filter(|_| kind == Some(FieldType::Datetime)).and_then(|time| self.moment(time));
             Datum { label: title(name), text: time.map_or_else(|| shown(value), |time| time.text), help }
         };
@@ -138,7 +135,7 @@ impl Reader<'_> {
             text: None,
             name: info.map_or(reference, |info| &info.name).to_owned(),
             size: info.map(size).unwrap_or_default(),
-            address: Some(format!("/runs/{}/files/{reference}", self.run.field("id"))),
+            address: Some(format!("/runs/{}/files/{reference}", self.run.view.run.id)),
             is_file: true,
             is_image: info
                 .and_then(|info| preview_type(&info.content_type))
@@ -147,26 +144,22 @@ impl Reader<'_> {
     }
 }
 
-pub(super) fn read_check(check: &Object) -> Option<Check> {
-    if check.is_empty() {
-        return None;
-    }
-    let answer = |question: &Object| {
-        let field = |name| question.get(name).map(shown).unwrap_or_default();
-        let (answer, confidence) = (field("answer"), field("confidence"));
-        let (text, sure) = match &*field("kind") {
+pub(super) fn read_check(check: &Verdict) -> Check {
+    let answer = |question: &Question| {
+        let (answer, confidence) =
+            (shown(&question.answer), question.confidence.as_ref().map(shown).unwrap_or_default());
+        let (text, sure) = match &*question.kind {
             "yes_no" => (String::new(), answer),
             "rubric" => (format!("Level {answer}"), confidence),
             _ => (title(&answer), confidence),
         };
-        Answer { ask: field("ask"), result: field("result"), text, sure }
+        Answer { ask: question.ask.clone(), result: question.result.clone(), text, sure }
     };
-    let model = text(check, "model").unwrap_or_default().to_owned();
-    Some(Check { model, answers: objects(check, "questions").map(answer).collect() })
+    Check { model: check.model.clone(), answers: check.questions.iter().map(answer).collect() }
 }
 
 /// A value as text. Each element of a list has a line.
-pub(super) fn shown(value: &Value) -> String {
+fn shown(value: &Value) -> String {
     match value {
         Value::Null => "Nothing".to_owned(),
         Value::Bool(true) => "Yes".to_owned(),

@@ -2,80 +2,46 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{Process, Step, StepIndex};
+use quorate_model::sentence::{subject_name, title};
+use quorate_model::view::{RunView, WorkItem};
 use quorate_proto::Caller;
 use quorate_service::api::envelope::retry;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::read::is_assigned;
+use quorate_statemachine::shard::subject::subject;
 
 use crate::Web;
 use crate::error::PageError;
-use crate::sentence::run_name;
 
 pub(super) struct Run {
-    view: Object,
+    pub(super) view: RunView,
     pub(super) process: Process,
 }
 
 /// An open work item.
 pub(super) struct Item {
-    object: Object,
+    pub(super) view: WorkItem,
     /// Position of its step.
     pub(super) step: StepIndex,
 }
 
-pub(super) fn text<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
-    object.get(name)?.as_str()
-}
-
-/// Empty if there is no such object.
-pub(super) fn object(parent: &Object, name: &str) -> Object {
-    parent.get(name).and_then(Value::as_object).cloned().unwrap_or_default()
-}
-
-pub(super) fn objects<'a>(parent: &'a Object, name: &str) -> impl DoubleEndedIterator<Item = &'a Object> + use<'a> {
-    parent.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_object)
-}
-
 impl Run {
     pub(super) async fn read(web: &Web, caller: &Caller, id: &str) -> Result<Self, PageError> {
-        let mut arguments = Object::new();
-        arguments.set("runId", id);
-        let view = web.call_exact(caller, "get_run", &arguments).await?;
-        let run = object(&view, "run");
-        let number = run.get("version").and_then(Value::as_u64).and_then(|number| u32::try_from(number).ok());
+        let view = web.get_run(caller, id).await?;
         let catalog = web.tools.catalog().await.map_err(quorate_proto::Refusal::from)?;
-        let name = text(&run, "process").unwrap_or_default();
-        let version = catalog::version(&catalog, &caller.org, name, number.unwrap_or(0));
+        let version = catalog::version(&catalog, &caller.org, &view.run.process, view.run.version);
         let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
         let version = version.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
         Ok(Self { view, process: version.process })
     }
 
-    /// A field of `run`, such as `id`.
-    pub(super) fn field(&self, name: &str) -> String {
-        text(&object(&self.view, "run"), name).unwrap_or_default().to_owned()
-    }
-
-    pub(super) fn version(&self) -> u64 {
-        object(&self.view, "run").get("version").and_then(Value::as_u64).unwrap_or(0)
-    }
-
     pub(super) fn name(&self) -> String {
-        run_name(&self.process, &self.inputs())
-    }
-
-    pub(super) fn inputs(&self) -> Object {
-        object(&object(&self.view, "data"), "inputs")
-    }
-
-    /// The data of all steps.
-    pub(super) fn steps(&self) -> Object {
-        object(&object(&self.view, "data"), "steps")
+        run_name(&self.process, &self.view.data.inputs)
     }
 
     pub(super) fn item(&self, id: &str) -> Option<Item> {
-        let object = objects(&self.view, "workItems").find(|item| text(item, "id") == Some(id))?;
-        Some(Item { object: object.clone(), step: self.process.step_index(text(object, "stepId")?)? })
+        let item = self.view.work_item(id)?;
+        Some(Item { view: item.clone(), step: self.process.step_index(&item.step_id)? })
     }
 
     pub(super) fn step(&self, item: &Item) -> &Step {
@@ -83,24 +49,15 @@ impl Run {
     }
 
     pub(super) fn is_overdue(&self, item: &Item) -> bool {
-        let step = objects(&self.view, "steps").nth(item.step);
-        step.and_then(|step| step.get("overdue")).and_then(Value::as_bool).unwrap_or(false)
+        self.view.steps.get(item.step).is_some_and(|step| step.overdue)
     }
 
     /// The files that the run cites anywhere, each with its signed URL.
     pub(super) fn files(&self) -> Vec<(String, String)> {
-        let steps = self.steps();
-        let records: Vec<_> = steps.iter().filter_map(|(_, step)| step.as_object()).collect();
-        let history = records.iter().flat_map(|step| objects(step, "history"));
-        let items = objects(&self.view, "workItems").map(|item| object(&object(item, "escalation"), "candidate"));
-        let cited = records.iter().copied().chain(history).cloned().chain(items);
-        cited
-            .flat_map(|record| {
-                let files =
-                    objects(&record, "evidence").filter_map(|item| Some((text(item, "ref")?, text(item, "url")?)));
-                files.map(|(file, url)| (file.to_owned(), url.to_owned())).collect::<Vec<_>>()
-            })
-            .collect()
+        let records = self.view.data.all_records().map(|(_, record)| record);
+        let candidates = self.view.work_items.iter().filter_map(WorkItem::candidate);
+        let cited = records.chain(candidates).flat_map(|record| &record.evidence);
+        cited.filter_map(|item| Some((item.reference.clone(), item.url.clone()?))).collect()
     }
 
     /// A text of the process with the values of its paths, such as `inputs.vendorName`.
@@ -115,7 +72,7 @@ impl Run {
 
     /// The value at a path of run data, if it is short.
     fn value_at(&self, path: &str) -> Option<String> {
-        let mut value = Value::from(object(&self.view, "data"));
+        let mut value = self.view.data.json.clone();
         let is_path = path.starts_with("inputs.") || path.starts_with("steps.");
         for name in path.split('.').filter(|_| is_path) {
             value = value.as_object()?.get(name)?.clone();
@@ -129,35 +86,37 @@ impl Run {
 }
 
 impl Item {
-    pub(super) fn text(&self, name: &str) -> &str {
-        text(&self.object, name).unwrap_or_default()
-    }
-
-    /// Empty if it is `null`.
-    pub(super) fn object(&self, name: &str) -> Object {
-        object(&self.object, name)
-    }
-
-    pub(super) fn objects(&self, name: &str) -> impl DoubleEndedIterator<Item = &Object> {
-        objects(&self.object, name)
-    }
-
-    /// Whether evidence of this kind is required.
-    pub(super) fn needs(&self, kind: &str) -> bool {
-        let kinds = self.object.get("evidence").and_then(Value::as_array).unwrap_or_default();
-        kinds.iter().any(|needed| needed.as_str() == Some(kind))
-    }
-
-    pub(super) fn is_escalated(&self) -> bool {
-        !self.object("escalation").is_empty()
-    }
-
-    /// The work that a check was unsure about.
-    pub(super) fn candidate(&self) -> Option<Object> {
-        Some(object(&self.object("escalation"), "candidate")).filter(|candidate| !candidate.is_empty())
-    }
-
     pub(super) fn may_decide(&self, caller: &Caller) -> bool {
-        is_assigned(caller, &self.object("assignedTo"))
+        let (assigned, mut fields) = (self.view.assigned_to.clone(), Object::new());
+        fields.set("group", assigned.group).set("person", assigned.person);
+        is_assigned(caller, &fields)
+    }
+}
+
+/// The name of a run: its first text, or the name of its process.
+fn run_name(process: &Process, inputs: &Object) -> String {
+    match subject(process, inputs) {
+        Some((field, value)) => subject_name(&field, &value),
+        None => title(&process.name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn a_run_has_the_name_of_its_first_text() {
+        let name = |process: &str, inputs: &str| {
+            let inputs = agentprocess::json::parse(inputs.as_bytes(), 10).unwrap();
+            let path = format!("{}/../../examples/{process}/PROCESS.md", env!("CARGO_MANIFEST_DIR"));
+            let document = agentprocess::Document::read(&std::fs::read(path).unwrap()).unwrap();
+            run_name(&document.process, inputs.as_object().unwrap())
+        };
+        assert_eq!(name("supplier-onboarding", r#"{"amount":1,"vendorName":"Northwind"}"#), "Northwind");
+        assert_eq!(name("goodwill-refund", r#"{"orderId":"104923","complaint":"Late"}"#), "Order 104923");
+        assert_eq!(name("data-subject-request", r#"{"requestRef":"DSR-7"}"#), "Request DSR-7");
+        assert_eq!(name("supplier-onboarding", r#"{"amount":1,"vendorName":" "}"#), "Supplier onboarding");
     }
 }

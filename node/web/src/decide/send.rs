@@ -112,7 +112,7 @@ pub(super) fn decision(posted: &Posted) -> Option<&str> {
 /// The arguments of `decide`.
 pub(super) fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
     let (mut arguments, chosen) = (Object::new(), posted.one("decision").unwrap_or_default());
-    arguments.set("runId", run).set("workItemId", item.text("id"));
+    arguments.set("runId", run).set("workItemId", item.view.id.as_str());
     arguments.set("snapshot", posted.one("snapshot").unwrap_or_default());
     arguments.set("decision", decision(posted).unwrap_or_default());
     arguments.set("requestId", posted.one("request").unwrap_or_default());
@@ -124,10 +124,10 @@ pub(super) fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) 
     if chosen == "accepted" {
         return arguments;
     }
-    arguments.set("output", form::read(&item.object("output"), posted, clock));
+    arguments.set("output", form::read(&item.view.output, posted, clock));
     arguments.set("evidence", evidence(posted));
     set_if_filled(&mut arguments, "summary", posted.filled("summary"));
-    if item.objects("next").next().is_some() {
+    if item.view.next.is_some() {
         set_if_filled(&mut arguments, "next", chosen.strip_prefix(ROUTE).or(posted.filled("next")));
         set_if_filled(&mut arguments, "reason", posted.filled("reason"));
     }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentprocess::json::Object;
 use axum::extract::{Extension, Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
@@ -12,7 +11,6 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 
-use super::run::{objects, text};
 use crate::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
@@ -38,14 +36,11 @@ pub(super) async fn changes(
     let stopping = stopping.map(|Extension(stopping)| stopping).unwrap_or_default();
     let subscription = web.tools.subscribe(&visitor.caller, format!("run://{run}")).await?;
     let end = Instant::now() + WAIT_MAX;
-    let mut arguments = Object::new();
-    arguments.set("runId", run);
     let state = loop {
-        let view = web.call_exact(&visitor.caller, "get_run", &arguments).await?;
-        let snapshot = objects(&view, "workItems").find(|open| text(open, "id") == Some(&item));
-        match snapshot.map(|open| text(open, "snapshot").unwrap_or_default()) {
+        let view = web.get_run(&visitor.caller, &run).await?;
+        match view.work_item(&item) {
             None => break "closed",
-            Some(snapshot) if snapshot != shown.snapshot => break "changed",
+            Some(open) if open.snapshot != shown.snapshot => break "changed",
             Some(_) => {}
         }
         let has_news = tokio::select! {

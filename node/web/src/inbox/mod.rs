@@ -17,6 +17,7 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use quorate_model::sentence::quantity;
 use quorate_proto::{Inbox, InboxItem, InboxQuery, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read;
@@ -28,7 +29,7 @@ use super::decide::{AfterDecision, Done};
 use super::error::PageError;
 use super::frame::{Frame, Section, html};
 use super::next_item::count;
-use super::time::{Clock, quantity};
+use super::time::Clock;
 use super::visitor::Visitor;
 
 use filter::{Address, Filter, SavedFilters, Show, View};

@@ -1,11 +1,11 @@
 //! The rows of the inbox: what each item asks, and how soon.
 
 use agentprocess::{Assignee, Process, Step, StepIndex, StepKind};
+use quorate_model::sentence::{after, title};
 use quorate_proto::{InboxEscalation, InboxItem};
 
 use super::Processes;
 use crate::next_item::{address, name};
-use crate::sentence::{after, title};
 use crate::time::{Clock, Moment};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Form, State};
 use axum::response::Redirect;
+use quorate_model::view::RunView;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read;
 use serde::Deserialize;
@@ -29,18 +30,6 @@ pub(super) struct Start {
     request: String,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Started {
-    run: Named,
-    work_items: Vec<Named>,
-}
-
-#[derive(Deserialize)]
-struct Named {
-    id: String,
-}
-
 pub(super) async fn start(
     State(web): State<Arc<Web>>,
     visitor: Visitor,
@@ -48,7 +37,7 @@ pub(super) async fn start(
 ) -> Result<Redirect, PageError> {
     let inputs = json!({ "item": "Six plants for the office", "price": 84.5 });
     let arguments = json!({ "process": PROCESS, "inputs": inputs, "mode": "test", "requestId": request });
-    let started: Started = web.call(&visitor.caller, "start_run", &arguments).await?;
+    let started: RunView = web.call(&visitor.caller, "start_run", &arguments).await?;
     let item = started.work_items.first().map(|item| format!("/runs/{}/items/{}", started.run.id, item.id));
     Ok(Redirect::to(item.as_deref().unwrap_or("/")))
 }

@@ -8,9 +8,10 @@ use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
+use quorate_model::sentence::{Consequence, leads_to};
+use quorate_model::view::RunView;
 use quorate_statemachine::catalog::read::VersionRow;
 use quorate_statemachine::shard::data::hex;
-use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
 use super::steps::due;
@@ -19,7 +20,6 @@ use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section, html};
-use crate::sentence::{Consequence, leads_to};
 use crate::visitor::Visitor;
 
 #[derive(Template)]
@@ -70,16 +70,6 @@ fn page(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String])
     }
 }
 
-#[derive(Deserialize)]
-struct Started {
-    run: Run,
-}
-
-#[derive(Deserialize)]
-struct Run {
-    id: String,
-}
-
 pub(super) async fn start(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
@@ -100,7 +90,7 @@ pub(super) async fn start(
     // A double click starts one run. Somebody who goes back and sends other values starts another one.
     let content = hex(&Sha256::digest(arguments.to_string())[..8]);
     arguments.set("requestId", format!("{}-{content}", posted.one("request").unwrap_or_default()));
-    let started = web.call::<Started>(&visitor.caller, "start_run", &arguments).await;
+    let started = web.call::<RunView>(&visitor.caller, "start_run", &arguments).await;
     match started {
         Ok(started) => Ok(Redirect::to(&format!("/runs/{}", started.run.id)).into_response()),
         Err(PageError::Refused(error)) if error.code == "invalid" => {

@@ -1,9 +1,9 @@
 //! The steps of a process as text: all that its map shows, and more.
 
-use agentprocess::json::Object;
 use agentprocess::time::Span;
 use agentprocess::workflow::Workflows;
 use agentprocess::{Fields, Next, Process, Step, StepKind, Target};
+use quorate_model::input::Declared;
 
 use super::prose::prose;
 use super::words;
@@ -95,8 +95,8 @@ pub(super) fn server_does(process: &Process, step: &Step) -> String {
 
 pub(super) fn fields(fields: &Fields) -> Vec<FieldText> {
     let description = |name: &str| {
-        let declaration = fields.source.as_ref().and_then(|source| source.get(name)?.as_object());
-        declaration.and_then(|field: &Object| field.get("description")?.as_str()).unwrap_or_default().to_owned()
+        let declaration = fields.source.as_ref().and_then(|source| source.get(name));
+        declaration.map(|field| Declared::parse(field).help).unwrap_or_default()
     };
     let text = |field: &agentprocess::Field| FieldText {
         name: field.name.clone(),

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use agentprocess::json::Value;
 use agentprocess::{Assignee, DataPath, EvidenceKind, FieldType, Process, Step, StepKind, Target, ValueSchema};
 
-pub(super) use crate::sentence::{exactly as span, title};
+pub(super) use quorate_model::sentence::{exactly as span, title};
 
 /// What a field takes, such as “Text, one of small, large”.
 pub(super) fn field_type(schema: &ValueSchema) -> String {

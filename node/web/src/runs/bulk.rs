@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use futures_util::future::join_all;
 use quorate_http::admin::typed;
-use quorate_model::admin::CancelledRuns;
+use quorate_model::admin::{CancelledRuns, Reminders, RunReminder};
 use quorate_proto::RunId;
 use serde::Deserialize;
 use serde_json::json;
@@ -36,20 +36,6 @@ enum Change {
     Remind,
 }
 
-/// The answer to `POST /admin/v1/runs/remind`.
-#[derive(Deserialize)]
-struct Reminders {
-    runs: Vec<Reminder>,
-}
-
-#[derive(Deserialize)]
-struct Reminder {
-    run: String,
-    /// The work items of which people are reminded.
-    items: Vec<String>,
-    reason: Option<String>,
-}
-
 /// Id of each run, and why it is not changed.
 type Results = Vec<(String, Option<String>)>;
 
@@ -60,8 +46,8 @@ impl Change {
             let body = json!({ "runs": runs, "dryRun": dry_run });
             let path = "/admin/v1/runs/remind";
             let found: Reminders = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
-            let reason = |run: &Reminder| run.reason.clone().unwrap_or_else(|| "Nobody is to act on it.".to_owned());
-            let result = |run: Reminder| (run.run.clone(), run.items.is_empty().then(|| reason(&run)));
+            let reason = |run: &RunReminder| run.reason.clone().unwrap_or_else(|| "Nobody is to act on it.".to_owned());
+            let result = |run: RunReminder| (run.run.clone(), run.items.is_empty().then(|| reason(&run)));
             return Ok(found.runs.into_iter().map(result).collect());
         }
         let reason = form.one("reason").unwrap_or_default();

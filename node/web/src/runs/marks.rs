@@ -2,54 +2,47 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::{Object, Value};
 use agentprocess::map::{MarkState, RunMarks, StepMark};
 use agentprocess::{Process, StepKind};
-
-use super::values::{list, text};
+use quorate_model::view::{Change, EventKind, RunView};
 
 /// `view` is the answer of `get_run`, and `changes` are those of the run's journal.
-pub(super) fn marks(process: &Process, view: &Object, changes: &[Object]) -> RunMarks {
-    let records = view.get("data").and_then(|data| data.as_object()?.get("steps")?.as_object());
+pub(super) fn marks(process: &Process, view: &RunView, changes: &[Change]) -> RunMarks {
     let mut steps = BTreeMap::new();
-    for step in list(view, "steps") {
-        let id = text(step, "id");
-        let history = records.and_then(|records| records.get(id)?.as_object()?.get("history")?.as_array());
-        let times_before = history.map_or(0, |history| u32::try_from(history.len()).unwrap_or(u32::MAX));
-        let is_overdue = step.get("overdue").and_then(Value::as_bool) == Some(true);
-        let state = match text(step, "state") {
+    for step in &view.steps {
+        let times_before =
+            view.data.step(&step.id).map_or(0, |data| u32::try_from(data.history.len()).unwrap_or(u32::MAX));
+        let state = match step.state.as_deref().unwrap_or_default() {
             "done" => MarkState::Done,
             "failed" => MarkState::Failed,
-            "ready" | "claimed" | "waiting" if is_overdue => MarkState::Overdue,
+            "ready" | "claimed" | "waiting" if step.overdue => MarkState::Overdue,
             "ready" | "claimed" => MarkState::Active,
             "waiting" => MarkState::Waiting,
             _ if times_before > 0 => MarkState::Reset,
             _ => continue,
         };
-        steps.insert(id.to_owned(), StepMark { state, times_before });
+        steps.insert(step.id.clone(), StepMark { state, times_before });
     }
     RunMarks { steps, taken: taken(process, changes) }
 }
 
 /// The edges that the run has followed. In a change, the step that was left comes before the one that was reached.
-fn taken(process: &Process, changes: &[Object]) -> BTreeSet<(String, String)> {
+fn taken(process: &Process, changes: &[Change]) -> BTreeSet<(String, String)> {
     let kind = |id: &str| process.step_index(id).and_then(|step| process.steps.get(step)).map(|step| &step.kind);
     let mut taken = BTreeSet::new();
     for change in changes {
         let mut from: Option<&str> = None;
-        for event in list(change, "events") {
-            let step = text(event, "step");
+        for event in &change.events {
+            let Some(step) = event.step.as_deref() else { continue };
             let edge = |to: &str| from.map(|from| (from.to_owned(), to.to_owned()));
-            match text(event, "what") {
-                "completed" => from = Some(step),
-                "joined" => taken.extend(edge("join")),
-                "passed" if matches!(kind(step), Some(StepKind::Parallel { .. })) => from = Some(step),
-                "passed" => taken.extend(edge(step)),
-                "reached" => {
+            let is_parallel = matches!(kind(step), Some(StepKind::Parallel { .. }));
+            match (&event.kind, is_parallel) {
+                (EventKind::Completed(_), _) | (EventKind::Passed, true) => from = Some(step),
+                (EventKind::Joined, _) => taken.extend(edge("join")),
+                (EventKind::Passed | EventKind::Reached, false) => taken.extend(edge(step)),
+                (EventKind::Reached, true) => {
                     taken.extend(edge(step));
-                    if matches!(kind(step), Some(StepKind::Parallel { .. })) {
-                        from = Some(step);
-                    }
+                    from = Some(step);
                 }
                 _ => {}
             }

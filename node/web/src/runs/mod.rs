@@ -15,12 +15,12 @@ use std::sync::Arc;
 
 use axum::Router;
 use quorate_model::admin::FoundRun;
+use quorate_model::sentence::{subject_name, title};
 use quorate_service::api::random_bytes;
 use quorate_statemachine::shard::data::hex;
 
 use super::Web;
 use super::error::PageError;
-use super::sentence::{subject_name, title};
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().merge(search::routes()).merge(stuck::routes()).merge(bulk::routes()).merge(run::routes())

@@ -2,9 +2,9 @@
 
 use agentprocess::time::Timestamp;
 use quorate_model::admin::{FoundRun, OpenStep};
+use quorate_model::sentence::title;
 use quorate_proto::Caller;
 
-use super::super::sentence::title;
 use super::super::time::Clock;
 
 /// A person, group, agent or the server. Each has its own mark.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use agentprocess::json::{Object, Value};
 use agentprocess::map::{self, MapOptions, RunMarks};
 use agentprocess::time::Timestamp;
 use askama::Template;
@@ -15,22 +14,23 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use quorate_http::admin::typed;
 use quorate_model::admin::FoundRun;
+use quorate_model::sentence::title;
+use quorate_model::view::Change;
 use quorate_proto::{Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::super::Web;
+use super::super::backend::{Web, read_view};
 use super::super::error::PageError;
 use super::super::frame::{Frame, Section, html};
-use super::super::sentence::title;
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
 use super::marks::marks;
 use super::moves::{Move, Tag, moves};
 use super::timeline::{Entry, entries};
-use super::values::{Datum, Evidence, data, evidence, files, text};
+use super::values::{Datum, Evidence, data, evidence, files};
 use super::{name, new_request};
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -93,22 +93,21 @@ async fn show(
     let id: RunId = run.parse().map_err(|_| run_not_found())?;
     let (caller, runs) = (&visitor.caller, web.tools.runs());
     // This one fires due timers, so it comes first.
-    let view = web.call_exact(caller, "get_run", &json!({ "runId": run })).await?;
+    let view = web.get_run(caller, &run).await?;
     let found = async { typed::<FoundRun>(&runs.find(&caller.org, id).await?) };
-    let (found, changes) = tokio::try_join!(found, runs.last_changes(&caller.org, id, choice.before))?;
+    let (found, journal) = tokio::try_join!(found, runs.last_changes(&caller.org, id, choice.before))?;
+    let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
     let process = web.process(&caller.org, &found).await?;
     let maps = process.as_ref().map_or_else(Vec::new, |process| {
-        let marks: RunMarks = marks(process, &view, &changes.changes);
+        let marks: RunMarks = marks(process, &view, &changes);
         let map = |narrow| map::svg(process, &MapOptions { narrow, standalone: false, run: Some(&marks) });
         vec![map(false), map(true)]
     });
-    let timeline = rows(entries(&changes.changes, found.started_by_agent), &visitor.clock);
+    let timeline = rows(entries(&changes, found.started_by_agent), &visitor.clock);
     let shown: BTreeSet<_> = timeline.iter().filter_map(|row| row.anchor.clone()).collect();
     let steps = process.iter().flat_map(|process| &process.steps).filter(|step| !shown.contains(&step.id));
-    let empty = Object::new();
-    let run_data = view.get("data").and_then(Value::as_object).unwrap_or(&empty);
-    let files = web.tools.file_infos(&caller.org, &files(run_data)).await?;
-    let ended = view.get("run").and_then(|run| run.as_object()?.get("ended")?.as_object());
+    let files = web.tools.file_infos(&caller.org, &files(&view.data)).await?;
+    let ended = view.run.ended.as_ref();
     let name = name(&found);
     let moment = |text: &str| visitor.clock.moment(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(html(&RunPage {
@@ -117,15 +116,15 @@ async fn show(
         process: title(&found.process),
         tag: Tag::of_run(&found),
         started: moment(&found.started_at),
-        note: ended.map(|ended| text(ended, "note").to_owned()).unwrap_or_default(),
+        note: ended.and_then(|ended| ended.note.clone()).unwrap_or_default(),
         moves: moves(&found, caller, &visitor.clock),
         maps,
         timeline,
         other_steps: steps.map(|step| (step.id.clone(), title(&step.id))).collect(),
-        earlier: changes.next,
-        data: data(run_data, &visitor.clock),
-        evidence: evidence(run_data, &files),
-        snapshot: quorate_statemachine::shard::data::snapshot(&run_data.clone().into()),
+        earlier: journal.next,
+        data: data(&view.data, &visitor.clock),
+        evidence: evidence(&view.data, &files),
+        snapshot: quorate_statemachine::shard::data::snapshot(&view.data.json),
         is_open: ended.is_none(),
         is_printed: choice.print.is_some(),
         printed: visitor.clock.moment(web.tools.now()),

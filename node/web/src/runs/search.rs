@@ -11,13 +11,13 @@ use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_http::admin::typed;
 use quorate_model::admin::{FoundRun, RunQuery};
+use quorate_model::sentence::title;
 use quorate_proto::{Refusal, RunId};
 use quorate_service::api::envelope::invalid;
 
 use super::super::Web;
 use super::super::error::PageError;
 use super::super::frame::{Frame, Section, html};
-use super::super::sentence::title;
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
 use super::moves::{Tag, Who};

@@ -10,12 +10,12 @@ use axum::http::Method;
 use axum::response::Response;
 use axum::routing::get;
 use quorate_model::admin::{StuckCause, StuckRuns, StuckStep};
+use quorate_model::sentence::title;
 use serde::Deserialize;
 
 use super::super::Web;
 use super::super::error::PageError;
 use super::super::frame::{Frame, Section, html};
-use super::super::sentence::title;
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
 use super::name;

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_model::sentence::title;
+use quorate_model::view::{Change, Event, EventKind, Record};
 
-use super::super::sentence::title;
 use super::moves::Who;
-use super::values::{list, text};
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -32,13 +31,13 @@ impl Entry {
 }
 
 /// Latest first. `is_agent` says whether an agent started the run.
-pub(super) fn entries(changes: &[Object], is_agent: bool) -> Vec<Entry> {
+pub(super) fn entries(changes: &[Change], is_agent: bool) -> Vec<Entry> {
     let mut timeline = Timeline { is_agent, ..Timeline::default() };
     for change in changes {
-        let at = Timestamp::parse(text(change, "at")).unwrap_or(Timestamp(0));
+        let at = Timestamp::parse(&change.at).unwrap_or(Timestamp(0));
         timeline.last = None;
-        for event in list(change, "events") {
-            timeline.add(at, text(change, "by"), event);
+        for event in &change.events {
+            timeline.add(at, &change.by, event);
         }
     }
     let mut entries = timeline.entries;
@@ -58,8 +57,8 @@ struct Timeline {
 }
 
 impl Timeline {
-    fn push(&mut self, at: Timestamp, who: Option<Who>, verb: &str, event: &Object) -> &mut Entry {
-        let step = Some(text(event, "step")).filter(|step| !step.is_empty()).map(str::to_owned);
+    fn push(&mut self, at: Timestamp, who: Option<Who>, verb: &str, event: &Event) -> &mut Entry {
+        let step = event.step.clone();
         let mark = who.as_ref().map_or("server", |who| who.class);
         let (verb, rest) = (verb.to_owned(), String::new());
         let index = self.entries.len();
@@ -69,8 +68,8 @@ impl Timeline {
     }
 
     /// The entry of an agent's work on a step.
-    fn work(&mut self, at: Timestamp, by: &str, event: &Object) -> &mut Entry {
-        let step = text(event, "step").to_owned();
+    fn work(&mut self, at: Timestamp, by: &str, event: &Event) -> &mut Entry {
+        let step = event.step.clone().unwrap_or_default();
         let index = if let Some((index, _)) = self.work.get(&step) {
             *index
         } else {
@@ -95,77 +94,77 @@ impl Timeline {
         }
     }
 
-    fn add(&mut self, at: Timestamp, by: &str, event: &Object) {
-        let (step, person) = (text(event, "step"), Some(Who::new("", by)));
-        let said = |name: &str| Some(text(event, name).to_owned()).filter(|text| !text.is_empty());
-        match text(event, "what") {
-            "started" => {
+    fn add(&mut self, at: Timestamp, by: &str, event: &Event) {
+        let (step, person) = (event.step.as_deref().unwrap_or_default(), Some(Who::new("", by)));
+        let said = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+        match &event.kind {
+            EventKind::Started => {
                 let who = Who::new(if self.is_agent { "agent" } else { "" }, by);
                 self.push(at, Some(who), "started the run", event);
             }
-            "claimed" => {
+            EventKind::Claimed => {
                 self.work(at, by, event).verb = "works on".into();
             }
-            "renewed" => {
-                let progress = said("progress");
+            EventKind::Renewed { progress } => {
+                let progress = progress.as_deref().and_then(said);
                 let entry = self.work(at, by, event);
                 entry.said = progress.or(entry.said.take());
             }
-            "lease_ended" => {
+            EventKind::LeaseEnded => {
                 let entry = self.work(at, "server", event);
                 entry.verb = "did not complete".into();
                 entry.details.push("The time of a try ran out.".to_owned());
             }
-            "refused" if self.work.contains_key(step) => {
-                let refused = format!("A try was not accepted: {}", issues(event));
+            EventKind::Refused { issues } if self.work.contains_key(step) => {
+                let refused = format!("A try was not accepted: {}", issues.join("; "));
                 self.work(at, by, event).details.push(refused);
             }
-            "check_failed" => {
-                let failed = format!("A try did not pass its check: {}", issues(event));
+            EventKind::CheckFailed { issues } => {
+                let failed = format!("A try did not pass its check: {}", issues.join("; "));
                 self.work(at, by, event).details.push(failed);
             }
-            "escalated" => {
+            EventKind::Escalated { note } => {
                 let entry = self.work(at, by, event);
-                (entry.verb, entry.said) = ("needs help with".into(), said("note"));
+                (entry.verb, entry.said) = ("needs help with".into(), said(note));
                 self.work.remove(step);
             }
-            "check_escalated" => {
-                let details = issues(event);
+            EventKind::CheckEscalated { issues } => {
+                let details = issues.join("; ");
                 let entry = self.push(at, None, "The check was unsure about", event);
                 entry.details.extend(Some(details).filter(|details| !details.is_empty()));
                 self.work.remove(step);
             }
-            "returned" => {
+            EventKind::Returned { note } => {
                 let entry = self.push(at, person, "gave back", event);
-                (entry.mark, entry.said) = ("back", said("note"));
+                (entry.mark, entry.said) = ("back", said(note));
             }
-            "completed" => self.complete(at, by, event),
-            "reached" => self.reach(step),
-            "event_held" => {
-                let name = title(text(event, "name"));
+            EventKind::Completed(record) => self.complete(at, by, event, record),
+            EventKind::Reached => self.reach(step),
+            EventKind::EventHeld { name } => {
+                let name = title(name);
                 self.push(at, person, &format!("sent the event {name}"), event);
             }
-            "overdue" => {
+            EventKind::Overdue => {
                 self.push(at, None, "", event).rest = " became overdue".into();
             }
-            "ended" => {
-                let outcome = text(event, "outcome");
+            EventKind::Ended { outcome } => {
                 self.push(at, None, &format!("The run ended as {outcome}"), event);
             }
-            "cancelled" => self.push(at, person, "cancelled the run", event).said = said("note"),
-            "hold_set" => self.push(at, person, "set a legal hold", event).said = said("reason"),
-            "hold_released" => self.push(at, person, "released the legal hold", event).said = said("reason"),
-            _ => {}
+            EventKind::Cancelled { note } => {
+                self.push(at, person, "cancelled the run", event).said = note.as_deref().and_then(said);
+            }
+            EventKind::HoldSet { reason } => self.push(at, person, "set a legal hold", event).said = said(reason),
+            EventKind::HoldReleased { reason } => {
+                self.push(at, person, "released the legal hold", event).said = said(reason);
+            }
+            EventKind::Refused { .. } | EventKind::Passed | EventKind::Joined | EventKind::Other(_) => {}
         }
     }
 
-    fn complete(&mut self, at: Timestamp, by: &str, event: &Object) {
-        let empty = Object::new();
-        let record = event.get("record").and_then(Value::as_object).unwrap_or(&empty);
-        let said = ["note", "summary"].map(|name| text(record, name)).into_iter().find(|text| !text.is_empty());
-        let said = said.map(str::to_owned);
-        let step = text(event, "step");
-        let (verb, mark) = match text(record, "decision") {
+    fn complete(&mut self, at: Timestamp, by: &str, event: &Event, record: &Record) {
+        let said = [&record.note, &record.summary].into_iter().flatten().find(|text| !text.is_empty()).cloned();
+        let step = event.step.as_deref().unwrap_or_default();
+        let (verb, mark) = match record.decision.as_deref().unwrap_or_default() {
             "approved" => ("approved", ""),
             "rejected" => ("rejected", "back"),
             "failed" => ("ended the run at", "back"),
@@ -194,11 +193,6 @@ impl Timeline {
         }
         self.detail(format!("{} began.", title(step)));
     }
-}
-
-fn issues(event: &Object) -> String {
-    let issues = event.get("issues").and_then(Value::as_array).unwrap_or_default();
-    issues.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("; ")
 }
 
 /// Such as “4 minutes”.

@@ -4,20 +4,11 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_model::sentence::title;
+use quorate_model::view::RunData;
 use quorate_service::api::FileInfos;
 
-use super::super::sentence::title;
 use super::super::time::Clock;
-
-/// A text of an object, or nothing.
-pub(super) fn text<'a>(object: &'a Object, name: &str) -> &'a str {
-    object.get(name).and_then(Value::as_str).unwrap_or_default()
-}
-
-/// The objects of a list.
-pub(super) fn list<'a>(object: &'a Object, name: &str) -> impl Iterator<Item = &'a Object> {
-    object.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_object)
-}
 
 /// An input, or a field of a result.
 pub(super) struct Datum {
@@ -38,8 +29,8 @@ pub(super) struct Evidence {
     pub(super) by: String,
 }
 
-/// The inputs, and then the present results of the steps. `data` is that of the run view.
-pub(super) fn data(data: &Object, clock: &Clock) -> Vec<Datum> {
+/// The inputs, and then the present results of the steps.
+pub(super) fn data(data: &RunData, clock: &Clock) -> Vec<Datum> {
     let fields = |fields: &Object, step: Option<&str>| {
         let shown = fields.iter().map(|(name, value)| {
             let text = show(value, clock);
@@ -47,47 +38,38 @@ pub(super) fn data(data: &Object, clock: &Clock) -> Vec<Datum> {
         });
         shown.collect::<Vec<_>>()
     };
-    let mut all = data.get("inputs").and_then(Value::as_object).map_or_else(Vec::new, |inputs| fields(inputs, None));
-    for (step, record) in steps(data) {
-        let output = record.get("output").and_then(Value::as_object);
-        all.extend(output.map_or_else(Vec::new, |output| fields(output, Some(step))));
+    let mut all = fields(&data.inputs, None);
+    for (step, record) in data.records() {
+        all.extend(fields(&record.output, Some(step)));
     }
     all
 }
 
 /// The ids of all files in [`evidence`].
-pub(super) fn files(data: &Object) -> BTreeSet<String> {
-    let records = steps(data).flat_map(|(_, record)| list(record, "history").chain([record]));
-    let files = records.flat_map(|record| list(record, "evidence")).filter(|item| text(item, "kind") == "file");
-    files.map(|item| text(item, "ref").to_owned()).collect()
+pub(super) fn files(data: &RunData) -> BTreeSet<String> {
+    let files = data.all_records().flat_map(|(_, record)| &record.evidence).filter(|item| item.is_file());
+    files.map(|item| item.reference.clone()).collect()
 }
 
 /// The evidence of all steps, also of earlier tries.
-pub(super) fn evidence(data: &Object, files: &FileInfos) -> Vec<Evidence> {
+pub(super) fn evidence(data: &RunData, files: &FileInfos) -> Vec<Evidence> {
     let mut all = Vec::new();
-    for (step, record) in steps(data) {
-        for record in list(record, "history").chain([record]) {
-            all.extend(list(record, "evidence").map(|item| {
-                let (reference, is_file) = (text(item, "ref"), text(item, "kind") == "file");
-                let url = if is_file { text(item, "url") } else { reference };
-                // Agents write links. Others, such as `javascript:`, would run in this page.
-                let is_web = url.starts_with("https://") || url.starts_with("http://");
-                Evidence {
-                    name: files.get(reference).map_or(reference, |info| &info.name).to_owned(),
-                    url: is_web.then(|| url.to_owned()),
-                    is_file,
-                    step: title(step),
-                    by: text(record, "by").to_owned(),
-                }
-            }));
-        }
+    for (step, record) in data.all_records() {
+        all.extend(record.evidence.iter().map(|item| {
+            let (reference, is_file) = (item.reference.as_str(), item.is_file());
+            let url = if is_file { item.url.as_deref().unwrap_or_default() } else { reference };
+            // Agents write links. Others, such as `javascript:`, would run in this page.
+            let is_web = url.starts_with("https://") || url.starts_with("http://");
+            Evidence {
+                name: files.get(reference).map_or(reference, |info| &info.name).to_owned(),
+                url: is_web.then(|| url.to_owned()),
+                is_file,
+                step: title(step),
+                by: record.by.clone(),
+            }
+        }));
     }
     all
-}
-
-fn steps(data: &Object) -> impl Iterator<Item = (&str, &Object)> {
-    let steps = data.get("steps").and_then(Value::as_object).into_iter().flat_map(Object::iter);
-    steps.filter_map(|(step, record)| Some((step, record.as_object()?)))
 }
 
 fn is_nested(value: &Value) -> bool {

@@ -3,6 +3,7 @@
 
 mod notes;
 mod site;
+mod views;
 
 use std::sync::Arc;
 

@@ -1,31 +1,31 @@
-//! The declaration of a field (§2.3), as far as a form needs it. The server has validated it.
+//! The declaration of a field (§2.3), as far as a form or a question needs it. The server has validated it.
 
 use agentprocess::FieldType;
 use agentprocess::json::Value;
 
 #[derive(Clone, Debug)]
-pub(super) struct Declared {
-    pub(super) kind: FieldType,
-    pub(super) help: String,
-    pub(super) is_optional: bool,
+pub struct Declared {
+    pub kind: FieldType,
+    pub help: String,
+    pub is_optional: bool,
     /// The texts of `one_of`.
-    pub(super) choices: Vec<String>,
+    pub choices: Vec<String>,
     /// Of the elements of a list.
     items: Option<Box<Self>>,
     /// The members of each element, if the list says which.
-    pub(super) columns: Vec<Column>,
+    pub columns: Vec<Column>,
 }
 
 /// A member of all elements of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Column {
-    pub(super) name: String,
-    pub(super) kind: FieldType,
+pub struct Column {
+    pub name: String,
+    pub kind: FieldType,
 }
 
 impl Declared {
     /// Parses a type name, or an object with `type`.
-    pub(super) fn parse(source: &Value) -> Self {
+    pub fn parse(source: &Value) -> Self {
         let text = |name| source.as_object().and_then(|source| source.get(name)).and_then(Value::as_str);
         let kind = source.as_str().or(text("type")).and_then(FieldType::from_name).unwrap_or(FieldType::String);
         let help = text("description").unwrap_or_default().to_owned();
@@ -50,12 +50,13 @@ impl Declared {
 
     /// The declaration of each element. Without one, an element may be anything. It is then read like a list in a list: as
     /// JSON or else as text.
-    pub(super) fn item(&self) -> Self {
+    #[must_use]
+    pub fn item(&self) -> Self {
         self.items.as_deref().cloned().unwrap_or_else(|| Self::of(FieldType::List))
     }
 
     /// Whether the columns can show this element without a loss.
-    pub(super) fn fits_columns(&self, item: &Value) -> bool {
+    pub fn fits_columns(&self, item: &Value) -> bool {
         let fits = |(name, value): (&str, &Value)| {
             let column = self.columns.iter().find(|column| column.name == name);
             column.is_some_and(|column| column.kind.matches(value)) && value.as_str() != Some("")
@@ -65,7 +66,7 @@ impl Declared {
 }
 
 impl Column {
-    pub(super) fn declared(&self) -> Declared {
+    pub fn declared(&self) -> Declared {
         Declared::of(self.kind)
     }
 }

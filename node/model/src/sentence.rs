@@ -2,19 +2,17 @@
 
 use std::fmt;
 
-use agentprocess::json::Object;
 use agentprocess::time::Span;
 use agentprocess::{Assignee, DataPath, Process, StepIndex, StepKind, Target};
-use quorate_statemachine::shard::subject::subject;
 
-use super::time::quantity;
+const BRANCH_DONE: &str = "this branch is done";
 
 /// What a decision leads to, such as “an agent does” and “Pay”. Pages can emphasize the name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Consequence {
-    pub(super) text: String,
+pub struct Consequence {
+    pub text: String,
     /// May be empty.
-    pub(super) name: String,
+    pub name: String,
 }
 
 impl fmt::Display for Consequence {
@@ -26,30 +24,44 @@ impl fmt::Display for Consequence {
 
 /// What happens after `decision` on a work item of this step. The decisions are those of the tool `decide`.
 ///
-/// `None` if the person chooses the next step: then each route has its own consequence ([`leads_to`]).
-pub(super) fn after(process: &Process, step: StepIndex, decision: &str) -> Option<Consequence> {
+/// `None` if the person chooses the next step: then each route has its own consequence ([`leads_to`]). Also `None` for an
+/// act that is no decision, such as `cancelled`.
+pub fn after(process: &Process, step: StepIndex, decision: &str) -> Option<Consequence> {
     let this = process.steps.get(step)?;
     match (decision, &this.kind) {
-        ("failed", _) => Some(says("the run ends as", "failed")),
-        ("returned", StepKind::Agent(_)) => Some(says("an agent goes on with", &title(&this.id))),
-        ("returned", _) => Some(says("the assignee goes on with", &title(&this.id))),
+        ("failed" | "returned", _) => Some(after_without_process(&this.id, this.kind_name(), decision, None)),
         ("rejected", StepKind::Approve { on_reject, .. }) => Some(match on_reject {
             Some(step) => leads_to(process, Target::Step(*step)),
             None => says("the run ends as", "rejected"),
         }),
-        _ => match &*this.next_targets() {
+        ("approved" | "completed", _) => match &*this.next_targets() {
             [target] if this.work().is_none_or(|work| work.next.routes().is_empty()) => {
                 Some(leads_to(process, *target))
             }
             _ => None,
         },
+        _ => None,
+    }
+}
+
+/// The same as far as a work item tells it, by the id and kind of its step. The tools do not show a process to their clients.
+/// `next` is the chosen route.
+pub fn after_without_process(step: &str, kind: &str, decision: &str, next: Option<&str>) -> Consequence {
+    match (decision, next) {
+        ("failed", _) => says("the run ends as", "failed"),
+        ("returned", _) if kind == "agent" => says("an agent goes on with", &title(step)),
+        ("returned", _) => says("the assignee goes on with", &title(step)),
+        ("rejected", _) => says("the run goes back or ends, as the process says", ""),
+        ("completed", Some("join")) => says(BRANCH_DONE, ""),
+        ("completed", Some(next)) => says("the run goes on with", &title(next)),
+        _ => says("the run goes on", ""),
     }
 }
 
 /// What happens when a run continues at this target.
-pub(super) fn leads_to(process: &Process, target: Target) -> Consequence {
+pub fn leads_to(process: &Process, target: Target) -> Consequence {
     let Some(step) = target.step().and_then(|step| process.steps.get(step)) else {
-        return says("this branch is done", "");
+        return says(BRANCH_DONE, "");
     };
     match &step.kind {
         StepKind::Agent(_) => says("an agent does", &title(&step.id)),
@@ -67,16 +79,8 @@ pub(super) fn leads_to(process: &Process, target: Target) -> Consequence {
     }
 }
 
-/// The name of a run: its first text, or the name of its process.
-pub(super) fn run_name(process: &Process, inputs: &Object) -> String {
-    match subject(process, inputs) {
-        Some((field, value)) => subject_name(&field, &value),
-        None => title(&process.name),
-    }
-}
-
-/// The name of a run from its [`subject`]: “Order 104923” for the field `orderId`, and otherwise the value alone.
-pub(super) fn subject_name(field: &str, value: &str) -> String {
+/// The name of a run from the input that tells which run it is: “Order 104923” for the field `orderId`, and otherwise the value alone.
+pub fn subject_name(field: &str, value: &str) -> String {
     let mut words = words(field);
     let is_reference = words.last().is_some_and(|last| ["id", "ref", "number"].contains(&&*last.to_lowercase()));
     if is_reference {
@@ -86,7 +90,7 @@ pub(super) fn subject_name(field: &str, value: &str) -> String {
 }
 
 /// A name from a file as people write it: “Check vendor” for `check_vendor`.
-pub(super) fn title(name: &str) -> String {
+pub fn title(name: &str) -> String {
     capital(&words(name).join(" "))
 }
 
@@ -112,7 +116,7 @@ fn words(name: &str) -> Vec<String> {
     words.into_iter().map(|word| if is_abbreviation(&word) { word } else { word.to_lowercase() }).collect()
 }
 
-pub(super) fn capital(text: &str) -> String {
+pub fn capital(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
@@ -140,11 +144,16 @@ fn list(names: &[String]) -> String {
 }
 
 /// A duration in the largest unit that divides it, as authors write it: “90 minutes”.
-pub(super) fn exactly(span: Span) -> String {
+pub fn exactly(span: Span) -> String {
     let units = [(86_400_000, "day"), (3_600_000, "hour"), (60_000, "minute"), (1000, "second"), (1, "millisecond")];
     let unit = units.into_iter().find(|(length, _)| span.0 > 0 && span.0.is_multiple_of(*length));
     let (length, name) = unit.unwrap_or((1000, "second"));
     quantity(span.0 / length, name)
+}
+
+/// Such as “1 hour” and “3 hours”.
+pub fn quantity(count: u64, unit: &str) -> String {
+    format!("{count} {unit}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]
@@ -169,6 +178,7 @@ mod tests {
             ("supplier-onboarding", "check_vendor", "completed", None),
             ("goodwill-refund", "finance_approval", "approved", Some("an agent does Pay")),
             ("goodwill-refund", "finance_approval", "rejected", Some("the run ends as rejected")),
+            ("goodwill-refund", "finance_approval", "cancelled", None),
             ("goodwill-refund", "choose", "completed", None),
             (
                 "equipment-loan",
@@ -185,6 +195,19 @@ mod tests {
             let process = example(name);
             let consequence = after(&process, process.step_index(step).unwrap(), decision);
             assert_eq!(consequence.map(|c| c.to_string()).as_deref(), text, "{name} {step} {decision}");
+        }
+    }
+
+    #[test]
+    fn a_work_item_alone_tells_less() {
+        for (decision, next, text) in [
+            ("approved", None, "the run goes on"),
+            ("rejected", None, "the run goes back or ends, as the process says"),
+            ("returned", Some("pay"), "the assignee goes on with Count stock"),
+            ("completed", Some("pay"), "the run goes on with Pay"),
+            ("completed", Some("join"), "this branch is done"),
+        ] {
+            assert_eq!(after_without_process("count_stock", "task", decision, next).to_string(), text);
         }
     }
 
@@ -209,15 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_has_the_name_of_its_first_text() {
-        let name = |process: &str, inputs: &str| {
-            let inputs = agentprocess::json::parse(inputs.as_bytes(), 10).unwrap();
-            run_name(&example(process), inputs.as_object().unwrap())
-        };
-        assert_eq!(name("supplier-onboarding", r#"{"amount":1,"vendorName":"Northwind"}"#), "Northwind");
-        assert_eq!(name("goodwill-refund", r#"{"orderId":"104923","complaint":"Late"}"#), "Order 104923");
-        assert_eq!(name("data-subject-request", r#"{"requestRef":"DSR-7"}"#), "Request DSR-7");
-        assert_eq!(name("supplier-onboarding", r#"{"amount":1,"vendorName":" "}"#), "Supplier onboarding");
+    fn names_are_written_as_people_write_them() {
         for (field, text) in [("id", "7"), ("paid", "7"), ("customerID", "Customer 7"), ("invoice_number", "Invoice 7")]
         {
             assert_eq!(subject_name(field, "7"), text, "{field}");

@@ -1,0 +1,54 @@
+//! What the server says about runs, as types for pages, mail and commands.
+//!
+//! A field that the server always sends is required, even if it can be `null`: `Option::deserialize` marks those. Unknown fields
+//! are ignored, since a newer node may have sent them. Times are RFC 3339 in one form, so that their texts have their order.
+//!
+//! Do not use serde's `flatten`, `tag` or `untagged` here. They convert the numbers of users to doubles.
+
+mod data;
+mod journal;
+mod run;
+
+use std::fmt::Display;
+
+use agentprocess::json::{self, DEPTH_MAX, Object, Value};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+
+pub use data::{Evidence, Question, Record, RunData, StepData, Verdict};
+pub use journal::{Change, ClosedItem, Event, EventKind, NoticeDetails};
+pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};
+
+/// Reads a view from anything that writes itself as JSON.
+pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
+    serde_json::from_str(&json.to_string())
+}
+
+/// For `deserialize_with`: an object of users, with all digits of its numbers and the order of its fields. `null` has no fields.
+pub fn exact_object<'de, D: Deserializer<'de>>(json: D) -> Result<Object, D::Error> {
+    match exact(json)? {
+        Value::Null => Ok(Object::new()),
+        Value::Object(object) => Ok(object),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
+            Err(D::Error::custom("expected an object"))
+        }
+    }
+}
+
+fn exact<'de, D: Deserializer<'de>>(json: D) -> Result<Value, D::Error> {
+    json::parse(Box::<RawValue>::deserialize(json)?.get().as_bytes(), DEPTH_MAX).map_err(D::Error::custom)
+}
+
+fn exact_if_present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Value>, D::Error> {
+    exact(json).map(Some)
+}
+
+/// A required field of an object whose other fields say what it is.
+fn field<T: DeserializeOwned>(object: &Object, name: &'static str) -> serde_json::Result<T> {
+    optional_field(object, name)?.ok_or_else(|| serde_json::Error::missing_field(name))
+}
+
+fn optional_field<T: DeserializeOwned>(object: &Object, name: &str) -> serde_json::Result<Option<T>> {
+    object.get(name).map(read).transpose().map_err(|error| serde_json::Error::custom(format!("{name}: {error}")))
+}

@@ -1,0 +1,154 @@
+//! A run with its steps and open work items.
+
+use agentprocess::json::Object;
+use serde::Deserialize;
+
+use super::{Record, RunData, Verdict, exact_object};
+use crate::admin::AssignedTo;
+
+/// The answer of `get_run` and of all changes of a run.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunView {
+    pub run: Run,
+    pub data: RunData,
+    /// In the order of the process.
+    pub steps: Vec<Step>,
+    pub work_items: Vec<WorkItem>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Run {
+    pub id: String,
+    pub process: String,
+    pub version: u32,
+    pub mode: String,
+    pub state: String,
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub outcome: Option<String>,
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub ended: Option<Ended>,
+    pub started_by: String,
+    pub started_at: String,
+    pub updated_at: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Ended {
+    pub by: String,
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub note: Option<String>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Step {
+    pub id: String,
+    pub kind: String,
+    /// `None` if the run has not reached it.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub state: Option<String>,
+    pub due: Option<String>,
+    #[serde(default)]
+    pub overdue: bool,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkItem {
+    pub id: String,
+    pub step_id: String,
+    /// That of its step.
+    pub kind: String,
+    pub text: String,
+    /// The declarations of its fields.
+    #[serde(deserialize_with = "exact_object")]
+    pub output: Object,
+    /// The required kinds.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub evidence: Option<Vec<String>>,
+    /// `None` if there is no choice.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub next: Option<Vec<Route>>,
+    pub assigned_to: AssignedTo,
+    pub snapshot: String,
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub due: Option<String>,
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub escalation: Option<Escalation>,
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub handoff: Option<Handoff>,
+    pub decide: Decide,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Route {
+    pub to: String,
+    pub when: Option<String>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Note {
+    pub note: String,
+    pub by: String,
+    pub at: String,
+}
+
+/// Why an agent or a check gave a step to people.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Escalation {
+    pub note: String,
+    pub by: String,
+    pub at: String,
+    pub check: Option<Verdict>,
+    /// The work that the check was unsure about.
+    pub candidate: Option<Record>,
+}
+
+/// What earlier tries left for the next one.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Handoff {
+    pub progress: Option<String>,
+    pub returned: Option<Note>,
+    #[serde(default)]
+    pub issues: Vec<String>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Decide {
+    pub decisions: Vec<String>,
+}
+
+impl RunView {
+    /// `None` if it is not open.
+    pub fn work_item(&self, id: &str) -> Option<&WorkItem> {
+        self.work_items.iter().find(|item| item.id == id)
+    }
+}
+
+impl Run {
+    pub fn has_ended(&self) -> bool {
+        matches!(&*self.state, "ended" | "cancelled")
+    }
+}
+
+impl WorkItem {
+    /// Whether evidence of this kind is required.
+    pub fn needs(&self, kind: &str) -> bool {
+        self.evidence.iter().flatten().any(|needed| needed == kind)
+    }
+
+    pub fn is_escalated(&self) -> bool {
+        self.escalation.is_some()
+    }
+
+    /// The work that a check was unsure about.
+    pub fn candidate(&self) -> Option<&Record> {
+        self.escalation.as_ref()?.candidate.as_ref()
+    }
+
+    /// The group or the person that may decide.
+    pub fn assignee(&self) -> Option<&str> {
+        self.assigned_to.group.as_deref().or(self.assigned_to.person.as_deref())
+    }
+}
