@@ -1,5 +1,7 @@
 //! Three shards with runs. Shard 0 is the home of the request id.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
@@ -29,6 +31,18 @@ pub struct Shards {
     /// The number of writes with [`ID`] that took effect in each shard.
     effects: Vec<usize>,
     records: Vec<Option<Record>>,
+    /// Shared by all clones: many interleavings apply the same command to the same rows.
+    transitions: Rc<RefCell<Transitions>>,
+}
+
+/// By the shard, its digest and the encoded command.
+type Transitions = BTreeMap<(u16, u64, Vec<u8>), Transition>;
+
+/// What a command did to a shard. The state machine is pure, so it would do the same again.
+struct Transition {
+    before: Rc<MemoryStore>,
+    after: (Rc<MemoryStore>, u64, usize, Option<Record>),
+    outcome: Outcome,
 }
 
 /// The fingerprint of a call, and its recorded reply.
@@ -38,7 +52,13 @@ impl Shards {
     /// Each shard has two runs. The first step of run 1 is ready. Agent a9 holds the first step of run 2.
     pub fn new(machine: &Machine) -> Self {
         let stores = vec![Rc::default(); usize::from(SHARDS)];
-        let mut shards = Self { stores, digests: vec![0; 3], effects: vec![0; 3], records: vec![None; 3] };
+        let mut shards = Self {
+            stores,
+            digests: vec![0; 3],
+            effects: vec![0; 3],
+            records: vec![None; 3],
+            transitions: Rc::default(),
+        };
         let steps = vec![process::agent("a", one(1)), process::agent("b", one(2)), finish("done", "ok")];
         let process = process::process("p", &[], steps);
         for shard in 0..SHARDS {
@@ -46,7 +66,7 @@ impl Shards {
                 org: "o".to_owned(),
                 version: 1,
                 hash: "hash of p".to_owned(),
-                roles: std::collections::BTreeMap::new(),
+                roles: BTreeMap::new(),
                 mapping: 0,
                 escalations: "g_ops".to_owned(),
                 operators: "g_ops".to_owned(),
@@ -65,11 +85,21 @@ impl Shards {
     }
 
     pub fn apply(&mut self, machine: &Machine, shard: u16, command: &ShardCommand) -> Outcome {
+        let n = usize::from(shard);
+        let (key, before) = ((shard, self.digests[n], codec::encode(command)), Rc::clone(&self.stores[n]));
+        if let Some(known) = self.transitions.borrow().get(&key)
+            && (Rc::ptr_eq(&known.before, &before) || known.before.rows().eq(before.rows()))
+        {
+            (self.stores[n], self.digests[n], self.effects[n], self.records[n]) = known.after.clone();
+            return known.outcome.clone();
+        }
         let at = Timestamp(1_800_000_000_000);
         let entry = Entry { level: 1, at, origin: 1, command: Command::Shard(command.clone()) };
-        let store: &mut MemoryStore = Rc::make_mut(&mut self.stores[usize::from(shard)]);
+        let store: &mut MemoryStore = Rc::make_mut(&mut self.stores[n]);
         let outcome = machine.apply(store, &entry).unwrap();
         self.refresh(shard);
+        let after = (Rc::clone(&self.stores[n]), self.digests[n], self.effects[n], self.records[n].clone());
+        self.transitions.borrow_mut().insert(key, Transition { before, after, outcome: outcome.clone() });
         outcome
     }
 

@@ -1,7 +1,4 @@
 //! The search of runs, and the lists of stuck steps.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::FieldType;
 use agentprocess::time::{Span, Timestamp};
@@ -11,11 +8,12 @@ use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::search::search_page;
 use quorate_statemachine::shard::search_index::{PEOPLE_PER_RUN_MAX, WORDS_PER_RUN_MAX};
 use quorate_statemachine::shard::stuck::{groups_with_work, stuck_page};
-use support::process::{agent, approve, finish, minutes, one, process, role, with_due};
-use support::{LEASE, World, approved, person, refused, submission, text};
+
+use crate::support::process::{agent, approve, finish, minutes, one, process, role, with_due};
+use crate::support::{LEASE, World, approved, person, refused, submission, text};
 
 fn a1() -> Caller {
-    support::agent("a1")
+    crate::support::agent("a1")
 }
 
 fn world() -> World {
@@ -57,7 +55,7 @@ fn runs_are_found_by_each_property_and_by_several() {
     w.work(&a1(), paper, "work");
     w.decide(&rita, paper, "check", approved()).unwrap();
     w.write(&person("olga", &["g_ops"]), Action::Cancel { run: optics, reason: "r".to_owned() }).unwrap();
-    let started = |run| w.peek(run).map(|view| text(support::at(&view, "run"), "startedAt")).unwrap();
+    let started = |run| w.peek(run).map(|view| text(crate::support::at(&view, "run"), "startedAt")).unwrap();
     let at = |run| Timestamp::parse(&started(run)).unwrap();
     let all = RunSearch::default();
     let some = |text: &str| Some(text.to_owned());
@@ -149,7 +147,7 @@ fn stuck(w: &World, list: &StuckList) -> Vec<(RunId, String, String)> {
         let page = stuck_page(&w.store, definitions, ("o", list), (after.as_ref(), 1), w.at).unwrap();
         assert_eq!(stuck_page(&w.store, definitions, ("other", list), (None, 1), w.at).unwrap().rows, []);
         found.extend(page.rows.iter().map(|(key, row)| {
-            let number = |name| support::at(&row.item, name).to_string();
+            let number = |name| crate::support::at(&row.item, name).to_string();
             (key.run, text(&row.item, "stepId"), format!("{} {}", number("leasesEnded"), number("refused")))
         }));
         after = page.more;
@@ -173,7 +171,8 @@ fn a_step_is_stuck_while_agents_fail_to_complete_it() {
     for n in 1..=4 {
         let claim = w.claim(&a1(), refusing, "work").unwrap();
         assert_eq!(refused(w.submit(&a1(), &claim, bad())).0, Code::NotAccepted);
-        let escalate = Action::Escalate { token: support::token(&claim), note: "n".to_owned(), may_have_members: true };
+        let escalate =
+            Action::Escalate { token: crate::support::token(&claim), note: "n".to_owned(), may_have_members: true };
         w.write(&a1(), escalate).unwrap();
         let expected = if n < 3 { vec![] } else { vec![(refusing, "work".to_owned(), format!("0 {n}"))] };
         assert_eq!(failing(&w), expected);
@@ -203,8 +202,11 @@ fn escalated_unclaimed_and_waiting_steps_are_listed() {
     assert_eq!(runs(&w, StuckList::Unclaimed { since }), [first]);
     assert_eq!(groups_with_work(&w.store, "o"), Ok(vec![]));
     let claim = w.claim(&a1(), first, "work").unwrap();
-    let escalate =
-        Action::Escalate { token: support::token(&claim), note: "No answer.".to_owned(), may_have_members: true };
+    let escalate = Action::Escalate {
+        token: crate::support::token(&claim),
+        note: "No answer.".to_owned(),
+        may_have_members: true,
+    };
     w.write(&a1(), escalate).unwrap();
     w.work(&a1(), second, "work");
     assert_eq!(runs(&w, StuckList::Unclaimed { since }), []);

@@ -1,14 +1,12 @@
 //! The audit log of a shard, and the journal as auditors see it.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::time::Span;
 use quorate_proto::shard::Action;
 use quorate_proto::{AuditKey, Caller, ClientInfo};
 use quorate_statemachine::shard::audit::{journal_part, log_page};
-use support::process::{agent, approve, finish, one, process, role};
-use support::{World, approved, at, person, text};
+
+use crate::support::process::{agent, approve, finish, one, process, role};
+use crate::support::{World, approved, at, person, text};
 
 fn world() -> World {
     let steps = vec![agent("work", one(1)), approve("look", role("reviewer"), 2, None), finish("done", "ok")];
@@ -27,7 +25,7 @@ fn log(world: &World, after: AuditKey, limit: usize) -> (Vec<String>, Option<Aud
 #[test]
 fn the_log_has_starts_and_the_acts_of_people() {
     let (mut w, a1, rita, olga) =
-        (world(), support::agent("a1"), person("rita", &["g_rev"]), person("olga", &["g_ops"]));
+        (world(), crate::support::agent("a1"), person("rita", &["g_rev"]), person("olga", &["g_ops"]));
     let run = w.start(&a1, "p", "{}").unwrap();
     w.work(&a1, run, "work");
     w.advance(Span(1000));
@@ -51,7 +49,7 @@ fn the_log_has_starts_and_the_acts_of_people() {
 
 #[test]
 fn the_journal_says_who_decided_what_and_from_where() {
-    let (mut w, a1) = (world(), support::agent("a1"));
+    let (mut w, a1) = (world(), crate::support::agent("a1"));
     let run = w.start(&a1, "p", "{}").unwrap();
     w.work(&a1, run, "work");
     let client = ClientInfo { address: Some("192.0.2.7".to_owned()), id: Some("portal".to_owned()) };

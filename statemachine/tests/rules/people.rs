@@ -1,19 +1,17 @@
 //! Work items: who may decide them, and in which order refusals come.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::{Assignee, DataPath, FieldType, Target};
 use quorate_proto::shard::{Action, Decide, Decision, Submission};
 use quorate_proto::{Caller, Code, Outcome, RunId};
 use quorate_statemachine::shard::read;
-use support::process::{
+
+use crate::support::process::{
     agent, approve, approve_to, choice, finish, join, object, one, parallel, process, role, task, with_output,
 };
-use support::{World, approved, at, good, has, person, refused, rejected, submission, text};
+use crate::support::{World, approved, at, good, has, person, refused, rejected, submission, text};
 
 fn a1() -> Caller {
-    support::agent("a1")
+    crate::support::agent("a1")
 }
 fn rita() -> Caller {
     person("rita", &["g_rev"])
@@ -96,10 +94,13 @@ fn an_operator_returns_or_completes_an_escalated_step() {
     let claim = w.claim(&a1(), run, "a").unwrap();
     let refusal = refused(w.submit(&a1(), &claim, submission("{}", "Done.", None)));
     let progress = Some("half".to_owned());
-    let renewed = w.write(&a1(), Action::Renew { token: support::token(&claim), progress, key: 1 });
+    let renewed = w.write(&a1(), Action::Renew { token: crate::support::token(&claim), progress, key: 1 });
     let Ok(quorate_proto::Reply::Renewed { claim }) = renewed else { panic!("{renewed:?}") };
-    let escalate =
-        || Action::Escalate { token: support::token(&claim), note: "blocked".to_owned(), may_have_members: true };
+    let escalate = || Action::Escalate {
+        token: crate::support::token(&claim),
+        note: "blocked".to_owned(),
+        may_have_members: true,
+    };
     w.write(&a1(), escalate()).unwrap();
     assert_eq!(refused(w.write(&a1(), escalate())).0, Code::Stale);
     let item = w.item(run, "a");
@@ -112,18 +113,18 @@ fn an_operator_returns_or_completes_an_escalated_step() {
     assert_eq!(refused(w.claim(&a1(), run, "a").map(|_| quorate_proto::Reply::Done)).1, ["not_ready"]);
     w.decide(&olga(), run, "a", Decision::Returned { note: "use form B".to_owned() }).unwrap();
     let work = w.work_of(&a1(), None);
-    assert_eq!(support::keys(at(&work[0], "handoff").as_object().unwrap()), ["progress", "returned", "issues"]);
+    assert_eq!(crate::support::keys(at(&work[0], "handoff").as_object().unwrap()), ["progress", "returned", "issues"]);
     assert_eq!(text(at(at(&work[0], "handoff"), "returned"), "by"), "olga");
     assert_eq!(text(&work[0], "readySince"), text(at(&w.view(run), "run"), "startedAt"));
     let claim = w.claim(&a1(), run, "a").unwrap();
     w.write(
         &a1(),
-        Action::Escalate { token: support::token(&claim), note: "still".to_owned(), may_have_members: true },
+        Action::Escalate { token: crate::support::token(&claim), note: "still".to_owned(), may_have_members: true },
     )
     .unwrap();
     let expected = ["output.n: missing", "next: required, one of b, done", "reason: required"];
     assert_eq!(refused(w.decide(&olga(), run, "a", Decision::Completed(empty()))).1, expected);
-    w.decide(&olga(), run, "a", Decision::Completed(support::routed("b"))).unwrap();
+    w.decide(&olga(), run, "a", Decision::Completed(crate::support::routed("b"))).unwrap();
     assert_eq!(text(&w.data(run, "a"), "by"), "olga");
     assert_eq!(w.state(run, "b"), "ready");
 }
@@ -136,7 +137,7 @@ fn operators_are_notified_of_an_escalation_to_an_empty_group() {
     let action = Action::StartRun { run: test, process: "p".to_owned(), version: 1, inputs: object("{}"), test: true };
     w.write(&a1(), action).unwrap();
     for run in [run, test] {
-        let token = support::token(&w.claim(&a1(), run, "a").unwrap());
+        let token = crate::support::token(&w.claim(&a1(), run, "a").unwrap());
         w.write(&a1(), Action::Escalate { token, note: "blocked".to_owned(), may_have_members: false }).unwrap();
         assert_eq!(text(at(&w.item(run, "a"), "assignedTo"), "group"), "g_ops");
     }

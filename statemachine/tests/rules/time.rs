@@ -1,7 +1,4 @@
 //! Timers: waits, timeouts, leases, overdue steps. And the group's clock.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::time::Timestamp;
 use agentprocess::{DataPath, FieldType, StepKind, Target};
@@ -12,13 +9,14 @@ use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::tick::TIMERS_PER_ENTRY_MAX;
 use quorate_statemachine::store::Read as _;
-use support::process::{
+
+use crate::support::process::{
     agent, approve, finish, minutes, object, one, parallel, process, role, step, wait, wait_for, with_due,
 };
-use support::{World, approved, at, has, person, refused, text};
+use crate::support::{World, approved, at, has, person, refused, text};
 
 fn a1() -> Caller {
-    support::agent("a1")
+    crate::support::agent("a1")
 }
 
 fn until(next: usize) -> StepKind {
@@ -51,7 +49,7 @@ fn a_wait_ends_on_time() {
         ("server".into(), w.at.to_string(), false)
     );
     w.work(&a1(), run, "a");
-    w.decide(&person("rita", &["g_rev"]), run, "r", support::rejected("n")).unwrap();
+    w.decide(&person("rita", &["g_rev"]), run, "r", crate::support::rejected("n")).unwrap();
     w.advance(minutes(119));
     assert_eq!(w.state(run, "w"), "waiting");
     w.advance(minutes(1));
@@ -191,12 +189,12 @@ fn the_clock_never_goes_back() {
     let mut w = World::new(&[process("p", &[], vec![agent("a", one(1)), finish("done", "ok")])]);
     let run = w.start(&a1(), "p", "{}").unwrap();
     let claim = w.claim(&a1(), run, "a").unwrap();
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     w.tick();
     w.at = Timestamp(0);
-    assert_eq!(refused(w.submit(&a1(), &claim, support::good())).0, quorate_proto::Code::Stale);
-    let again = w.claim(&support::agent("a2"), run, "a").unwrap();
-    assert_eq!(again.expires, claim.expires.plus(support::LEASE));
+    assert_eq!(refused(w.submit(&a1(), &claim, crate::support::good())).0, quorate_proto::Code::Stale);
+    let again = w.claim(&crate::support::agent("a2"), run, "a").unwrap();
+    assert_eq!(again.expires, claim.expires.plus(crate::support::LEASE));
 }
 
 #[test]
@@ -207,23 +205,26 @@ fn a_renewal_starts_a_new_lease_and_makes_the_old_token_stale() {
     let first = w.claim(&a1(), run, "a").unwrap();
     w.advance(minutes(4));
     let renew = |claim, note: Option<&str>| Action::Renew {
-        token: support::token(claim),
+        token: crate::support::token(claim),
         progress: note.map(str::to_owned),
         key: 1,
     };
     let reply = w.write(&a1(), renew(&first, Some("p1"))).unwrap();
     let quorate_proto::Reply::Renewed { claim: second } = reply else { panic!("{reply:?}") };
-    assert_eq!(second.expires, w.at.plus(support::LEASE));
-    for action in [renew(&first, None), Action::Submit { token: support::token(&first), submission: support::good() }] {
+    assert_eq!(second.expires, w.at.plus(crate::support::LEASE));
+    for action in [
+        renew(&first, None),
+        Action::Submit { token: crate::support::token(&first), submission: crate::support::good() },
+    ] {
         assert_eq!(refused(w.write(&a1(), action)).0, quorate_proto::Code::Stale);
     }
     w.write(&a1(), renew(&second, Some("  "))).unwrap();
     assert!(w.work_of(&a1(), None).is_empty());
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     w.tick();
     assert_eq!(at(&w.work_of(&a1(), None)[0], "handoff").to_string(), r#"{"progress":"p1"}"#);
     let silent = w.claim(&a1(), run, "a").unwrap();
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     w.tick();
     assert!(silent.number > second.number);
     assert_eq!(at(&w.work_of(&a1(), None)[0], "handoff").to_string(), r#"{"progress":"p1"}"#);

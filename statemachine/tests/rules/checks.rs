@@ -1,23 +1,21 @@
 //! Checks of submitted work (profile-check).
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::json::Value;
 use agentprocess::time::Span;
 use quorate_proto::shard::{Action, Decide, Decision, ShardCommand, Submission};
 use quorate_proto::{Caller, Claim, Code, Outcome, Reply, RunId};
 use quorate_statemachine::shard::read;
-use support::process::{agent, approve, finish, one, process, role, task, with_check};
-use support::{
+
+use crate::support::process::{agent, approve, finish, one, process, role, task, with_check};
+use crate::support::{
     CHECK_TIME, LEASE, World, approved, at, evaluation, good, has, person, refused, rejected, submission, text, token,
 };
 
 fn a1() -> Caller {
-    support::agent("a1")
+    crate::support::agent("a1")
 }
 fn a2() -> Caller {
-    support::agent("a2")
+    crate::support::agent("a2")
 }
 fn rita() -> Caller {
     person("rita", &["g_rev"])
@@ -55,7 +53,7 @@ fn submit(w: &mut World, claim: &Claim, request: &str, probability: Option<&str>
     // The arguments of a real call contain the request id, too.
     let work = submission(r#"{"n":1}"#, request, None);
     let action = Action::Submit { token: token(claim), submission: work };
-    evaluated(w, &support::agent(&claim.holder), request, action, probability)
+    evaluated(w, &crate::support::agent(&claim.holder), request, action, probability)
 }
 
 /// Completes the work item of a step.
@@ -316,7 +314,7 @@ fn a_decision_with_an_old_snapshot_frees_its_item() {
     let mut stale = w.write_command(&rita(), "y", decide("old"));
     let ShardCommand::Write { write, .. } = &mut stale else { panic!() };
     write.evaluation = Some(evaluation("1"));
-    write.fingerprint = support::fingerprint(&rita(), &current);
+    write.fingerprint = crate::support::fingerprint(&rita(), &current);
     assert_eq!(refused(w.apply(stale)).0, Code::Stale);
     complete(&mut w, &rita(), run, "t", Some("1")).unwrap();
     w.decide(&rita(), run, "r", approved()).unwrap();

@@ -1,15 +1,13 @@
 //! Deleted runs: what may be deleted, and late copies of old writes.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::time::Span;
 use quorate_proto::shard::{Action, ReservedRequest, ShardCommand};
 use quorate_proto::{Attempt, Reply, RequestCommand, RequestIdStatus, RequestReply, RunId};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::retention::{ROWS_PER_ENTRY, deleted_runs};
-use support::process::{agent, finish, object, one, process};
-use support::{World, person};
+
+use crate::support::process::{agent, finish, object, one, process};
+use crate::support::{World, person};
 
 const DAY: Span = Span(24 * 3_600_000);
 

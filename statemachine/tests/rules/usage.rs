@@ -1,15 +1,13 @@
 //! What an organization uses is counted, and refused beyond its limits.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Capacity, Code, FileId, Outcome, ReachedLimit, Reply, RunId, ShardedId, Usage, UsageLimit};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::usage::{self, delete_journal_rows, release, usage};
 use quorate_statemachine::store::MemoryStore;
-use support::process::{agent, finish, object, one, process};
-use support::{World, refused};
+
+use crate::support::process::{agent, finish, object, one, process};
+use crate::support::{World, refused};
 
 const FILE: FileId = FileId(ShardedId { shard: 0, random: [7; 10] });
 
@@ -24,7 +22,7 @@ fn start(run: RunId, test: bool) -> Action {
 fn upload(w: &mut World, request: &str, file: FileId) -> Outcome {
     let (file_name, content_type) = ("f".to_owned(), "text/plain".to_owned());
     let action = Action::Upload { file, file_name, content_type, sha256: [1; 32], bytes: 5, chunks: 1 };
-    w.write_as(&support::agent("a1"), request, action)
+    w.write_as(&crate::support::agent("a1"), request, action)
 }
 
 /// Adds up the counts of all organizations.
@@ -44,7 +42,7 @@ fn journal_bytes(store: &MemoryStore) -> u64 {
 fn runs_and_files_count_until_they_are_deleted() {
     let mut w = world();
     let (run, test) = (w.new_run(), w.new_run());
-    let a1 = support::agent("a1");
+    let a1 = crate::support::agent("a1");
     w.write(&a1, start(run, false)).unwrap();
     w.write(&a1, start(test, true)).unwrap();
     assert_eq!(open_runs(&w), 1, "test runs do not count");
@@ -67,7 +65,7 @@ fn runs_and_files_count_until_they_are_deleted() {
 #[test]
 fn at_a_limit_only_new_runs_and_files_are_refused() {
     // ERR-RETRY, IDEM-ORIGINAL
-    let (mut w, a1) = (world(), support::agent("a1"));
+    let (mut w, a1) = (world(), crate::support::agent("a1"));
     let run = w.new_run();
     let started = w.write_as(&a1, "r1", start(run, false));
     w.apply(ShardCommand::StoreChunk { file: FILE, index: 0, bytes: b"hello".to_vec() }).unwrap();

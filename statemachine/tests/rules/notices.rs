@@ -1,7 +1,4 @@
 //! What people are told about their work, and how often.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use std::collections::BTreeMap;
 
@@ -13,8 +10,9 @@ use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::reminders::{NOTICES_PER_ITEM_MAX, OPERATOR_REMINDERS_MAX, schedule};
 use quorate_statemachine::store::Read as _;
-use support::process::{agent, approve, finish, one, process, role, task, with_due};
-use support::{World, at, person, rejected};
+
+use crate::support::process::{agent, approve, finish, one, process, role, task, with_due};
+use crate::support::{World, at, person, rejected};
 
 const MINUTE: u64 = 60_000;
 const HOUR: u64 = 60 * MINUTE;
@@ -84,7 +82,7 @@ fn reminders_follow_a_schedule() {
 fn nobody_gets_more_than_the_stated_number_of_notices() {
     for due in [None, Some(MINUTE), Some(8 * HOUR), Some(30 * DAY)] {
         let mut w = review(due);
-        let run = w.start(&support::agent("a1"), "p", "{}").unwrap();
+        let run = w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
         pass(&mut w, 60 * DAY);
         let found = notices(&w, run);
         assert_eq!(found.len(), NOTICES_PER_ITEM_MAX, "{due:?}: {:?}", kinds(&found));
@@ -99,14 +97,14 @@ fn nobody_gets_more_than_the_stated_number_of_notices() {
 #[test]
 fn a_decision_ends_the_reminders() {
     let mut w = review(Some(8 * HOUR));
-    let run = w.start(&support::agent("a1"), "p", "{}").unwrap();
+    let run = w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
     assert_eq!(kinds(&notices(&w, run)), [("work_opened", "g_rev".to_owned())]);
     pass(&mut w, 8 * HOUR);
     let expected = [("work_opened", "g_rev"), ("work_reminder", "g_rev"), ("step_overdue", "g_rev g_ops")];
     let found = notices(&w, run);
     assert_eq!(kinds(&found), expected.map(|(kind, to)| (kind, to.to_owned())));
     assert!(found.iter().all(|notice| item(notice) == item(&found[0]) && item(notice).is_some()));
-    w.decide(&person("rita", &["g_rev"]), run, "r", Decision::Completed(support::good())).unwrap();
+    w.decide(&person("rita", &["g_rev"]), run, "r", Decision::Completed(crate::support::good())).unwrap();
     assert_eq!(reminder_rows(&w), 0);
     pass(&mut w, 30 * DAY);
     assert_eq!(notices(&w, run).len(), 3);
@@ -117,9 +115,9 @@ fn returned_and_repeated_work_is_announced_again() {
     let steps =
         vec![task("t", role("finance"), one(1)), approve("r", role("reviewer"), 2, Some(0)), finish("done", "ok")];
     let mut w = World::new(&[process("p", &[], steps)]);
-    let run = w.start(&support::agent("a1"), "p", "{}").unwrap();
+    let run = w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
     let (fin, rita) = (person("fin", &["g_fin"]), person("rita", &["g_rev"]));
-    w.decide(&fin, run, "t", Decision::Completed(support::good())).unwrap();
+    w.decide(&fin, run, "t", Decision::Completed(crate::support::good())).unwrap();
     w.decide(&rita, run, "r", rejected("Again.")).unwrap();
     let told: Vec<_> = notices(&w, run).iter().map(|notice| notice.step.clone()).collect();
     assert_eq!(told, ["t", "r", "t"]);
@@ -129,14 +127,14 @@ fn returned_and_repeated_work_is_announced_again() {
 fn test_runs_and_work_for_agents_tell_nobody() {
     let mut w = review(Some(HOUR));
     let run = w.new_run();
-    let inputs = support::process::object("{}");
+    let inputs = crate::support::process::object("{}");
     let action = Action::StartRun { run, process: "p".to_owned(), version: 1, inputs, test: true };
-    w.write(&support::agent("a1"), action).unwrap();
+    w.write(&crate::support::agent("a1"), action).unwrap();
     pass(&mut w, 60 * DAY);
     assert_eq!((notices(&w, run).len(), reminder_rows(&w)), (0, 0));
 
     let mut w = World::new(&[process("p", &[], vec![agent("a", one(1)), finish("done", "ok")])]);
-    let run = w.start(&support::agent("a1"), "p", "{}").unwrap();
+    let run = w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
     pass(&mut w, 60 * DAY);
     assert_eq!(notices(&w, run).len(), 0);
 }
@@ -150,7 +148,7 @@ fn remind(world: &mut World, runs: &[RunId], dry_run: bool) -> Vec<RemindedRun> 
 #[test]
 fn operators_remind_people_once_a_day_and_three_times() {
     let mut w = review(None);
-    let run = w.start(&support::agent("a1"), "p", "{}").unwrap();
+    let run = w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
     let reminded = |items: &[u32], refused| vec![RemindedRun { run, items: items.to_vec(), refused }];
     assert_eq!(remind(&mut w, &[run], true), reminded(&[1], None));
     assert_eq!(notices(&w, run).len(), 1, "a dry run changes nothing");
@@ -164,7 +162,7 @@ fn operators_remind_people_once_a_day_and_three_times() {
     assert_eq!(found.len(), 1 + usize::try_from(OPERATOR_REMINDERS_MAX).unwrap());
     assert_eq!(at(&found[1].details, "by").as_str(), Some("olga"));
 
-    w.decide(&person("rita", &["g_rev"]), run, "r", Decision::Completed(support::good())).unwrap();
+    w.decide(&person("rita", &["g_rev"]), run, "r", Decision::Completed(crate::support::good())).unwrap();
     assert_eq!(reminder_rows(&w), 0);
     assert_eq!(remind(&mut w, &[run], false), reminded(&[], Some(ReminderRefusal::NoOpenItem)));
     let unknown = w.new_run();
@@ -174,7 +172,7 @@ fn operators_remind_people_once_a_day_and_three_times() {
 #[test]
 fn notices_stay_until_their_receivers_know_them() {
     let mut w = review(None);
-    w.start(&support::agent("a1"), "p", "{}").unwrap();
+    w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
     let sequence = read::notices(&w.store, 0, 10).unwrap()[0].0;
     let receiver = NoticeReceiver { org: "o".to_owned(), address: "rita@example.com".to_owned() };
     let message = LastMessage { from: 0, until: sequence + 1, at: w.at, is_sent: false };

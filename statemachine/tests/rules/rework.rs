@@ -1,20 +1,18 @@
 //! Rework after a rejection.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::{Process, Target};
 use quorate_proto::RunId;
 use quorate_proto::shard::Decision;
-use support::process::{
+
+use crate::support::process::{
     agent, approve, approve_to, choice, finish, join, one, parallel, process, role, task, wait_for,
 };
-use support::{World, approved, at, good, has, person, rejected, routed, text};
+use crate::support::{World, approved, at, good, has, person, rejected, routed, text};
 
 fn world(steps: Vec<agentprocess::Step>) -> (World, RunId) {
     let p: Process = process("p", &[], steps);
     let mut w = World::new(&[p]);
-    let run = w.start(&support::agent("a1"), "p", "{}").unwrap();
+    let run = w.start(&crate::support::agent("a1"), "p", "{}").unwrap();
     (w, run)
 }
 
@@ -24,7 +22,7 @@ fn rita() -> quorate_proto::Caller {
 
 fn work(w: &mut World, run: RunId, steps: &[&str]) {
     for step in steps {
-        w.work(&support::agent("a1"), run, step);
+        w.work(&crate::support::agent("a1"), run, step);
     }
 }
 
@@ -47,8 +45,8 @@ fn the_target_and_later_steps_are_rewound_and_earlier_ones_stay() {
     work(&mut w, run, &["a", "b", "c"]);
     w.decide(&rita(), run, "r", rejected("n")).unwrap();
     assert_eq!(states(&mut w, run, &["a", "b", "c", "r"]), ["ready", "null", "null", "null"]);
-    assert_eq!(support::keys(w.data(run, "b").as_object().unwrap()), ["history"]);
-    assert!(w.claim(&support::agent("a1"), run, "b").is_err());
+    assert_eq!(crate::support::keys(w.data(run, "b").as_object().unwrap()), ["history"]);
+    assert!(w.claim(&crate::support::agent("a1"), run, "b").is_err());
 
     let (mut w, run) = world(steps(1));
     work(&mut w, run, &["a", "b", "c"]);
@@ -87,7 +85,7 @@ fn after_rework_the_agent_may_choose_another_next_step() {
         approve("r", role("reviewer"), 4, Some(0)),
         finish("done", "ok"),
     ]);
-    let a1 = support::agent("a1");
+    let a1 = crate::support::agent("a1");
     for (next, reject) in [("x", true), ("y", false)] {
         let claim = w.claim(&a1, run, "t").unwrap();
         w.submit(&a1, &claim, routed(next)).unwrap();
@@ -113,7 +111,7 @@ fn rework_does_not_bring_an_event_back() {
         approve("r", role("reviewer"), 3, Some(0)),
         finish("done", "ok"),
     ]);
-    let a1 = support::agent("a1");
+    let a1 = crate::support::agent("a1");
     w.event(&a1, run, "go", r#"{"n":1}"#).unwrap();
     work(&mut w, run, &["d"]);
     w.decide(&rita(), run, "r", rejected("n")).unwrap();
@@ -165,7 +163,7 @@ fn a_rejection_stays_current_when_another_approval_rejects() {
         approve("z", role("reviewer"), 3, Some(0)),
         finish("done", "ok"),
     ]);
-    let a1 = support::agent("a1");
+    let a1 = crate::support::agent("a1");
     for (next, step) in [("r", "r"), ("z", "z")] {
         let claim = w.claim(&a1, run, "d").unwrap();
         w.submit(&a1, &claim, routed(next)).unwrap();
@@ -216,7 +214,7 @@ fn rework_to_a_parallel_step_or_before_it_rewinds_all_branches() {
         w.decide(&person("fay", &["g_fin"]), run, "z", rejected("again")).unwrap();
         assert_eq!(states(&mut w, run, &["p", "f", "l", "lk", "r"]), expected);
         for step in ["l", "lk", "r"] {
-            assert_eq!(support::keys(w.data(run, step).as_object().unwrap()), ["history"], "{step}");
+            assert_eq!(crate::support::keys(w.data(run, step).as_object().unwrap()), ["history"], "{step}");
         }
         assert_eq!(text(&w.data(run, "z"), "note"), "again");
         if back == 0 {

@@ -1,7 +1,5 @@
 //! Properties that hold after any sequence of calls.
-#![expect(clippy::unwrap_used, clippy::wildcard_enum_match_arm, reason = "tests")]
-
-mod support;
+#![expect(clippy::wildcard_enum_match_arm, reason = "tests")]
 
 use std::collections::BTreeMap;
 
@@ -15,9 +13,10 @@ use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::store::MemoryStore;
 use quorate_statemachine::{Machine, digest, transfer};
-use support::coverage::Coverage;
-use support::ops::{Driver, Op, ops};
-use support::{at, guarantees, journal, text};
+
+use crate::support::coverage::Coverage;
+use crate::support::ops::{Driver, Op, ops};
+use crate::support::{at, guarantees, journal, text};
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, cases: 96, ..ProptestConfig::default() })]
@@ -105,7 +104,8 @@ fn execute_and_check(driver: &mut Driver, op: &Op) {
                 Token { run: newest.run, step: newest.step, number: newest.number, holder: newest.holder.clone() };
             assert_eq!(*token, holds, "one actor at a time: the newest token");
             // A claim outlasts its lease while submitted work is evaluated (CHK-LEASE).
-            let end = newest.expires.plus(if write.evaluation.is_some() { support::CHECK_TIME } else { Span(0) });
+            let end =
+                newest.expires.plus(if write.evaluation.is_some() { crate::support::CHECK_TIME } else { Span(0) });
             assert!(driver.world.at < end, "one actor at a time: a live lease");
         }
         _ => {}

@@ -1,5 +1,4 @@
 //! Replicas of different releases apply the same rules.
-#![expect(clippy::unwrap_used, reason = "tests")]
 
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::ShardCommand;

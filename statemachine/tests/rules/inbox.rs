@@ -1,7 +1,4 @@
 //! The inbox of a person.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -12,8 +9,9 @@ use quorate_proto::shard::Action;
 use quorate_proto::{Caller, Inbox, InboxQuery};
 use quorate_statemachine::shard::inbox::inbox;
 use quorate_statemachine::store::{Fatal, Read, Row};
-use support::process::{agent, approve, finish, minutes, one, process, role, task, with_due};
-use support::{World, person, rejected};
+
+use crate::support::process::{agent, approve, finish, minutes, one, process, role, task, with_due};
+use crate::support::{World, person, rejected};
 
 const ALL: usize = 200;
 
@@ -41,7 +39,7 @@ fn names(inbox: &Inbox) -> Vec<&str> {
 
 fn start(world: &mut World, process: &str, name: &str) -> quorate_proto::RunId {
     world.advance(minutes(1));
-    world.start(&support::agent("a1"), process, &format!(r#"{{"amount":7,"vendorName":"{name}"}}"#)).unwrap()
+    world.start(&crate::support::agent("a1"), process, &format!(r#"{{"amount":7,"vendorName":"{name}"}}"#)).unwrap()
 }
 
 #[test]
@@ -64,7 +62,7 @@ fn the_most_urgent_item_comes_first() {
         (person("fin", &["g_fin"]), vec!["B"]),
         (person("sam", &[]), vec![]),
         (Caller { org: "other".to_owned(), ..rita.clone() }, vec![]),
-        (support::agent("a1"), vec![]),
+        (crate::support::agent("a1"), vec![]),
     ] {
         let inbox = read(&w, &query(&caller, "", ALL));
         assert_eq!((names(&inbox), inbox.open), (found.clone(), found.len() as u64), "{}", caller.id);
@@ -94,7 +92,7 @@ fn items_are_found_by_their_inputs_and_processes() {
 #[test]
 fn an_item_says_what_happened_before() {
     let mut w = world();
-    let (a1, fin) = (support::agent("a1"), person("fin", &["g_fin"]));
+    let (a1, fin) = (crate::support::agent("a1"), person("fin", &["g_fin"]));
     let run = start(&mut w, "approval", "A");
     assert!(!read(&w, &query(&fin, "", ALL)).items[0].is_again);
     w.decide(&fin, run, "ok", rejected("No.")).unwrap();
@@ -107,7 +105,7 @@ fn an_item_says_what_happened_before() {
     let stuck = w.start(&a1, "work", "{}").unwrap();
     let claim = w.claim(&a1, stuck, "a").unwrap();
     let note = format!("The list\n does not answer. {}", "x".repeat(500));
-    w.write(&a1, Action::Escalate { token: support::token(&claim), note, may_have_members: true }).unwrap();
+    w.write(&a1, Action::Escalate { token: crate::support::token(&claim), note, may_have_members: true }).unwrap();
     let item = read(&w, &query(&person("olga", &["g_ops"]), "", ALL)).items.remove(0);
     let escalation = item.escalation.unwrap();
     assert!(escalation.note.starts_with("The list does not answer. xxx") && escalation.note.chars().count() == 200);

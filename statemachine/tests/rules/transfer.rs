@@ -1,5 +1,4 @@
 //! Copying a state in chunks.
-#![expect(clippy::unwrap_used, reason = "tests")]
 
 use quorate_statemachine::digest;
 use quorate_statemachine::store::{MemoryStore, Store};

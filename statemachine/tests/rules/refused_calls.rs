@@ -1,7 +1,4 @@
 //! Refused calls leave their request id free, and do not fill the disk.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::FieldType;
 use agentprocess::time::Span;
@@ -9,11 +6,12 @@ use quorate_proto::shard::{Action, Decision, ShardCommand, Submission};
 use quorate_proto::{Caller, Capacity, Code, FileId, Reply, RunId, ShardedId};
 use quorate_statemachine::shard::chunks::{CHUNKS_DELETED_PER_ENTRY_MAX, INCOMPLETE_FILE_TTL};
 use quorate_statemachine::shard::read;
-use support::process::{agent, finish, join, object, one, parallel, process, role, task};
-use support::{World, at, good, person, refused, submission, token};
+
+use crate::support::process::{agent, finish, join, object, one, parallel, process, role, task};
+use crate::support::{World, at, good, person, refused, submission, token};
 
 fn a1() -> Caller {
-    support::agent("a1")
+    crate::support::agent("a1")
 }
 
 fn start(run: RunId, amount: u32) -> Action {
@@ -78,7 +76,7 @@ fn only_the_last_refused_submission_of_a_claim_is_stored() {
     }
     // The renewals are stored. One refusal has more than 2000 bytes of issues.
     assert!(stored(&w) - before < 40_000, "{} more bytes", stored(&w) - before);
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     w.tick();
     let work = w.work_of(&a1(), None);
     assert_eq!(work.iter().map(|item| issues(at(item, "handoff"))).collect::<Vec<_>>(), [100, 100]);
@@ -92,7 +90,7 @@ fn issues_that_a_reply_shows_stay() {
     let run = w.start(&a1(), "p", "{}").unwrap();
     let claim = w.claim(&a1(), run, "a").unwrap();
     refused(w.submit(&a1(), &claim, bad(3)));
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     let second = w.write(&a1(), Action::Claim { run, step: "a".to_owned(), key: 1 });
     let Ok(Reply::Claimed { revision, claim }) = second else { panic!("{second:?}") };
     for _ in 0..2 {

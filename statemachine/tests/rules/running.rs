@@ -1,15 +1,15 @@
 //! Running processes: claims, submissions, branches, events.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::{FieldType, Target};
 use quorate_proto::shard::{Action, Decision};
 use quorate_proto::{Caller, Code};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::store::Read as _;
-use support::process::{self, approve, choice, finish, object, one, parallel, process, role, task};
-use support::{World, agent, approved, at, good, has, person, refused, rejected, routed, submission, text, token};
+
+use crate::support::process::{self, approve, choice, finish, object, one, parallel, process, role, task};
+use crate::support::{
+    World, agent, approved, at, good, has, person, refused, rejected, routed, submission, text, token,
+};
 
 /// `d` by an agent, then `r`: a reviewer approves, or sends the run back to `d`.
 fn approval() -> agentprocess::Process {
@@ -30,7 +30,7 @@ fn an_approval_is_rejected_and_then_approved() {
     let r = w.data(run, "r");
     assert_eq!((text(&r, "decision").as_str(), text(&r, "note").as_str()), ("rejected", "n1"));
     let d = w.data(run, "d");
-    assert_eq!(support::keys(d.as_object().unwrap()), ["history"]);
+    assert_eq!(crate::support::keys(d.as_object().unwrap()), ["history"]);
     assert_eq!(at(&d, "history").as_array().unwrap().len(), 1);
     w.work(&a1, run, "d");
     w.decide(&rita, run, "r", approved()).unwrap();
@@ -52,7 +52,7 @@ fn one_caller_holds_a_step_until_the_lease_ends() {
     assert_eq!(refused(w.claim(&a2, run, "d").map(|_| quorate_proto::Reply::Done)).1, ["claimed_by_other"]);
     assert_eq!(refused(w.claim(&a1, run, "d").map(|_| quorate_proto::Reply::Done)).1, ["claimed_by_you"]);
     assert!(w.work_of(&a1, None).is_empty());
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     assert_eq!(refused(w.submit(&a1, &first, good())).0, Code::Stale);
     let view = w.view(run);
     assert_eq!(text(at(&view, "run"), "updatedAt"), first.expires.to_string());
@@ -113,7 +113,7 @@ fn a_refusal_has_all_issues_and_only_the_handoff_keeps_them() {
     ];
     assert_eq!(issues, expected);
     assert_eq!(w.view(run), before);
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     w.tick();
     let item = &w.work_of(&a1, None)[0];
     assert_eq!(at(at(item, "handoff"), "issues").as_array().unwrap().len(), 7);
@@ -218,7 +218,7 @@ fn a_repeated_call_gets_its_original_reply() {
     let run = w.start(&a1, "approval", "{}").unwrap();
     let claim = Action::Claim { run, step: "d".to_owned(), key: 1 };
     let first = w.write_as(&a1, "x", claim.clone());
-    w.advance(support::LEASE);
+    w.advance(crate::support::LEASE);
     assert_eq!(w.write_as(&a1, "x", claim.clone()), first);
     assert_eq!(refused(w.write_as(&a2, "x", claim)).1, ["request_id_reused"]);
     let renewed = w.claim(&a2, run, "d").unwrap();

@@ -1,5 +1,4 @@
 //! The encoding of keys.
-#![expect(clippy::unwrap_used, reason = "tests")]
 
 use agentprocess::time::Timestamp;
 use proptest::prelude::*;

@@ -1,17 +1,15 @@
 //! Lists, files, versions, the cap on run data, and the separation of organizations.
-#![expect(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use agentprocess::{FieldType, Target};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Caller, Code, FileId, PageSize, Reply, RunFilter, RunState, ShardedId};
 use quorate_statemachine::shard::{data, read};
-use support::process::{agent, finish, minutes, object, one, process, role, task, wait_for};
-use support::{World, at, good, person, refused, submission, text};
+
+use crate::support::process::{agent, finish, minutes, object, one, process, role, task, wait_for};
+use crate::support::{World, at, good, person, refused, submission, text};
 
 fn a1() -> Caller {
-    support::agent("a1")
+    crate::support::agent("a1")
 }
 
 fn simple(name: &str) -> agentprocess::Process {
@@ -75,7 +73,7 @@ fn runs_are_listed_newest_first_with_filters_and_in_pages() {
     }
     let first = &read::runs_page(&w.store, "o", &RunFilter::default(), None, 1).unwrap().rows[0].1;
     let keys = ["id", "process", "version", "state", "outcome", "startedAt", "updatedAt", "inputs"];
-    assert_eq!(support::keys(&first.item), keys);
+    assert_eq!(crate::support::keys(&first.item), keys);
     assert!(!first.lacks_inputs());
 }
 
@@ -222,7 +220,7 @@ fn numbers_keep_all_digits_and_snapshots_compare_their_values() {
     let inputs = r#"{"amount":0.30000000000000000001,"who":"9007199254740993"}"#;
     let run = w.start(&a1(), "p", inputs).unwrap();
     assert_eq!(at(at(&w.view(run), "data"), "inputs").to_string(), inputs);
-    let snapshot = |text: &str| data::snapshot(&support::process::json(text));
+    let snapshot = |text: &str| data::snapshot(&crate::support::process::json(text));
     assert_ne!(snapshot(r#"{"n":9007199254740993}"#), snapshot(r#"{"n":9007199254740992}"#));
     assert_eq!(snapshot(r#"{"n":1.0,"m":2}"#), snapshot(r#"{"m":2e0,"n":1}"#));
 }
@@ -302,14 +300,14 @@ fn an_older_role_map_never_replaces_a_newer_one() {
 #[test]
 fn a_version_shows_its_own_order_of_fields() {
     let fields = [("d", FieldType::Number), ("c", FieldType::Number)];
-    let step = support::process::with_output(agent("a", one(1)), &fields);
+    let step = crate::support::process::with_output(agent("a", one(1)), &fields);
     let mut w = World::new(&[process("p", &[], vec![step, finish("done", "ok")])]);
     let quorate_proto::Command::Shard(ShardCommand::InstallVersion(first)) = w.log[0].command.clone() else { panic!() };
     let other = |org: &str, version| {
         let mut other = first.clone();
         (other.org, other.version) = (org.to_owned(), version);
         let agentprocess::StepKind::Agent(work) = &mut other.process.steps[0].kind else { panic!() };
-        work.output = support::process::fields(&[fields[1], fields[0]], false);
+        work.output = crate::support::process::fields(&[fields[1], fields[0]], false);
         ShardCommand::InstallVersion(other)
     };
     w.apply(other("o", 2)).unwrap();
@@ -323,6 +321,6 @@ fn a_version_shows_its_own_order_of_fields() {
         let Reply::Claimed { revision, claim } = claimed else { panic!("{claimed:?}") };
         let view = read::claim_view(&w.store, &w.machine.definitions, &revision, &claim).unwrap().unwrap();
         let output = at(at(&view, "step"), "output").as_object().unwrap();
-        assert_eq!(support::keys(output), order, "{org} {version}");
+        assert_eq!(crate::support::keys(output), order, "{org} {version}");
     }
 }

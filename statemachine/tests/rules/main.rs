@@ -1,0 +1,23 @@
+//! The rules of a shard, and its rows.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod audit;
+mod checks;
+mod feature_levels;
+mod inbox;
+mod keys;
+mod lists;
+mod notices;
+mod people;
+mod properties;
+mod refused_calls;
+mod retention;
+mod rework;
+mod running;
+mod search;
+mod time;
+mod transfer;
+mod usage;
