@@ -3,14 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use agentprocess::time::Span;
-use quorate_adapters::data_folder::DataFolder;
 use quorate_env::task::AbortOnDropHandle;
 
 use super::raft::{RaftNode, SHARD, connect_all, leader, write};
 use super::*;
-use crate::cluster::bootstrap::{BootstrapSettings, Identity};
-use crate::cluster::control::{ClusterMember, Control, SharedUnfit};
+use crate::cluster::bootstrap::Identity;
 use crate::cluster::fitness::HealthLimits;
 
 const SKEW_MS_MAX: u64 = 500;
@@ -45,25 +42,8 @@ impl TestCluster {
             let system = move || Timestamp(Clock::system().now().0 + offset.load(Ordering::Relaxed));
             let clock = Arc::new(Clock::steady(system, SKEW_MS_MAX));
             let node = RaftNode::start_with(number, Arc::default(), Arc::clone(&clock), FeatureLevels::SUPPORTED).await;
-            let control = Control {
-                groups: Arc::clone(&node.groups),
-                clock: Arc::clone(&clock),
-                folder: Arc::new(DataFolder(std::env::temp_dir())),
-                health_limits: HealthLimits {
-                    clock_skew_ms_max: SKEW_MS_MAX,
-                    disk_free_bytes_min: 0,
-                    ..HealthLimits::default()
-                },
-                member: Some(ClusterMember {
-                    connector: Arc::clone(&node.peers.local.connector),
-                    peers: Arc::clone(&node.peers),
-                    identity: identity(number),
-                    settings: BootstrapSettings { address: node.address.to_string(), ..BootstrapSettings::default() },
-                }),
-                unfit: SharedUnfit::default(),
-                upgrade_after: Span(0),
-            };
-            cluster.controls.push(AbortOnDropHandle::new(tokio::spawn(control.run())));
+            let limits = HealthLimits { clock_skew_ms_max: SKEW_MS_MAX, ..HealthLimits::default() };
+            cluster.controls.push(node.run_control(identity(number), &limits));
             cluster.nodes.push(node);
             cluster.clocks.push(clock);
             cluster.ahead_ms.push(ahead_ms);

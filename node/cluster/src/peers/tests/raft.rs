@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use agentprocess::time::Span;
+use quorate_adapters::data_folder::DataFolder;
 use quorate_env::engine::memory::Memory;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, FileId, Reply, ShardedId};
@@ -11,6 +13,9 @@ use quorate_statemachine::digest;
 use quorate_statemachine::shard::read::file_chunk;
 
 use super::*;
+use crate::cluster::bootstrap::{BootstrapSettings, Identity};
+use crate::cluster::control::{ClusterMember, Control, SharedUnfit};
+use crate::cluster::fitness::HealthLimits;
 use crate::peers::raft_handler;
 
 pub(super) const SHARD: GroupId = GroupId::Shard(0);
@@ -50,6 +55,25 @@ impl RaftNode {
         let groups = RaftGroups::start(Options { transport: Arc::clone(&peers) as _, ..options }).await.unwrap();
         let listener = listen(&peers, listener, raft_handler(Arc::clone(&groups)));
         Self { engine, groups, peers, address, listener }
+    }
+
+    /// Runs the node's control loop until the result is dropped. It accepts any free disk space.
+    pub(super) fn run_control(&self, identity: Identity, limits: &HealthLimits) -> AbortOnDropHandle<()> {
+        let control = Control {
+            groups: Arc::clone(&self.groups),
+            clock: Arc::clone(&self.peers.local.clock),
+            folder: Arc::new(DataFolder(std::env::temp_dir())),
+            health_limits: HealthLimits { disk_free_bytes_min: 0, ..*limits },
+            member: Some(ClusterMember {
+                connector: Arc::clone(&self.peers.local.connector),
+                peers: Arc::clone(&self.peers),
+                identity,
+                settings: BootstrapSettings { address: self.address.to_string(), ..BootstrapSettings::default() },
+            }),
+            unfit: SharedUnfit::default(),
+            upgrade_after: Span(0),
+        };
+        AbortOnDropHandle::new(tokio::spawn(control.run()))
     }
 
     /// Stops like a killed process: writes that were not flushed are lost.

@@ -2,16 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::time::Span;
-use quorate_adapters::data_folder::DataFolder;
 use quorate_env::engine::memory::Memory;
 use quorate_proto::catalog::Node;
 use quorate_raft::raft::{Options, StoreInfo};
 
 use super::raft::{RaftNode, connect_all, leader, write};
 use super::*;
-use crate::cluster::bootstrap::{BootstrapSettings, Identity};
-use crate::cluster::control::{ClusterMember, Control, SharedUnfit};
+use crate::cluster::bootstrap::Identity;
 use crate::cluster::fitness::HealthLimits;
 
 const OLD: FeatureLevels = FeatureLevels { oldest: 1, newest: 1 };
@@ -20,34 +17,16 @@ const NEW: FeatureLevels = FeatureLevels { oldest: 1, newest: 2 };
 /// Returns the node with its control loop.
 async fn start(number: u64, engine: Arc<Memory>, levels: FeatureLevels) -> (RaftNode, AbortOnDropHandle<()>) {
     let clock = Arc::new(Clock::system());
-    let node = RaftNode::start_with(number, engine, Arc::clone(&clock), levels).await;
+    let node = RaftNode::start_with(number, engine, clock, levels).await;
     let nodes = (1..=3).map(|node| {
         let instance = [u8::try_from(node).unwrap(); 16];
         (node, Node { address: "127.0.0.1:1".to_owned(), instance, zone: None })
     });
     let nodes: BTreeMap<u64, Node> = nodes.collect();
-    let control = Control {
-        groups: Arc::clone(&node.groups),
-        clock,
-        folder: Arc::new(DataFolder(std::env::temp_dir())),
-        health_limits: HealthLimits { disk_free_bytes_min: 0, ..HealthLimits::default() },
-        member: Some(ClusterMember {
-            connector: Arc::clone(&node.peers.local.connector),
-            peers: Arc::clone(&node.peers),
-            identity: Identity {
-                cluster: [0; 16],
-                node: number,
-                shards: 2,
-                replication_factor: 3,
-                is_initial: true,
-                nodes,
-            },
-            settings: BootstrapSettings { address: node.address.to_string(), ..BootstrapSettings::default() },
-        }),
-        unfit: SharedUnfit::default(),
-        upgrade_after: Span(0),
-    };
-    (node, AbortOnDropHandle::new(tokio::spawn(control.run())))
+    let identity =
+        Identity { cluster: [0; 16], node: number, shards: 2, replication_factor: 3, is_initial: true, nodes };
+    let control = node.run_control(identity, &HealthLimits::default());
+    (node, control)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

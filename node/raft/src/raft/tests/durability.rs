@@ -44,7 +44,7 @@ async fn calls_fail_after_a_shutdown() {
     assert!(groups.state(SHARD).await.is_err());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn calls_to_an_unknown_shard_fail() {
     let groups = start(Arc::new(Memory::new())).await.unwrap();
     assert_eq!((groups.shards().total, groups.leads(SHARD), groups.leads(GroupId::Shard(2))), (2, true, false));

@@ -17,24 +17,13 @@ async fn wait_for_faults(node: &RaftGroups, expected: impl Fn(&Problems) -> bool
     panic!("{problems:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_stays_ready_while_it_can_serve_another_shard() {
     let network = TestNetwork::default();
     let placed = BTreeMap::from([(SHARD, BTreeSet::from([1, 2, 3])), (GroupId::Shard(1), BTreeSet::from([3, 4, 5]))]);
     let mut nodes = Vec::new();
     for node in 1..=5 {
-        let (members, transport) = (BTreeSet::from([1, 2, 3, 4, 5]), Arc::new(network.transport_of(node)));
-        let options = Options {
-            node,
-            default_initial_voters: members,
-            initial_voters: placed.clone(),
-            transport,
-            ..options(Arc::new(Memory::new()))
-        };
-        let groups = RaftGroups::start(options).await.unwrap();
-        network.connect(&groups);
-        groups.set_hosts(placed.iter().map(|(group, hosts)| (*group, hosts)));
-        nodes.push(groups);
+        nodes.push(network.start_placed(&placed, network.options_of(node, options(Arc::new(Memory::new())))).await);
     }
     for node in &nodes {
         wait_for_faults(node, |problems| *problems == Problems::default()).await;

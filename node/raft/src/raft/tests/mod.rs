@@ -2,6 +2,7 @@
 
 mod append_pipeline;
 mod consistency_check;
+mod direct_calls;
 mod disk_failures;
 mod durability;
 mod engine_equality;
@@ -33,7 +34,7 @@ use quorate_proto::{Command, FileId, GroupId, Reply, ShardedId};
 use quorate_statemachine::shard::read::file_chunk;
 use quorate_statemachine::{catalog, digest};
 
-use super::{OpenError, Options, PurgePolicy, RaftGroups, Transport};
+use super::{OpenError, Options, PeerCallError, PurgePolicy, RaftGroups, Transport};
 use crate::groups::{Groups, Unavailable};
 
 const SHARD: GroupId = GroupId::Shard(0);

@@ -8,7 +8,7 @@ use openraft::{ChangeMembers, RaftLogReader as _};
 
 use super::super::log_store::LogStore;
 use super::super::{MemberChange, ReplicaStats};
-use super::test_network::{TestNetwork, start_node, stop_node, wait_for_leader};
+use super::test_network::{TestNetwork, stop_node, wait_for_leader};
 use super::*;
 
 /// Nodes by number.
@@ -33,17 +33,11 @@ impl Cluster {
     async fn with_one_voter(network: TestNetwork) -> Self {
         let mut cluster = Self { network, engines: BTreeMap::new(), nodes: BTreeMap::new() };
         for (node, members) in [(1, BTreeSet::from([1])), (4, BTreeSet::new()), (5, BTreeSet::new())] {
-            let (engine, transport) = (Arc::new(Memory::new()), Arc::new(cluster.network.transport_of(node)));
+            let engine = Arc::new(Memory::new());
+            let options = cluster.network.options_of(node, options(Arc::clone(&engine) as _));
             // Without a snapshot, new replicas receive the whole log.
-            let options = Options {
-                node,
-                default_initial_voters: members,
-                transport,
-                snapshot_entries: 100_000,
-                ..options(Arc::clone(&engine) as _)
-            };
-            let groups = RaftGroups::start(options).await.unwrap();
-            cluster.network.connect(&groups);
+            let options = Options { default_initial_voters: members, snapshot_entries: 100_000, ..options };
+            let groups = cluster.network.start(options).await;
             cluster.engines.insert(node, engine);
             cluster.nodes.insert(node, groups);
         }
@@ -51,16 +45,9 @@ impl Cluster {
     }
 
     async fn start_node(&mut self, node: u64, engine: Arc<Memory>) {
-        let groups = if node <= 3 {
-            start_node(&self.network, node, Arc::clone(&engine) as _).await
-        } else {
-            let (members, transport) = (BTreeSet::new(), Arc::new(self.network.transport_of(node)));
-            let joining =
-                Options { node, default_initial_voters: members, transport, ..options(Arc::clone(&engine) as _) };
-            let groups = RaftGroups::start(joining).await.unwrap();
-            self.network.connect(&groups);
-            groups
-        };
+        let default_initial_voters = if node <= 3 { BTreeSet::from([1, 2, 3]) } else { BTreeSet::new() };
+        let options = self.network.options_of(node, options(Arc::clone(&engine) as _));
+        let groups = self.network.start(Options { default_initial_voters, ..options }).await;
         self.engines.insert(node, engine);
         self.nodes.insert(node, groups);
     }
@@ -273,7 +260,7 @@ impl Cluster {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_with_a_deleted_replica_does_not_follow_an_outdated_leader() {
     for restart in [false, true] {
         let cluster = Cluster::with_outdated_node_3(true, restart).await;
@@ -284,7 +271,7 @@ async fn a_node_with_a_deleted_replica_does_not_follow_an_outdated_leader() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_with_a_deleted_replica_does_not_vote_for_an_outdated_candidate() {
     for restart in [false, true] {
         let cluster = Cluster::with_outdated_node_3(false, restart).await;

@@ -70,11 +70,8 @@ async fn appends_are_sent_before_the_previous_responses_arrive() {
             concurrent_max: Arc::clone(&concurrent_max),
         });
         let (members, engine) = (BTreeSet::from([1, 2]), Arc::new(Memory::new()));
-        let groups = RaftGroups::start(Options { node, default_initial_voters: members, transport, ..options(engine) })
-            .await
-            .unwrap();
-        network.connect(&groups);
-        nodes.push(groups);
+        nodes
+            .push(network.start(Options { node, default_initial_voters: members, transport, ..options(engine) }).await);
     }
     let leader = Arc::clone(&nodes[wait_for_leader(&nodes).await]);
     let writes = (0..32_u32).map(|index| {
@@ -92,7 +89,7 @@ async fn appends_are_sent_before_the_previous_responses_arrive() {
     shut_down(&nodes).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn writes_without_a_majority_time_out() {
     let transport = Arc::new(TestNetwork::default().transport_of(1));
     let (members, call_timeout) = (BTreeSet::from([1, 2, 3]), Duration::from_millis(300));

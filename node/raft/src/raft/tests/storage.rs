@@ -24,7 +24,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachineStore> for InMemory {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn openraft_suite_in_memory() {
     Suite::test_all(InMemory).await.unwrap();
 }

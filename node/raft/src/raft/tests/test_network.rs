@@ -1,74 +1,16 @@
-//! Connects several nodes in one process.
+//! Starts and stops the nodes of a [`TestNetwork`].
 
-use std::collections::BTreeMap;
-use std::sync::{Mutex, Weak};
-
-use futures_util::future::BoxFuture;
-
-use super::super::PeerCallError;
+pub(super) use super::direct_calls::TestNetwork;
 use super::*;
-
-/// Calls the other nodes directly. A disconnected node neither sends nor receives.
-#[derive(Clone, Default)]
-pub(super) struct TestNetwork {
-    from: u64,
-    delay: Duration,
-    nodes: Arc<Mutex<BTreeMap<u64, Weak<RaftGroups>>>>,
-}
-
-impl TestNetwork {
-    pub(super) fn with_delay(delay: Duration) -> Self {
-        Self { delay, ..Self::default() }
-    }
-
-    pub(super) fn transport_of(&self, node: u64) -> Self {
-        Self { from: node, ..self.clone() }
-    }
-
-    fn node(&self, node: u64) -> Option<Arc<RaftGroups>> {
-        self.nodes.lock().unwrap().get(&node).and_then(Weak::upgrade)
-    }
-
-    pub(super) fn connect(&self, groups: &Arc<RaftGroups>) {
-        self.nodes.lock().unwrap().insert(groups.node(), Arc::downgrade(groups));
-    }
-
-    pub(super) fn is_connected(&self, node: u64) -> bool {
-        self.node(node).is_some()
-    }
-
-    pub(super) fn disconnect(&self, node: u64) {
-        self.nodes.lock().unwrap().remove(&node);
-    }
-}
-
-impl Transport for TestNetwork {
-    fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
-        let network = self.clone();
-        Box::pin(async move {
-            // Without a delay, the first poll delivers the request. This keeps the order of appends.
-            if !network.delay.is_zero() {
-                tokio::time::sleep(network.delay).await;
-            }
-            match network.node(network.from).and(network.node(peer)) {
-                Some(target) => Ok(target.serve(group, &request).await),
-                None => Err(PeerCallError { peer, may_have_run: false, why: "disconnected".to_owned() }),
-            }
-        })
-    }
-}
 
 /// Starts one of the nodes 1, 2 and 3.
 pub(super) async fn start_node(network: &TestNetwork, node: u64, engine: Arc<dyn Engine>) -> Arc<RaftGroups> {
-    start_with(network, Options { node, transport: Arc::new(network.transport_of(node)), ..options(engine) }).await
+    start_with(network, network.options_of(node, options(engine))).await
 }
 
 /// The same with other options.
 pub(super) async fn start_with(network: &TestNetwork, options: Options) -> Arc<RaftGroups> {
-    let groups =
-        RaftGroups::start(Options { default_initial_voters: BTreeSet::from([1, 2, 3]), ..options }).await.unwrap();
-    network.connect(&groups);
-    groups
+    network.start(Options { default_initial_voters: BTreeSet::from([1, 2, 3]), ..options }).await
 }
 
 pub(super) fn three_engines() -> Vec<Arc<Memory>> {

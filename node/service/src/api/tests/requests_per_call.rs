@@ -1,7 +1,11 @@
 //! Limits the number of requests between nodes for one API call.
 
+#[path = "../../../../raft/src/raft/tests/direct_calls.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod direct_calls;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use agentprocess::json::{self, Value};
@@ -14,6 +18,7 @@ use quorate_raft::groups::Groups;
 use quorate_raft::raft::{Options, PeerCallError, RaftGroups, Transport, request_kind};
 use quorate_testing::drafts::import_draft;
 
+use self::direct_calls::TestNetwork;
 use crate::api::{Api, Settings};
 
 const SHARDS: u16 = 5;
@@ -21,12 +26,10 @@ const SHARDS: u16 = 5;
 /// Sender, receiver and kind.
 type SentRequest = (u64, u64, &'static str);
 
-type Network = Arc<Mutex<BTreeMap<u64, Weak<RaftGroups>>>>;
-
 /// Records the requests that a call waits for.
 struct RecordingTransport {
     from: u64,
-    network: Network,
+    network: TestNetwork,
     sent: Arc<Mutex<Vec<SentRequest>>>,
 }
 
@@ -34,9 +37,7 @@ impl Transport for RecordingTransport {
     fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
         let kind = request_kind(&request).filter(|kind| ["api", "propose", "read"].contains(kind));
         self.sent.lock().unwrap().extend(kind.map(|kind| (self.from, peer, kind)));
-        let target = self.network.lock().unwrap().get(&peer).and_then(Weak::upgrade);
-        let absent = PeerCallError { peer, may_have_run: false, why: "not started".to_owned() };
-        Box::pin(async move { Ok(target.ok_or(absent)?.serve(group, &request).await) })
+        self.network.call(peer, group, request)
     }
 }
 
@@ -61,26 +62,20 @@ fn caller() -> Caller {
 
 impl Cluster {
     async fn start() -> Self {
-        let (network, sent) = (Network::default(), Arc::default());
+        let (network, sent) = (TestNetwork::default(), Arc::default());
         let hosts: BTreeMap<_, BTreeSet<u64>> = (0..SHARDS)
             .map(|shard| (GroupId::Shard(shard), (0..3).map(|n| u64::from((shard + n) % 5) + 1).collect()))
             .collect();
         let mut nodes = Vec::new();
         for node in 1..=5 {
-            let transport =
-                Arc::new(RecordingTransport { from: node, network: Arc::clone(&network), sent: Arc::clone(&sent) });
-            let (members, clock) = ((1..=5).collect(), Arc::new(Clock::system()));
-            let alone = Options::alone(SHARDS, Arc::clone(&clock), Arc::new(Memory::new()));
-            let groups = RaftGroups::start(Options {
-                node,
-                default_initial_voters: members,
-                initial_voters: hosts.clone(),
-                transport,
-                ..alone
+            let transport = Arc::new(RecordingTransport {
+                from: node,
+                network: network.transport_of(node),
+                sent: Arc::clone(&sent),
             });
-            let groups = groups.await.unwrap();
-            network.lock().unwrap().insert(node, Arc::downgrade(&groups));
-            groups.set_hosts(hosts.iter().map(|(group, hosts)| (*group, hosts)));
+            let clock = Arc::new(Clock::system());
+            let alone = Options::alone(SHARDS, Arc::clone(&clock), Arc::new(Memory::new()));
+            let groups = network.start_placed(&hosts, Options { node, transport, ..alone }).await;
             let api = Arc::new(Api::new(Arc::clone(&groups), Settings::new("https://q.example"), clock));
             let served = Arc::downgrade(&api);
             groups.set_api(Box::new(move |request| {
