@@ -1,10 +1,8 @@
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::Error;
+use crate::readiness::{POLL_INTERVAL, READY_TIMEOUT};
 use crate::server_process::ServerProcess;
-
-const READY_TIMEOUT: Duration = Duration::from_mins(1);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A cluster of local server processes that tests can kill and restart.
 #[expect(async_fn_in_trait, reason = "these futures stay in their task, so they need not be Send")]

@@ -8,6 +8,7 @@ use crate::Error;
 use crate::cli::QuorateCli;
 use crate::cluster::Cluster;
 use crate::ports::free_ports;
+use crate::readiness::Readiness;
 use crate::server_process::ServerProcess;
 use crate::test_process::TestProcess;
 use crate::testbed::Testbed;
@@ -38,8 +39,13 @@ pub struct Node {
 impl Node {
     /// Changes a setting for the next start.
     pub fn set(&self, section: &str, name: &str, value: Value) -> Result<(), Error> {
+        self.change_settings(|settings| settings[section][name] = value)
+    }
+
+    /// Changes any settings for the next start.
+    pub fn change_settings(&self, change: impl FnOnce(&mut Value)) -> Result<(), Error> {
         let mut settings: Value = serde_json::from_str(&std::fs::read_to_string(&self.settings_file)?)?;
-        settings[section][name] = value;
+        change(&mut settings);
         Ok(std::fs::write(&self.settings_file, settings.to_string())?)
     }
 }
@@ -79,23 +85,16 @@ impl QuorateCluster {
             let host = testbed.network.as_ref().map_or_else(|_| "127.0.0.1".to_owned(), |n| n.address(node));
             format!("{host}:{}", ports[3 * node + listener])
         };
-        let join: Vec<_> = (0..initial).map(|node| address(node, 2)).collect();
         let mut nodes = Vec::new();
         for node in 0..size {
             let (listen, admin_listen, address) = (address(node, 0), address(node, 1), address(node, 2));
             let public_url = format!("http://{listen}");
             let data_folder =
                 testbed.disks.as_ref().map_or(data, |disks| disks.folder(node)).join(format!("node-{node}"));
-            let mut settings = json!({
+            let settings = json!({
                 "data_dir": data_folder, "listen": listen, "admin_listen": admin_listen, "public_url": public_url,
                 "lease_s": LEASE_S, "auth": auth["auth"], "log": { "format": "text" },
             });
-            if size > 1 {
-                settings["cluster"] = json!({
-                    "listen": address, "bootstrap_expect": initial, "join": join, "insecure": true,
-                    "operated_by": "demo",
-                });
-            }
             let settings_file = data.join(format!("node-{node}.yaml"));
             std::fs::write(&settings_file, settings.to_string())?;
             let mut command: Vec<OsString> = Vec::new();
@@ -108,7 +107,24 @@ impl QuorateCluster {
             nodes.push(Node { process, mcp_url, admin_url, address, data_folder, settings_file });
         }
         let operator_token = cli.operator_token()?;
-        Ok(Self { nodes, operator_token, http: crate::client::http(size)?, cli, testbed })
+        let cluster = Self { nodes, operator_token, http: crate::client::http(size)?, cli, testbed };
+        if size > 1 {
+            cluster.configure_peers(initial)?;
+        }
+        Ok(cluster)
+    }
+
+    /// Writes the section `cluster` of all nodes' settings. A single node has none without this call.
+    pub fn configure_peers(&self, initial: usize) -> Result<(), Error> {
+        let join: Vec<_> = self.nodes.iter().take(initial).map(|node| &node.address).collect();
+        for node in &self.nodes {
+            let section = json!({
+                "listen": node.address, "bootstrap_expect": initial, "join": join, "insecure": true,
+                "operated_by": "demo",
+            });
+            node.change_settings(|settings| settings["cluster"] = section)?;
+        }
+        Ok(())
     }
 
     pub fn mcp_urls(&self) -> Vec<String> {
@@ -147,9 +163,8 @@ impl Cluster for QuorateCluster {
     }
 
     async fn check_ready(&self, node: usize) -> Result<(), Error> {
-        let url = format!("{}/readyz", self.nodes[node].admin_url);
-        let response = self.http.get(url).timeout(Duration::from_secs(5)).send().await?;
-        if response.status().is_success() { Ok(()) } else { Err(response.text().await?.into()) }
+        let Readiness { is_ready, text } = Readiness::get(&self.http, &self.nodes[node].admin_url).await?;
+        if is_ready { Ok(()) } else { Err(text.into()) }
     }
 
     /// The node that leads the most shards. The catalog has few writes.

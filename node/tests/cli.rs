@@ -33,6 +33,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use quorate::auth::dev::{DevIdentity, DevIssuer, DevToken};
+use quorate_load::server_process::Signal;
 use serde_json::{Value, json};
 
 use binary::{Folder, Server, dev_json, http, quorate, run, tool};
@@ -117,13 +118,13 @@ async fn dev_keeps_its_data_after_a_restart() {
     assert_eq!(dev["organization"], "demo");
 
     let listed = tool(&dev, token(&dev, "agent-1"), "list_processes", json!({})).await;
-    assert_eq!(listed["data"]["items"].as_array().unwrap().len(), 8, "{listed}");
+    assert_eq!(listed["data"]["items"].as_array().unwrap().len(), 9, "{listed}");
     let inputs = json!({ "vendorName": "Example Ltd", "amount": 5 });
     let start_run = json!({ "process": "supplier-onboarding", "inputs": inputs, "requestId": "one" });
     let run = tool(&dev, token(&dev, "mira@example.com"), "start_run", start_run.clone()).await;
     let id = run["data"]["run"]["id"].clone();
     assert!(id.is_string(), "{run}");
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
     // `dev` prints the URLs a moment after it has written dev.json.
     assert!(server.log().contains(dev["mcp"][0].as_str().unwrap()), "{}", server.log());
@@ -134,7 +135,7 @@ async fn dev_keeps_its_data_after_a_restart() {
     assert_eq!(again["data"]["run"]["id"], id, "{again}");
     let listed = tool(&dev, token(&dev, "agent-1"), "list_processes", json!({})).await;
     assert!(listed["data"]["items"].as_array().unwrap().iter().all(|item| item["version"] == 1), "{listed}");
-    server.signal("INT");
+    server.signal(Signal::INT);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
 }
 
@@ -167,7 +168,7 @@ fn data_folders_of_dev_are_private_and_keep_their_nodes() {
     let mode = |mode| std::fs::set_permissions(&data, std::fs::Permissions::from_mode(mode)).unwrap();
     for _ in 0..2 {
         let mut server = start(&data, &["--nodes", "3", "--test-clock"]);
-        server.signal("TERM");
+        server.signal(Signal::TERM);
         assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
     }
     assert_eq!(std::fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o700);
@@ -200,7 +201,7 @@ async fn a_second_dev_with_the_same_folder_is_refused() {
     let other = folder.0.join("other");
     let (status, _, err) = run(&["dev", "--data", other.to_str().unwrap(), "--listen", taken]);
     assert!(status == 1 && err.contains("choose another address with listen"), "{err}");
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
     assert!(server.log().contains("stopped"), "{}", server.log());
 }
@@ -306,7 +307,7 @@ async fn operators_manage_processes() {
     // Only a server with --test-clock has a test clock.
     let clock = format!("{server_url}/admin/v1/test/clock");
     assert_eq!(http("POST", &clock, token(&dev, "ops@example.com"), r#"{"advance":"1m"}"#).await.0, 404);
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0));
 }
 
@@ -341,7 +342,7 @@ async fn tokens_and_the_test_clock() {
     let later = advance(&dev, "10d").await;
     assert!(later > first);
     // The test clock keeps its time after a restart.
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0));
     let _server = start(&data, &["--test-clock"]);
     assert_eq!(advance(&dev_json(&data), "0m").await, later);
@@ -365,7 +366,7 @@ async fn a_killed_server_keeps_what_it_acknowledged() {
     let file = folder.file("p.md", FILE);
     assert_eq!(run(&["process", "import", file.to_str().unwrap(), "--data", &at]).0, 0);
     assert_eq!(run(&["process", "publish", "p", "--role", "lead=g_finance", "--data", &at]).0, 0);
-    server.signal("KILL");
+    server.signal(Signal::KILL);
     assert_eq!(server.wait_for_exit(), None);
     let _server = start(&data, &[]);
     assert!(run(&["process", "list", "--data", &at]).1.lines().any(|line| line == "p 1"));

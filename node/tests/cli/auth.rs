@@ -55,7 +55,7 @@ fn plain_http_works_without_certificates_of_authorities() {
     };
     let data_text = data.to_str().unwrap();
     let _server =
-        Server::spawn(&data, without(&["dev", "--data", data_text, "--listen", "127.0.0.1:0"])).wait_for_dev(&data);
+        Server::new(&data, &without(&["dev", "--data", data_text, "--listen", "127.0.0.1:0"])).start_dev(&data);
     let output = without(&["process", "list", "--data", data_text]).output().unwrap();
     let (status, out, err) = binary::status_and_text(&output);
     assert!(status == 0 && out.contains("supplier-onboarding"), "{out}{err}");

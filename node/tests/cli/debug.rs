@@ -46,7 +46,7 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
     let file = folder.file("quorate.yaml", &settings.to_string());
     let mut command = quorate(&["serve", "--config", file.to_str().unwrap()]);
     command.env("HOOK_SECRET", CANARY).env("MODEL_KEY", CANARY).env("PAGES_SECRET", CANARY);
-    let server = Server::spawn(&folder.0, command);
+    let server = Server::new(&folder.0, &command).spawn();
     let token = |who, operator| {
         let (organization, ttl) = ("demo".to_owned(), Duration::from_mins(5));
         issuer.token(&DevToken { who, organization, groups: Vec::new(), operator, ttl }).unwrap()
@@ -55,10 +55,7 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
     let agent = token(DevIdentity::Agent("agent-1".to_owned()), false);
     let (base, started) = (format!("http://{admin}"), std::time::Instant::now());
     let client = quorate::http::client::client(Duration::from_secs(5)).unwrap();
-    while !client.get(format!("{base}/readyz")).send().await.is_ok_and(|r| r.status().is_success()) {
-        assert!(started.elapsed() < Duration::from_mins(1), "{}", server.log());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    server.wait_until_ready(&base).await;
 
     // Nobody is known to be in the group of the operators, so that its escalations cause a notification.
     assert_eq!(http("POST", &format!("{base}/admin/v1/drafts"), &ops, PROCESS).await.0, 200);

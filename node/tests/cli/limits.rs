@@ -18,12 +18,8 @@ async fn operators_see_what_their_organization_uses_of_its_limits() {
     let file = folder.file("quorate.yaml", &settings.to_string());
     let server = Server::start(&folder.0, &["serve", "--config", file.to_str().unwrap()]);
     let (base, dev) = (format!("http://{admin}"), json!({ "mcp": [format!("http://{listen}/mcp")] }));
-    let started = std::time::Instant::now();
     let client = quorate::http::client::client(Duration::from_secs(5)).unwrap();
-    while !client.get(format!("{base}/readyz")).send().await.is_ok_and(|r| r.status().is_success()) {
-        assert!(started.elapsed() < Duration::from_mins(1), "{}", server.log());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    server.wait_until_ready(&base).await;
     let operator = |organization: &str| {
         let (who, ttl) = (DevIdentity::Human("ops@example.com".to_owned()), Duration::from_mins(5));
         let organization = organization.to_owned();

@@ -103,7 +103,7 @@ async fn changed_settings_take_effect_without_a_restart() {
     settings["auth"]["issuers"][0]["audience"] = json!([]);
     settings["auth"]["leeway_s"] = json!(1000);
     replace(&file, &settings);
-    node.server.signal("HUP");
+    node.server.signal(Signal::HUP);
     node.wait_until("problems", async || node.get("readyz").await.contains("previous ones stay in use")).await;
     let ready = node.get("readyz").await;
     assert!(ready.contains("auth.issuers[0].audience: ") && ready.contains("auth.leeway_s: "), "{ready}");
@@ -113,8 +113,8 @@ async fn changed_settings_take_effect_without_a_restart() {
     let mut repaired = valid;
     repaired.as_object_mut().unwrap().remove("lease_s");
     replace(&file, &repaired);
-    node.server.signal("HUP");
+    node.server.signal(Signal::HUP);
     node.wait_until("repaired", async || node.get("readyz").await == "ready\n").await;
-    node.server.signal("TERM");
+    node.server.signal(Signal::TERM);
     assert_eq!(node.server.wait_for_exit(), Some(0), "{}", node.server.log());
 }

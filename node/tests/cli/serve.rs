@@ -14,7 +14,7 @@ async fn connections_leave_files_for_the_store() {
     // The server must raise the soft limit itself.
     limited.args(["-c", "ulimit -Sn 100 && ulimit -Hn 400 && exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
     limited.args(["dev", "--listen", "127.0.0.1:0", "--data", data.to_str().unwrap()]);
-    let server = Server::spawn(&data, limited).wait_for_dev(&data);
+    let server = Server::new(&data, &limited).start_dev(&data);
     let dev = dev_json(&data);
     let url: reqwest::Url = dev["mcp"][0].as_str().unwrap().parse().unwrap();
     let address = ("127.0.0.1", url.port().unwrap());
@@ -81,7 +81,7 @@ async fn serve_takes_its_settings_from_a_file() {
             .unwrap(),
     );
     assert!(status == 1 && err.contains("data folder"), "{err}");
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
     let (status, out, err) = run(&["ready", &base]);
     assert!(status == 1 && out.is_empty() && err.contains(&format!("{base} is not ready: ")), "{out}{err}");
@@ -108,7 +108,7 @@ fn dev_stops_while_it_waits_for_a_leader() {
     let folder = Folder::new();
     let data = folder.0.join("data");
     let mut server = start(&data, &["--nodes", "3"]);
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
     let node = |number| data.join(format!("node-{number}"));
     for copy in [2, 3] {
@@ -123,7 +123,7 @@ fn dev_stops_while_it_waits_for_a_leader() {
         std::thread::sleep(Duration::from_millis(50));
     }
     let stopped = std::time::Instant::now();
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
     assert!(stopped.elapsed() < Duration::from_secs(10), "{:?}", stopped.elapsed());
 }

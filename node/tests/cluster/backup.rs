@@ -23,7 +23,7 @@ impl Cluster {
         };
         let backup = json!({ "url": url, "interval_s": interval_s, "key_env": "BACKUP_KEY" });
         for index in 0..nodes {
-            cluster.set_section(index, "backup", &backup);
+            cluster.set(index, "backup", &backup);
         }
         cluster
     }
@@ -48,7 +48,7 @@ impl Cluster {
     }
 
     fn destroy(&mut self) {
-        for index in 0..self.nodes.len() {
+        for index in 0..self.size() {
             self.kill(index);
             self.delete_data(index);
         }

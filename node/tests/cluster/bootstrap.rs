@@ -13,7 +13,7 @@ async fn a_new_node_creates_no_cluster_while_an_address_does_not_answer() {
     let readiness = cluster.wait_for_readiness(1, &[&missing]).await;
     assert!(readiness.contains("waiting for the initial nodes to create the cluster"), "{readiness}");
     cluster.start(0);
-    let mut node = cluster.nodes[1].take().unwrap();
+    let mut node = cluster.take(1);
     assert_eq!(node.wait_for_exit(), Some(1));
     assert!(node.log().contains("already belongs to a cluster"), "{}", node.log());
 

@@ -65,7 +65,7 @@ async fn a_full_disk_stops_only_its_node() {
 
     // Without any space, its store fails after a few more writes, and the process exits.
     disk.fill(0);
-    let mut node = cluster.nodes[0].take().unwrap();
+    let mut node = cluster.take(0);
     let mut calls = 0;
     let exited = tokio::task::spawn_blocking(move || (node.wait_for_exit(), node.log()));
     while !exited.is_finished() {

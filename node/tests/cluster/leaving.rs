@@ -26,7 +26,7 @@ async fn serve_kubernetes_api(cluster: &mut Cluster) -> tokio::task::JoinHandle<
     let port = listener.local_addr().unwrap().port().to_string();
     let variable = |name: &str, value: &str| (format!("KUBERNETES_SERVICE_{name}"), value.to_owned());
     cluster.environment = vec![variable("HOST", "127.0.0.1"), variable("PORT", &port)];
-    for index in 0..cluster.nodes.len() {
+    for index in 0..cluster.size() {
         cluster.set(index, "cluster.stateful_set", &json!("quorate"));
         cluster.set(index, "cluster.service_account_dir", &json!(dir));
     }
@@ -58,8 +58,8 @@ impl Cluster {
 
     /// Stops a node with SIGTERM. Returns its log.
     fn stop_in_background(&mut self, index: usize) -> tokio::task::JoinHandle<String> {
-        let mut node = self.nodes[index].take().unwrap();
-        node.signal("TERM");
+        let mut node = self.take(index);
+        node.signal(Signal::TERM);
         tokio::task::spawn_blocking(move || {
             assert_eq!(node.wait_for_exit(), Some(0), "{}", node.log());
             node.log()

@@ -97,9 +97,9 @@ async fn a_stopping_node_serves_until_its_delay_is_over() {
     cluster.set(0, "stop_delay_s", &json!(3));
     cluster.set(1, "stop_delay_s", &json!(600));
     cluster.start_first(3).await;
-    let mut node = cluster.nodes[0].take().unwrap();
+    let mut node = cluster.take(0);
     let start = Instant::now();
-    node.signal("TERM");
+    node.signal(Signal::TERM);
     cluster.wait_for_readiness(0, &["this node is stopping"]).await;
     // Each call has a new connection.
     let client = quorate::http::client::client(Duration::from_secs(5)).unwrap();
@@ -113,8 +113,8 @@ async fn a_stopping_node_serves_until_its_delay_is_over() {
 
     // Meanwhile, others take the lead. A second signal ends the delay.
     let number = cluster.node_number(1).await;
-    let mut node = cluster.nodes[1].take().unwrap();
-    node.signal("TERM");
+    let mut node = cluster.take(1);
+    node.signal(Signal::TERM);
     cluster.wait_for_readiness(1, &["this node is stopping"]).await;
     let start = Instant::now();
     loop {
@@ -125,6 +125,6 @@ async fn a_stopping_node_serves_until_its_delay_is_over() {
         assert!(start.elapsed() < TIMEOUT, "{groups}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    node.signal("TERM");
+    node.signal(Signal::TERM);
     assert_eq!(node.wait_for_exit(), Some(0), "{}", node.log());
 }

@@ -75,7 +75,7 @@ async fn the_documentation_describes_all_metrics() {
     use_tls(&cluster, 3);
     let backup = format!("file://{}/backup", cluster.folder.0.display());
     for index in 0..3 {
-        cluster.set_section(index, "backup", &json!({ "url": backup }));
+        cluster.set(index, "backup", &json!({ "url": backup }));
         // Nothing answers there.
         cluster.set(index, "tracing.otlp_endpoint", &json!("http://127.0.0.1:1"));
         cluster.set(index, "evaluator.url", &json!("http://127.0.0.1:1"));

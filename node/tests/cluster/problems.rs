@@ -83,14 +83,14 @@ async fn a_replica_that_lacks_log_entries_is_reported() {
         let number = cluster.node_number(paused).await;
         let behind = format!("ready\nThe replica of the catalog group on node {number} is ");
         // It is paused for a moment only. If it did not answer for longer, it would be reported as unreachable.
-        cluster.nodes[paused].as_ref().unwrap().signal("STOP");
+        cluster.signal(paused, Signal::STOP);
         for name in ["a", "b", "c"] {
             let steps = "steps:\n  - { id: z, finish: ok }";
             let file = format!("---\nname: {name}\ndescription: d{draft}\n{steps}\n---\n");
             cluster.admin(leader, "POST", "/drafts", &file).await;
         }
         let readiness = cluster.readiness(leader).await;
-        cluster.nodes[paused].as_ref().unwrap().signal("CONT");
+        cluster.signal(paused, Signal::CONT);
         if readiness.starts_with(&behind) {
             assert!(readiness.contains(" log entries behind."), "{readiness}");
             break;

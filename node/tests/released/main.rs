@@ -14,6 +14,7 @@ mod work;
 
 use std::time::{Duration, Instant};
 
+use quorate_load::server_process::Signal;
 use serde_json::{Value, json};
 
 use client::Client;
@@ -150,13 +151,13 @@ fn configure(cluster: &Cluster, index: usize, sample: &Sample) {
     std::fs::create_dir_all(sample.path("uploads")).unwrap();
     cluster.set(index, "upload_store", &json!(format!("file://{}", sample.path("uploads").display())));
     cluster.set(index, "shards", &sample.recording["shards"]);
-    if cluster.nodes.len() == 1 {
+    if cluster.size() == 1 {
         cluster.set(index, "cluster", &Value::Null);
     }
 }
 
 fn stop(mut server: Server) {
-    server.signal("TERM");
+    server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());
 }
 
@@ -167,7 +168,7 @@ async fn wait_for_equal_digests(cluster: &Cluster) {
         let status = cluster.status(0).await;
         let is_checked = |(group, before): (&Value, &Value)| {
             let is_equal = |replica: &&Value| replica["checked"].as_u64() >= before["last"].as_u64().max(Some(1));
-            list(&group["replicas"]).iter().filter(is_equal).count() == cluster.nodes.len()
+            list(&group["replicas"]).iter().filter(is_equal).count() == cluster.size()
         };
         let are_equal = list(&status["groups"]).iter().zip(list(&before["groups"])).all(is_checked);
         are_equal.then_some(()).ok_or(format!("the replicas do not have the same digest: {status}"))

@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::{Span, Timestamp};
+use quorate_load::dev_server;
+use quorate_load::readiness::Readiness;
+use quorate_load::server_process::ServerProcess;
 use tokio::runtime::Runtime;
 
 use crate::evaluator::ScriptedEvaluator;
@@ -21,7 +24,7 @@ use crate::server::{ACTORS, Published, Settings, TestServer};
 const NOTIFICATION_PAUSE: Duration = Duration::from_secs(2);
 
 pub struct McpServer {
-    process: Child,
+    process: ServerProcess,
     folder: PathBuf,
     /// The MCP address of each node.
     mcp: Vec<String>,
@@ -58,29 +61,14 @@ impl McpServer {
             Some(json) => format!("200 OK\r\ncontent-length: {}\r\n\r\n{json}", json.len()),
             None => "500 Internal Server Error\r\ncontent-length: 0\r\n\r\n".to_owned(),
         });
-        let log = std::fs::File::create(folder.join("server.log")).unwrap();
-        let process = Command::new(env!("CARGO_BIN_EXE_quorate"))
-            .args([
-                "dev",
-                "--listen",
-                "127.0.0.1:0",
-                "--test-clock",
-                "--shards",
-                &settings.shards.to_string(),
-                "--nodes",
-                &nodes.to_string(),
-                "--notify-url",
-                &notify,
-                "--evaluator-url",
-                &evaluator_url,
-            ])
-            .arg("--data")
-            .arg(folder.join("data"))
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().unwrap())
-            .stderr(log)
-            .spawn()
-            .unwrap();
+        let options = [
+            ["--shards", &settings.shards.to_string()],
+            ["--nodes", &nodes.to_string()],
+            ["--notify-url", &notify],
+            ["--evaluator-url", &evaluator_url],
+        ];
+        let options = [options.as_flattened(), &["--test-clock"]].concat();
+        let process = dev_server::process(Path::new(env!("CARGO_BIN_EXE_quorate")), &folder.join("data"), &options);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let http = quorate::http::client::client(Duration::from_mins(1)).unwrap();
         let mut server = Self {
@@ -95,7 +83,7 @@ impl McpServer {
             received,
             evaluator,
         };
-        server.await_start();
+        server.start().unwrap_or_else(|error| panic!("the server did not start: {error}, {}", server.log()));
         for (actor, org, human, groups) in ACTORS {
             let token = server.token(actor, org, *human, groups);
             server.tokens.insert((*actor).to_owned(), token);
@@ -107,27 +95,15 @@ impl McpServer {
         self.folder.join("data")
     }
 
-    fn await_start(&mut self) {
-        let until = Instant::now() + Duration::from_secs(30);
-        loop {
-            if let Ok(text) = std::fs::read_to_string(self.data().join("dev.json"))
-                && let Ok(addresses) = parse(&text)
-            {
-                let urls = |key| list(&addresses, key).iter().map(|url| url.as_str().unwrap().to_owned()).collect();
-                (self.mcp, self.admin) = (urls("mcp"), urls("admin"));
-                if self.admin.iter().all(|node| self.is_ready(node)) {
-                    return;
-                }
-            }
-            let ended = self.process.try_wait().unwrap();
-            assert!(ended.is_none() && Instant::now() < until, "the server did not start: {ended:?}, {}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
+    fn start(&mut self) -> Result<(), quorate_load::Error> {
+        let data = self.data();
+        let mut site = dev_server::start(&mut self.process, &data)?;
+        self.mcp = serde_json::from_value(site["mcp"].take())?;
+        self.admin = serde_json::from_value(site["admin"].take())?;
+        for node in &self.admin {
+            self.runtime.block_on(Readiness::wait_for(node, |answer| answer.is_ready))?;
         }
-    }
-
-    fn is_ready(&self, node: &str) -> bool {
-        let asked = self.runtime.block_on(async { self.http.get(format!("{node}/readyz")).send().await });
-        asked.is_ok_and(|said| said.status().is_success())
+        Ok(())
     }
 
     /// The address of the next node, and the number of the call.
@@ -137,7 +113,7 @@ impl McpServer {
     }
 
     fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.join("server.log")).unwrap_or_default()
+        self.process.log().unwrap_or_default()
     }
 
     fn token(&self, actor: &str, org: &str, human: bool, groups: &[&str]) -> String {
@@ -285,7 +261,7 @@ impl TestServer for McpServer {
     }
 
     fn pid(&self) -> u32 {
-        self.process.id()
+        self.process.pid().unwrap()
     }
 
     fn open(&self, url: &str) -> Result<Vec<u8>, u16> {
@@ -319,8 +295,7 @@ impl TestServer for McpServer {
 
 impl Drop for McpServer {
     fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        drop(self.process.take());
         if !std::thread::panicking() {
             let _ = std::fs::remove_dir_all(&self.folder);
         }

@@ -1,13 +1,15 @@
 //! Runs the `quorate` binary and calls its APIs.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
+use quorate_load::readiness::Readiness;
+use quorate_load::server_process::{ServerProcess, Signal};
+use quorate_load::{Error, dev_server};
 use serde_json::Value;
 
-/// For a server to start or stop.
-const TIMEOUT: Duration = Duration::from_mins(1);
+pub const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// A temporary folder.
 pub struct Folder(pub PathBuf);
@@ -37,11 +39,15 @@ impl Drop for Folder {
 /// Encrypts backups.
 const BACKUP_KEY: &str = "a key for tests with 32 characters";
 
-/// The command without environment variables, since they could change its settings. Those for S3 stay.
-pub fn quorate(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+/// The only environment variables of the binary, since others could change its settings. Those for S3 stay.
+pub fn environment() -> Vec<(String, String)> {
     let s3 = std::env::vars().filter(|(name, _)| name.starts_with("AWS_"));
-    command.args(arguments).env_clear().envs(s3).env("BACKUP_KEY", BACKUP_KEY).stdin(Stdio::null());
+    s3.chain([("BACKUP_KEY".to_owned(), BACKUP_KEY.to_owned())]).collect()
+}
+
+pub fn quorate(arguments: &[&str]) -> Command {
+    let mut command = Command::new(BINARY);
+    command.args(arguments).env_clear().envs(environment()).stdin(Stdio::null());
     command
 }
 
@@ -55,71 +61,61 @@ pub fn status_and_text(output: &Output) -> (i32, String, String) {
     (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
 }
 
-/// A server process. Dropping it kills the process.
-pub struct Server {
-    child: Child,
-    log_path: PathBuf,
-}
+/// A server process whose errors fail the test and show its log. Dropping it kills the process.
+pub struct Server(pub ServerProcess);
 
 impl Server {
-    /// Starts `quorate dev` and waits for its `dev.json`.
+    /// Starts `quorate dev` and waits until it serves.
     pub fn dev(data: &Path, more_arguments: &[&str]) -> Self {
-        let data_text = data.to_str().unwrap();
-        let mut arguments = vec!["dev", "--data", data_text, "--listen", "127.0.0.1:0"];
-        arguments.extend(more_arguments);
-        Self::start(data, &arguments).wait_for_dev(data)
-    }
-
-    /// Waits for the `dev.json` of `quorate dev`.
-    pub fn wait_for_dev(self, data: &Path) -> Self {
-        let start = Instant::now();
-        while !std::fs::read(data.join("dev.json")).is_ok_and(|text| !text.is_empty()) {
-            assert!(start.elapsed() < TIMEOUT, "{}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        self
+        let mut process = dev_server::process(Path::new(BINARY), data, more_arguments);
+        process.set_environment(environment());
+        Self(process).start_dev(data)
     }
 
     /// Starts a server that logs to `folder`.
     pub fn start(folder: &Path, arguments: &[&str]) -> Self {
-        Self::spawn(folder, quorate(arguments))
+        Self::new(folder, &quorate(arguments)).spawn()
     }
 
-    pub fn spawn(folder: &Path, mut command: Command) -> Self {
-        drop(std::fs::remove_file(folder.join("dev.json")));
-        let log_path = folder.join("server.log");
-        let log = std::fs::File::options().create(true).append(true).open(&log_path).unwrap();
-        let child = command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
-        Self { child, log_path }
+    /// Does not start it yet. It has only the environment variables that are set in `command`.
+    pub fn new(folder: &Path, command: &Command) -> Self {
+        let words = std::iter::once(command.get_program()).chain(command.get_args());
+        let mut process = ServerProcess::new(words, folder.join("server.log"));
+        process.set_environment(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        Self(process)
+    }
+
+    pub fn spawn(mut self) -> Self {
+        self.0.start().unwrap();
+        self
+    }
+
+    pub fn start_dev(mut self, data: &Path) -> Self {
+        let started = dev_server::start(&mut self.0, data);
+        self.check(started);
+        self
+    }
+
+    pub async fn wait_until_ready(&self, admin_url: &str) {
+        self.check(Readiness::wait_for(admin_url, |answer| answer.is_ready).await);
     }
 
     pub fn log(&self) -> String {
-        std::fs::read_to_string(&self.log_path).unwrap()
+        self.0.log().unwrap()
     }
 
-    /// Sends a signal, such as `TERM`.
-    pub fn signal(&self, name: &str) {
-        let sent = Command::new("kill").args([&format!("-{name}"), &self.child.id().to_string()]).status().unwrap();
-        assert!(sent.success());
+    pub fn signal(&self, signal: Signal) {
+        self.check(self.0.signal(signal));
     }
 
     /// Returns the exit status. `None`: a signal killed the process.
     pub fn wait_for_exit(&mut self) -> Option<i32> {
-        let start = Instant::now();
-        loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
-                return status.code();
-            }
-            assert!(start.elapsed() < TIMEOUT, "{}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        let status = self.0.blocking_wait_for_exit();
+        self.check(status).code()
     }
-}
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        drop(self.child.kill());
-        drop(self.child.wait());
+    fn check<T>(&self, result: Result<T, Error>) -> T {
+        result.unwrap_or_else(|error| panic!("{error}\n{}", self.log()))
     }
 }
 

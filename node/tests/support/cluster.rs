@@ -1,11 +1,15 @@
-//! A cluster of `quorate serve` processes.
+//! What tests ask of a [`QuorateCluster`]. Each error fails the test.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use quorate_load::ports::free_ports;
+use quorate_load::quorate_cluster::QuorateCluster;
+use quorate_load::readiness::Readiness;
+use quorate_load::server_process::Signal;
+use quorate_load::testbed::Testbed;
 use serde_json::{Value, json};
 
-use super::binary::{Folder, Server, call_tool, http, quorate, run};
+use super::binary::{BINARY, Folder, Server, call_tool, environment, http};
 
 pub const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -18,14 +22,12 @@ pub struct Tokens {
     pub agent: String,
 }
 
-/// `index` is the position of a node in `nodes`. The cluster numbers its nodes differently: see [`Cluster::node_number`].
+/// `index` counts the nodes from 0. The cluster numbers its nodes differently: see [`Cluster::node_number`].
 pub struct Cluster {
+    /// Declared first, so that the processes end before their folder is removed.
+    servers: QuorateCluster,
     pub folder: Folder,
     pub tokens: Tokens,
-    /// The ports for MCP, administration and peers.
-    ports: Vec<[u16; 3]>,
-    /// The running nodes.
-    pub nodes: Vec<Option<Server>>,
     /// Environment variables of all nodes. Each also has a host name, like the pods of a `StatefulSet`.
     pub environment: Vec<(String, String)>,
 }
@@ -39,31 +41,26 @@ impl Cluster {
     /// Only the first `initial` nodes create the cluster. The others can join it later through them.
     pub fn with_initial_nodes(nodes: usize, initial: usize) -> Self {
         let folder = Folder::new();
-        let data = folder.0.to_str().unwrap();
-        let run = |arguments: &[&str]| {
-            let (status, output, error) = run(&[&["token", "--data", data], arguments].concat());
-            assert_eq!(status, 0, "{error}");
-            output.trim().to_owned()
+        let servers =
+            QuorateCluster::with_initial_nodes(Path::new(BINARY), &folder.0, nodes, initial, Testbed::shared())
+                .unwrap();
+        // A single node listens for peers, too.
+        servers.configure_peers(initial).unwrap();
+        let change = |settings: &mut Value| {
+            settings["shards"] = json!(2);
+            settings["operator_group"] = json!("g_ops");
+            settings.as_object_mut().unwrap().remove("lease_s");
         };
-        let auth: Value = serde_json::from_str(&run(&["--auth"])).unwrap();
-        let tokens =
-            Tokens { operator: run(&["--human", "ops@example.com", "--operator"]), agent: run(&["--agent", "a1"]) };
-        let ports: Vec<[u16; 3]> =
-            free_ports(3 * nodes).unwrap().chunks(3).map(|ports| ports.try_into().unwrap()).collect();
-        let join: Vec<_> = ports.iter().take(initial).map(|ports| format!("127.0.0.1:{}", ports[2])).collect();
-        for (index, [mcp, admin, peers]) in ports.iter().enumerate() {
-            let settings = json!({
-                "data_dir": folder.0.join(format!("node-{index}")), "listen": format!("127.0.0.1:{mcp}"),
-                "admin_listen": format!("127.0.0.1:{admin}"), "public_url": format!("http://127.0.0.1:{mcp}"),
-                "shards": 2, "operator_group": "g_ops", "auth": auth["auth"], "log": { "format": "text" },
-                "cluster": {
-                    "listen": format!("127.0.0.1:{peers}"), "bootstrap_expect": initial, "join": join, "insecure": true,
-                    "operated_by": "demo",
-                },
-            });
-            folder.file(&format!("node-{index}.yaml"), &settings.to_string());
+        for node in &servers.nodes {
+            node.change_settings(change).unwrap();
         }
-        Self { folder, tokens, ports, nodes: (0..nodes).map(|_| None).collect(), environment: Vec::new() }
+        let tokens =
+            Tokens { operator: servers.cli.operator_token().unwrap(), agent: servers.cli.agent_token("a1").unwrap() };
+        Self { servers, folder, tokens, environment: Vec::new() }
+    }
+
+    pub fn size(&self) -> usize {
+        self.servers.nodes.len()
     }
 
     /// Starts the first `nodes` nodes, and publishes a process for [`Self::start_run`].
@@ -78,75 +75,71 @@ impl Cluster {
     }
 
     pub fn start(&mut self, index: usize) {
-        let settings = self.folder.0.join(format!("node-{index}.yaml"));
-        let logs = self.folder.0.join(format!("log-{index}"));
-        std::fs::create_dir_all(&logs).unwrap();
-        let mut command = quorate(&["serve", "--config", settings.to_str().unwrap()]);
-        command.envs(self.environment.clone()).env("HOSTNAME", format!("quorate-{index}"));
-        self.nodes[index] = Some(Server::spawn(&logs, command));
+        let host_name = ("HOSTNAME".to_owned(), format!("quorate-{index}"));
+        let process = &mut self.servers.nodes[index].process;
+        process.set_environment([environment(), self.environment.clone(), vec![host_name]].concat());
+        process.start().unwrap();
+    }
+
+    /// Takes the process of a node, to watch how it ends.
+    pub fn take(&mut self, index: usize) -> Server {
+        Server(self.servers.nodes[index].process.take())
+    }
+
+    pub fn signal(&self, index: usize, signal: Signal) {
+        self.servers.nodes[index].process.signal(signal).unwrap();
     }
 
     pub fn kill(&mut self, index: usize) {
-        self.nodes[index] = None;
+        drop(self.take(index));
     }
 
     /// Stops a node with SIGTERM.
     pub fn stop(&mut self, index: usize) {
-        let mut node = self.nodes[index].take().unwrap();
-        node.signal("TERM");
+        let mut node = self.take(index);
+        node.signal(Signal::TERM);
         assert_eq!(node.wait_for_exit(), Some(0), "{}", node.log());
     }
 
     pub fn delete_data(&self, index: usize) {
-        std::fs::remove_dir_all(self.folder.0.join(format!("node-{index}"))).unwrap();
+        std::fs::remove_dir_all(&self.servers.nodes[index].data_folder).unwrap();
     }
 
     pub fn mcp_url(&self, index: usize) -> String {
-        format!("http://127.0.0.1:{}/mcp", self.ports[index][0])
+        self.servers.nodes[index].mcp_url.clone()
     }
 
     pub fn admin_url(&self, index: usize) -> String {
-        format!("http://127.0.0.1:{}", self.ports[index][1])
+        self.servers.nodes[index].admin_url.clone()
     }
 
     /// Host and port where other nodes reach a node.
     pub fn peer_address(&self, index: usize) -> String {
-        format!("127.0.0.1:{}", self.ports[index][2])
+        self.servers.nodes[index].address.clone()
     }
 
-    /// The log of a running node.
+    /// Empty before the first start.
     pub fn log(&self, index: usize) -> String {
-        self.nodes[index].as_ref().map_or(String::new(), Server::log)
+        self.servers.nodes[index].process.log().unwrap_or_default()
     }
 
     /// The response to `/readyz`. Empty if the node does not respond.
     pub async fn readiness(&self, index: usize) -> String {
-        let client = quorate::http::client::client(Duration::from_secs(5)).unwrap();
-        match client.get(format!("{}/readyz", self.admin_url(index))).send().await {
-            Ok(response) => response.text().await.unwrap(),
-            Err(_) => String::new(),
-        }
+        let client = quorate_load::client::http(0).unwrap();
+        Readiness::get(&client, &self.admin_url(index)).await.map(|answer| answer.text).unwrap_or_default()
     }
 
     /// Waits until the response to `/readyz` contains one of the texts, and returns the response.
     pub async fn wait_for_readiness(&self, index: usize, texts: &[&str]) -> String {
-        let start = Instant::now();
-        loop {
-            let readiness = self.readiness(index).await;
-            if texts.iter().any(|text| readiness.contains(text)) {
-                return readiness;
-            }
-            assert!(start.elapsed() < TIMEOUT, "node {index} is {readiness:?}, not {texts:?}: {}", self.log(index));
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        let has_text = |answer: &Readiness| texts.iter().any(|text| answer.text.contains(text));
+        let answer = Readiness::wait_for(&self.admin_url(index), has_text).await;
+        answer.unwrap_or_else(|error| panic!("node {index}: {error}, not {texts:?}: {}", self.log(index))).text
     }
 
+    /// Waits until a node is ready and has no warnings.
     pub async fn wait_until_ready(&self, index: usize) {
-        let start = Instant::now();
-        while self.readiness(index).await != "ready\n" {
-            assert!(start.elapsed() < TIMEOUT, "node {index} is not ready: {}", self.log(index));
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        let answer = Readiness::wait_for(&self.admin_url(index), |answer| answer.text == "ready\n").await;
+        answer.unwrap_or_else(|error| panic!("node {index}: {error}: {}", self.log(index)));
     }
 
     /// Calls a tool as the agent.
@@ -179,29 +172,17 @@ impl Cluster {
         assert_eq!(found["data"]["run"]["id"], json!(run), "{found}");
     }
 
-    /// Adds a section of settings for the next start.
-    pub fn set_section(&self, index: usize, name: &str, value: &Value) {
-        let path = self.folder.0.join(format!("node-{index}.yaml"));
-        let mut settings: Value = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
-        settings[name] = value.clone();
-        std::fs::write(path, settings.to_string()).unwrap();
-    }
-
-    /// Changes a setting for the next start, such as `cluster.zone`.
+    /// Changes a section or a setting for the next start, such as `backup` or `cluster.zone`.
     pub fn set(&self, index: usize, name: &str, value: &Value) {
-        let path = self.folder.0.join(format!("node-{index}.yaml"));
-        let mut settings: Value = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
-        match name.split_once('.') {
-            Some((section, name)) => settings[section][name] = value.clone(),
-            None => settings[name] = value.clone(),
-        }
-        std::fs::write(path, settings.to_string()).unwrap();
+        let change =
+            |settings: &mut Value| *name.split('.').fold(settings, |parent, key| &mut parent[key]) = value.clone();
+        self.servers.nodes[index].change_settings(change).unwrap();
     }
 
     /// Gives all nodes the same secret, so that they join without a token.
     pub fn share_secret(&self) {
         let file = self.folder.file("secret", "the secret of this cluster\n");
-        for index in 0..self.nodes.len() {
+        for index in 0..self.size() {
             self.set(index, "cluster.secret_file", &json!(file));
         }
     }

@@ -30,7 +30,7 @@ pub struct Load {
 impl Load {
     /// `nodes`: indexes of the nodes to call.
     pub fn start(cluster: &Cluster, nodes: &[usize]) -> Self {
-        let urls: Vec<_> = (0..cluster.nodes.len()).map(|index| cluster.mcp_url(index)).collect();
+        let urls: Vec<_> = (0..cluster.size()).map(|index| cluster.mcp_url(index)).collect();
         let targets = Arc::new(RwLock::new(nodes.iter().map(|index| urls[*index].clone()).collect()));
         let (stop, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let client = |number| {

@@ -6,7 +6,7 @@ use quorate_load::Error;
 use quorate_load::actor::request_id;
 use quorate_load::cli::QuorateCli;
 use quorate_load::client::http;
-use quorate_load::server_process::ServerProcess;
+use quorate_load::dev_server;
 use quorate_load::stats::percentile_ms;
 use quorate_load::test_process::{NAME, TestProcess, WITH_APPROVAL};
 use reqwest::header::{CONTENT_TYPE, COOKIE, SET_COOKIE};
@@ -26,11 +26,8 @@ const PERSON: &str = "ops@example.com";
 
 /// Starts runs that each wait for an agent and for a person. Then opens the pages of all nodes in turn, as this person.
 pub(super) async fn measure(binary: &Path, data: &Path, open: usize, figures: &mut Figures) -> Result<(), Error> {
-    let command = [binary.as_os_str(), "dev".as_ref(), "--data".as_ref(), data.as_os_str(), "--listen".as_ref()];
-    let command = command.into_iter().chain(["127.0.0.1:0".as_ref(), "--nodes".as_ref(), "3".as_ref()]);
-    let mut server = ServerProcess::new(command, data.join("log"));
-    server.start()?;
-    let site = wait_for_site(&mut server, &data.join("dev.json")).await?;
+    let mut server = dev_server::process(binary, data, &["--nodes", "3"]);
+    let site = dev_server::start(&mut server, data)?;
     let urls = |name: &str| -> Vec<String> {
         let urls = site[name].as_array().into_iter().flatten().filter_map(Value::as_str);
         urls.map(|url| url.trim_end_matches('/').to_owned()).collect()
@@ -74,19 +71,6 @@ pub(super) async fn measure(binary: &Path, data: &Path, open: usize, figures: &m
     figures.insert("pages_open_runs".to_owned(), json!(open));
     figures.insert("pages_target_met".to_owned(), json!(slowest_ms < TARGET_P95_MS));
     server.terminate().await
-}
-
-/// Returns what `quorate dev` writes about itself.
-async fn wait_for_site(server: &mut ServerProcess, file: &Path) -> Result<Value, Error> {
-    let start = Instant::now();
-    while !file.exists() {
-        server.check_running()?;
-        if start.elapsed() > START_TIMEOUT {
-            return Err("the server did not start in time".into());
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    Ok(serde_json::from_slice(&std::fs::read(file)?)?)
 }
 
 struct Browser {

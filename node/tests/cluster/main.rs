@@ -1,45 +1,35 @@
-//! Clusters of `quorate serve` processes: start, restart, and loss of nodes.
+//! Running nodes and clusters. This file tests the start, restart and loss of nodes.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+#[path = "../support/mod.rs"]
 mod support;
 
-#[path = "cluster/backup.rs"]
 mod backup;
-#[path = "cluster/bootstrap.rs"]
 mod bootstrap;
-#[path = "cluster/checks.rs"]
 mod checks;
-#[path = "cluster/dead_nodes.rs"]
+mod conformance;
 mod dead_nodes;
-#[path = "cluster/disk.rs"]
+mod differs;
 mod disk;
-#[path = "cluster/drain.rs"]
 mod drain;
-#[path = "cluster/keys.rs"]
+mod growing;
+mod isolation;
 mod keys;
-#[path = "cluster/leaving.rs"]
 mod leaving;
-#[path = "cluster/listeners.rs"]
 mod listeners;
-#[path = "cluster/metrics.rs"]
 mod metrics;
-#[path = "cluster/problems.rs"]
 mod problems;
-#[path = "cluster/recover.rs"]
 mod recover;
-#[path = "cluster/remove.rs"]
 mod remove;
-#[path = "cluster/returning.rs"]
 mod returning;
-#[path = "cluster/secret.rs"]
 mod secret;
-#[path = "cluster/shards.rs"]
 mod shards;
-#[path = "cluster/traces.rs"]
+mod timers;
 mod traces;
 
 use std::time::{Duration, Instant};
 
+use quorate_load::server_process::Signal;
 use serde_json::json;
 
 use support::binary::{Folder, Server, call_tool, dev_json};
@@ -79,7 +69,7 @@ async fn three_nodes_create_a_cluster_and_replace_a_lost_node() {
     cluster.kill(2);
     cluster.delete_data(2);
     cluster.start(2);
-    let mut node = cluster.nodes[2].take().unwrap();
+    let mut node = cluster.take(2);
     assert_eq!(node.wait_for_exit(), Some(1));
     assert!(node.log().contains("the data folder of this node is empty"), "{}", node.log());
 
@@ -120,8 +110,8 @@ async fn no_call_fails_during_a_rolling_restart() {
     let mut calls = 0;
     for index in 0..3 {
         let others = [(index + 1) % 3, (index + 2) % 3];
-        let mut node = cluster.nodes[index].take().unwrap();
-        node.signal("TERM");
+        let mut node = cluster.take(index);
+        node.signal(Signal::TERM);
         let stopped = tokio::task::spawn_blocking(move || assert_eq!(node.wait_for_exit(), Some(0), "{}", node.log()));
         while !stopped.is_finished() {
             for other in others {

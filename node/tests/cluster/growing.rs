@@ -1,15 +1,12 @@
 //! Nodes join, leave and move to other zones while clients call the cluster. No call fails.
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use support::cluster::Cluster;
-use support::load::Load;
+use super::support::cluster::Cluster;
+use super::support::load::Load;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_call_fails_while_nodes_join_and_leave() {

@@ -1,7 +1,6 @@
 //! One client at its worst, on a real server. `quorate-bench isolation` also measures open streams and floods of requests, with
 //! a stricter limit. Their effect depends on the build, so other tests check the limits against them: see `docs/faults.md`.
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! Runs move when their time comes: by the leader's own tasks, and by settling a test's clock.
-#![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -126,7 +125,7 @@ async fn settling_fires_all_that_is_due_and_no_more() {
     groups.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn the_leader_fires_when_a_test_clock_is_advanced() {
     let clock = Arc::new(Clock::test(START));
     let groups = raft(&clock).await;

@@ -1,7 +1,4 @@
 //! Nodes compare their data, and a damaged node stops.
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod support;
 
 use std::path::Path;
 
@@ -10,8 +7,8 @@ use quorate::engine::{Batch, Engine as _, EngineRead as _, Table, flush, keys};
 use quorate_proto::GroupId;
 use serde_json::json;
 
-use support::binary::http;
-use support::cluster::Cluster;
+use super::support::binary::http;
+use super::support::cluster::Cluster;
 
 /// Changes a byte of a shard's data in the folder of a stopped node.
 async fn damage(folder: &Path, shard: u16) {

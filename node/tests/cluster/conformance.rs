@@ -1,14 +1,9 @@
 //! `agentprocess-conformance` judges this server.
-#![cfg(unix)]
-#![allow(clippy::unwrap_used, dead_code, reason = "tests")]
-
-#[path = "support/binary.rs"]
-mod binary;
 
 use agentprocess_conformance::report::Verdict;
 use agentprocess_conformance::{Settings, run};
 
-use binary::{Folder, Server, dev_json};
+use super::support::binary::{Folder, Server, dev_json};
 
 /// Each call goes to another node than the previous one.
 fn judge(nodes: &str) {
