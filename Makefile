@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help setup dev test lint bench bench-crowd bench-isolation bench-listeners bench-pages bench-refusals bench-restart faults faults-long \
-  faults-proof upgrade-proof failover week sim fuzz openai-proof scenario-gaps package test-kubernetes backup-proof \
+  faults-proof upgrade-proof failover week sim sim-long fuzz openai-proof scenario-gaps package test-kubernetes backup-proof \
   agentd workflow-proof pages-proof sign-in-proof mail-proof install-proof worker-faults worker-model-proof worker-agentd-proof bench-worker
 
 # The durations of `make week` and `make test-kubernetes` in seconds, unless LIMIT_S is set.
@@ -94,8 +94,11 @@ week: setup ## Operate a loaded cluster through a busy week, and check all write
 test-kubernetes: setup ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
 	@LIMIT_S=$(KUBERNETES_S) deploy/kubernetes/test $(ARGS)
 
-sim: setup ## Simulate a cluster with crashes, one seed after another (LIMIT_S=60 or SEEDS=100)
-	@LIMIT_S=$(LIMIT_S) SEEDS=$(SEEDS) simtests/run
+sim: setup ## Simulate clusters under faults, one seed after another (LIMIT_S=60, SEEDS=100, or SEED=7 to replay one)
+	@LIMIT_S=$(LIMIT_S) SEEDS=$(SEEDS) SEED=$(SEED) WITHOUT=$(WITHOUT) simtests/run $(ARGS)
+
+sim-long: setup ## Simulate 5,000 seeds, and fail if a fault, command, code or action was never reached (SEEDS=)
+	@LIMIT_S=14400 SEEDS=$(or $(SEEDS),5000) simtests/run --coverage $(ARGS)
 
 backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
 	@scripts/backup-proof

@@ -47,7 +47,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::{Parser, Subcommand};
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 
 /// Process server for agents and people. Agents connect over MCP (Agent Process protocol core-2).
 ///
@@ -99,7 +99,13 @@ enum Command {
 /// Runs the command of this process. Exits with status 0 on success, 1 on an error, and 2 on wrong usage.
 pub fn main() -> ExitCode {
     let command = Cli::parse().command;
-    let runtime = Runtime::new().context("cannot start threads");
+    // A worker starts this program again for each step, and one thread starts fastest.
+    let runtime = if matches!(command, Command::Worker(_)) {
+        Builder::new_current_thread().enable_all().build()
+    } else {
+        Runtime::new()
+    };
+    let runtime = runtime.context("cannot start threads");
     match runtime.and_then(|runtime| runtime.block_on(run(command))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -64,7 +64,8 @@ pub async fn manage() -> Option<()> {
 /// Publishes a new version.
 pub async fn publish(name: &str) -> Result<(), String> {
     let source = generate(name);
-    let document = &*Box::leak(Box::new(Document::read(source.as_bytes()).expect("a valid process")));
+    let (document, _) = Document::read_with_workflows(None, source.as_bytes(), |_| Ok(())).expect("a valid process");
+    let document = &*Box::leak(Box::new(document));
     world().history.with(|history| history.documents.insert(document.hash.clone(), document));
     let roles = document.process.roles().into_iter().map(|role| (role.to_owned(), DECIDERS.to_owned())).collect();
     let (org, by, hash) = (ORG.to_owned(), OPERATOR.to_owned(), document.hash.clone());

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use todc_utils::{Action, History, Specification, WGLChecker};
 
 use crate::clients::call::Attempt;
+use crate::clients::processes::SHORT_LIVED;
 use crate::record::Run;
 
 #[derive(Clone, Debug)]
@@ -44,8 +45,10 @@ pub fn check(run: &Run, attempts: &[Attempt]) {
     let (id, mut operations) = (run.id.to_string(), Vec::new());
     for (revision, write) in (1..).zip(&run.rows).filter_map(|(revision, row)| Some((revision, row.write.as_ref()?))) {
         let own = || attempts.iter().filter(|attempt| attempt.call.request() == Some(&write.request));
-        let accepted =
-            own().filter_map(|attempt| attempt.data().and(attempt.answer)).map(|answer| answer.received).min();
+        // Retention frees ids, so another call may have used this one before.
+        let accepted = own().filter_map(|attempt| attempt.data().and(attempt.answer)).map(|answer| answer.received);
+        let is_shared = own().any(|attempt| Some(attempt.call) != own().next().map(|first| first.call));
+        let accepted = accepted.min().filter(|_| !is_shared && run.started.process != SHORT_LIVED);
         operations.extend(
             own().next().map(|first| (first.sent, accepted.unwrap_or(Duration::MAX), Operation::Write(revision))),
         );

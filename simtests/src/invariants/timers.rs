@@ -30,7 +30,7 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
                 timers.extend(fires.map(|at| ((*step, "wait"), at)));
             }
             Event::Claimed { step, expires, .. } | Event::Renewed { step, expires, .. } => {
-                drop(timers.insert((*step, "lease"), *expires))
+                timers.insert((*step, "lease"), *expires);
             }
             Event::Escalated { step, .. } => drop(timers.remove(&(*step, "lease"))),
             Event::CheckEscalated(escalation) => drop(timers.remove(&(escalation.step, "lease"))),

@@ -37,6 +37,10 @@ const ACTIONS_PAUSE: Duration = Duration::from_millis(300);
 /// time to elect one.
 const LEADERLESS_LIMIT: Duration = Duration::from_secs(3);
 
+/// A flush and a round trip that take this long delay elections.
+const SLOW_ANSWER: Duration = Duration::from_millis(100);
+/// The candidate and the voters flush the vote, and again when it has won.
+const ANSWERS_PER_ELECTION: u32 = 5;
 /// What operators read about a removed node while it still has replicas.
 const LEAVING: &str = "it was removed from the cluster; keep it running until other nodes have its replicas";
 /// What they read once its peers refuse this node.
@@ -93,11 +97,14 @@ impl Control {
         loop {
             let observed = control.observe(&mut state).await;
             control.groups.set_electable(candidacy(&observed.unfit) != Candidacy::Never);
+            let waited = control.groups_that_waited_enough().await;
+            let is_candidate =
+                |group| observed.is_candidate(group) && waited.as_ref().is_none_or(|waited| waited.contains(&group));
             for group in observed.groups.iter().map(|group| group.group) {
-                control.groups.set_candidate(group, observed.is_candidate(group));
+                control.groups.set_candidate(group, is_candidate(group));
             }
             for (group, leader) in observed.exited_leaders() {
-                control.groups.replace_leader(group, leader, observed.is_candidate(group)).await;
+                control.groups.replace_leader(group, leader, is_candidate(group)).await;
             }
             if !observed.disconnected_for.is_empty() && !control.groups.is_refused() {
                 let (control, topology) = (Arc::clone(&control), observed.topology.clone());
@@ -114,6 +121,20 @@ impl Control {
             }
             tokio::time::sleep(LOOP_INTERVAL).await;
         }
+    }
+
+    /// With slow disks or long round trips, an election takes longer than the election time-out, and the next one would disturb it.
+    /// Returns the groups that have heard of no leader and no candidate for long enough. `None`: this node is fast.
+    async fn groups_that_waited_enough(&self) -> Option<BTreeSet<GroupId>> {
+        let round_trip_ms =
+            self.member.as_ref()?.peers.skews().values().map(|skew| skew.round_trip_ms.unsigned_abs()).max()?;
+        let answer = self.groups.store_health().flush_duration + Duration::from_millis(round_trip_ms);
+        if answer < SLOW_ANSWER {
+            return None;
+        }
+        let silent = self.groups.without_heartbeat((answer * ANSWERS_PER_ELECTION).min(LEADERLESS_LIMIT));
+        // A replica does not answer while it flushes a vote.
+        Some(tokio::time::timeout(LOOP_INTERVAL, silent).await.unwrap_or_default())
     }
 
     async fn observe(&self, state: &mut LoopState) -> Observed {

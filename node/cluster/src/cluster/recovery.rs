@@ -20,6 +20,8 @@ pub struct StoppedNode {
     pub identity: Identity,
     pub engine: Arc<dyn Engine>,
     replicas: BTreeMap<GroupId, Option<StoredReplica>>,
+    /// A recovery has made it the only voter, but has not removed the other nodes yet.
+    is_half_recovered: bool,
 }
 
 /// A group, as far as the data folders know it.
@@ -42,7 +44,13 @@ impl StoppedNode {
         );
         let identity = bootstrap::load_identity(engine.as_ref())?;
         let identity = identity.with_context(|| format!("{data} does not belong to a node of a cluster"))?;
-        Ok(Self { identity, replicas: raft::stored_replicas(&engine).await?, engine })
+        let replicas = raft::stored_replicas(&engine).await?;
+        let is_only_voter = replicas
+            .values()
+            .all(|replica| replica.as_ref().is_some_and(|replica| replica.voters == [identity.node].into()));
+        let has_others =
+            raft::known_nodes(engine.as_ref())?.iter().any(|(node, row)| *node != identity.node && !row.removed);
+        Ok(Self { identity, engine, replicas, is_half_recovered: is_only_voter && has_others })
     }
 }
 
@@ -53,6 +61,10 @@ pub async fn open_folders(volumes: &[&dyn Volume]) -> anyhow::Result<Vec<Stopped
         let other = StoppedNode::open(*volume).await?;
         let known = folders.iter().any(|folder| folder.identity.node == other.identity.node);
         let same_cluster = folders.iter().all(|folder| folder.identity.cluster == other.identity.cluster);
+        if !same_cluster && folders[0].is_half_recovered {
+            // The first try has copied its groups.
+            continue;
+        }
         ensure!(same_cluster && !known, "--from {volume}: must be of another node of the same cluster");
         folders.push(other);
     }
@@ -69,7 +81,7 @@ pub fn check_is_needed(
     let has_majority = |group: &StoredGroup| group.voters.intersection(&present).count() > group.voters.len() / 2;
     let voters: BTreeSet<_> = groups.values().flat_map(|group| &group.voters).collect();
     ensure!(
-        !groups.values().all(has_majority),
+        folders.first().is_some_and(|own| own.is_half_recovered) || !groups.values().all(has_majority),
         "refused: a majority of the nodes {voters:?} is still available; start them instead"
     );
     Ok(())

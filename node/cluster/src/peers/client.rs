@@ -1,6 +1,7 @@
 //! Calls other nodes by their addresses.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_env::network::limits::{CONNECT_TIMEOUT, JOIN_TIMEOUT};
@@ -11,13 +12,16 @@ use quorate_proto::{FeatureLevels, codec};
 use tokio::time::timeout;
 use tonic::Code;
 
-use super::hello::encode_levels;
-use super::{ClusterSecret, Identity, JoinError, NodeInfo, ProofOf};
+use super::hello::{ADDRESS_BYTES_MAX, encode_levels};
+use super::{ClusterSecret, Identity, JoinError, NodeInfo, ProofOf, lock};
+
+const KNOWN_MEMBERS_MAX: usize = 64;
 
 pub struct Connector {
     pub(super) network: Arc<dyn Network>,
     /// Lets nodes without a join token join the cluster.
     pub(super) secret: Option<ClusterSecret>,
+    known_members: Mutex<BTreeSet<String>>,
 }
 
 async fn request_node_info(connector: &Connector, address: &str) -> Result<NodeInfoResponse, String> {
@@ -59,7 +63,19 @@ fn decode_info(response: &NodeInfoResponse) -> Result<NodeInfo, String> {
 /// Calls nodes by address, even before this node belongs to a cluster. Opens a connection for each call.
 impl Connector {
     pub fn new(network: Arc<dyn Network>, secret: Option<ClusterSecret>) -> Arc<Self> {
-        Arc::new(Self { network, secret })
+        Arc::new(Self { network, secret, known_members: Mutex::default() })
+    }
+
+    /// Tells a new node of a member of an existing cluster. Then it joins that cluster, and never creates one.
+    pub fn add_known_member(&self, address: String) {
+        let mut members = lock(&self.known_members);
+        if members.len() < KNOWN_MEMBERS_MAX && (1..=ADDRESS_BYTES_MAX).contains(&address.len()) {
+            members.insert(address);
+        }
+    }
+
+    pub fn known_members(&self) -> BTreeSet<String> {
+        lock(&self.known_members).clone()
     }
 
     /// Whether this node can join a cluster without a join token.

@@ -8,40 +8,36 @@ use agentprocess::time::Timestamp;
 use futures_util::{Stream, StreamExt, TryStreamExt as _, stream};
 use quorate_env::network::limits::{CLOCK_INTERVAL, CONNECT_TIMEOUT};
 use quorate_env::network::{Connection, Frames, TlsSession, error_text};
-use quorate_proto::Release;
-use quorate_proto::peers::{RequestBatch, ResponseBatch};
+use quorate_proto::peers::{Hello, RequestBatch, ResponseBatch};
 use tokio::time::timeout;
 
 use super::link::Link;
+use super::lock;
 use super::session::Session;
 use super::skew::RoundTrip;
-use super::{hello, lock};
 
 /// Connects to the peer, and exchanges messages until the connection fails. Returns the reason.
 pub(super) async fn run(link: &Link) -> String {
     let session = Session::new(link.peer, Arc::clone(&link.sent_bytes));
     let opened = timeout(CONNECT_TIMEOUT, open_stream(link, Arc::clone(&session))).await;
-    let (_connection, responses, release) = match opened {
+    let (_connection, responses, hello) = match opened {
         Ok(Ok(opened)) => opened,
         Ok(Err(reason)) => return reason,
         Err(_) => return format!("no connection within {CONNECT_TIMEOUT:?}"),
     };
-    link.set_connected(Arc::clone(&session), release);
+    link.set_connected(Arc::clone(&session), hello);
     receive(link, &session, responses).await
 }
 
-/// Opens a stream and checks the peer's hello. Also returns the peer's release.
-async fn open_stream(
-    link: &Link,
-    session: Arc<Session>,
-) -> Result<(Connection, Frames<ResponseBatch>, Release), String> {
+/// Opens a stream and checks the peer's hello. Also returns it.
+async fn open_stream(link: &Link, session: Arc<Session>) -> Result<(Connection, Frames<ResponseBatch>, Hello), String> {
     let connection = link.local.connector.network.dial(&link.address()).await?;
     let requests = request_batches(link, session, &connection.session).map(Ok).boxed();
     let responses = connection.peer.exchange(&connection.session, requests).await;
     let mut responses = responses.map_err(|status| error_text(&status))?;
     let first = responses.try_next().await.map_err(|status| error_text(&status))?;
     let hello = link.local.check_hello(first.and_then(|first| first.hello), Some(link.peer), &connection.session)?;
-    Ok((connection, responses, hello::release(&hello)))
+    Ok((connection, responses, hello))
 }
 
 /// Sends the hello, and then requests as soon as there are any. Empty batches compare the clocks while there are none.

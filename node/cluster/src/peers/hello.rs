@@ -14,7 +14,7 @@ use super::node_key::{NodeKey, PublicKey, is_signed_by};
 use super::{Connector, lock};
 
 /// A DNS name and a port.
-const ADDRESS_BYTES_MAX: usize = 260;
+pub(super) const ADDRESS_BYTES_MAX: usize = 260;
 
 /// This node and what it needs to connect to others.
 pub struct LocalNode {

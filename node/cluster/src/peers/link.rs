@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use quorate_env::network::limits::{BACKOFF_MAX, BACKOFF_MIN};
 use quorate_proto::Release;
+use quorate_proto::peers::Hello;
 use tokio::sync::Notify;
 
-use super::hello::LocalNode;
+use super::hello::{LocalNode, release};
 use super::session::Session;
 use super::skew::{Skew, SkewEstimator};
 use super::{PeerStats, REMOVED, exchange, lock};
@@ -22,8 +23,8 @@ pub(super) struct Link {
     peer_is_up: Notify,
     /// The present session, or why there is none.
     session: Mutex<Result<Arc<Session>, String>>,
-    /// The peer's release when it was last connected.
-    release: Mutex<Option<Release>>,
+    /// The peer's hello when it was last connected.
+    hello: Mutex<Hello>,
     pub(super) skew_estimator: Mutex<SkewEstimator>,
     pub(super) sent_bytes: Arc<AtomicU64>,
     connects: AtomicU64,
@@ -45,7 +46,7 @@ impl Link {
             address_changed: Notify::new(),
             peer_is_up: Notify::new(),
             session: Mutex::new(Err("not connected yet".to_owned())),
-            release: Mutex::default(),
+            hello: Mutex::default(),
             skew_estimator: Mutex::default(),
             sent_bytes: Arc::default(),
             connects: AtomicU64::new(0),
@@ -65,13 +66,22 @@ impl Link {
         }
     }
 
-    /// The peer has connected to this node and sent its address. Connects to it without further delay.
-    pub(super) fn on_hello(&self, address: &str) {
+    /// The peer has connected to this node and sent its address. Connects to it without further delay. Refuses a second
+    /// process with the number of the peer.
+    pub(super) fn on_hello(&self, address: &str) -> Result<(), String> {
+        let live = lock(&self.hello).address.clone();
+        if self.session().is_ok() && live != address {
+            return Err(format!(
+                "node {} runs at {live}, so {address} has a copy of its data folder; stop the copy",
+                self.peer
+            ));
+        }
         if !address.is_empty() {
             self.set_address(address);
         }
         // Also counts if an attempt to connect is running: the peer may refuse it because it has only just started.
         self.peer_is_up.notify_one();
+        Ok(())
     }
 
     /// The present session, or why there is none.
@@ -79,9 +89,9 @@ impl Link {
         lock(&self.session).clone()
     }
 
-    pub(super) fn set_connected(&self, session: Arc<Session>, release: Release) {
+    pub(super) fn set_connected(&self, session: Arc<Session>, hello: Hello) {
         self.connects.fetch_add(1, Ordering::Relaxed);
-        *lock(&self.release) = Some(release);
+        *lock(&self.hello) = hello;
         *lock(&self.session) = Ok(session);
         tracing::info!(peer = self.peer, address = %self.address(), "connected to a peer");
     }
@@ -137,7 +147,7 @@ impl Link {
     /// The peer's release while it is connected.
     pub(super) fn release(&self) -> Option<Release> {
         let connected = self.session().is_ok();
-        lock(&self.release).filter(|_| connected)
+        connected.then(|| release(&lock(&self.hello)))
     }
 
     pub(super) fn skew(&self) -> Option<Skew> {

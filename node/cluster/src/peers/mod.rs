@@ -101,7 +101,7 @@ impl Peers {
         }
         let hello = self.local.check_hello(hello, None, session)?;
         if let Some(running) = lock(&self.address_book).get(&hello.node) {
-            running.link.on_hello(&hello.address);
+            running.link.on_hello(&hello.address)?;
         }
         Ok(hello.node)
     }

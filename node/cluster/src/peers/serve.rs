@@ -36,7 +36,6 @@ impl PeerService for PeerListener {
         session: &TlsSession,
         mut requests: Frames<RequestBatch>,
     ) -> Result<Frames<ResponseBatch>, Status> {
-        let Some((peers, handler)) = self.peers.get().cloned() else { return Err(not_in_a_cluster()) };
         let refuse = |reason: String| {
             if self.logged.is_new(&reason) {
                 tracing::warn!(%reason, "refused the connection of a peer");
@@ -46,6 +45,11 @@ impl PeerService for PeerListener {
         let first = timeout(CONNECT_TIMEOUT, requests.try_next()).await;
         let first = first.map_err(|_| refuse(format!("it sent no hello within {CONNECT_TIMEOUT:?}")))?;
         let first = first?.unwrap_or_default();
+        let Some((peers, handler)) = self.peers.get().cloned() else {
+            // Only members open streams.
+            self.connector.add_known_member(first.hello.unwrap_or_default().address);
+            return Err(not_in_a_cluster());
+        };
         let received_ms = peers.local.clock.system_now().0;
         let peer = peers.on_hello(first.hello, session).map_err(refuse)?;
         let stream = Arc::new(IncomingStream {

@@ -17,8 +17,8 @@ use super::type_config::{LogId, name};
 
 /// A new leader may lack at most this number of entries.
 const LAG_ENTRIES_MAX: u64 = 64;
-/// A new leader must have answered a heartbeat within this time.
-const SILENCE_MAX: Duration = Duration::from_millis(500);
+/// A new leader must have answered a heartbeat that was sent within this time.
+const SILENCE_MAX: Duration = Duration::from_secs(1);
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long to wait until another node leads.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);

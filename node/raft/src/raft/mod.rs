@@ -19,7 +19,7 @@
 //! | Files | Topic |
 //! |---|---|
 //! | `open`, `groups`, `group` | Start; all groups of a node; one of them |
-//! | `type_config` | openraft's type configuration |
+//! | `type_config`, `runtime` | openraft's type configuration, and its time-outs |
 //! | `stored` | The stored forms of openraft's types |
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
 //! | `state_machine`, `state_rows` | `RaftStateMachine` |
@@ -49,6 +49,7 @@ mod recent_changes;
 mod recovery;
 mod replica_cleanup;
 mod restore;
+mod runtime;
 mod serve;
 mod shared_read_index;
 mod snapshot;

@@ -27,6 +27,7 @@ use quorate_proto::GroupId;
 
 use super::lost_entries::SenderMetrics;
 use super::message::{Request, Response};
+use super::runtime::ANSWER_TIMEOUT_MIN;
 use super::snapshot::SnapshotData;
 use super::state_machine::GroupShared;
 use super::transport::{Transport, call_peer};
@@ -35,9 +36,6 @@ use super::type_config::{LogId, Snapshot, TypeConfig, Vote};
 /// Maximum number of appends in flight to one follower. The follower flushes one while others arrive. A higher maximum
 /// would only split the same entries into more appends.
 pub(super) const PIPELINED_APPENDS_MAX: usize = 4;
-/// Minimum time-out of an append. The follower flushes before it responds. With the short time-out of a heartbeat, a
-/// leader would send the same entries to a slow disk again and again.
-const APPEND_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
 pub(super) type RpcError = RPCError<TypeConfig>;
 type AppendResult = StreamAppendResult<TypeConfig>;
@@ -79,7 +77,7 @@ impl PeerClient {
         request: &Request,
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, RpcError>> + Send + use<> {
-        let (id, target) = (self.node, self.target);
+        let (id, target, timeout) = (self.node, self.target, timeout.max(ANSWER_TIMEOUT_MIN));
         let response = call_peer(self.transport.as_ref(), target, self.group, request);
         async move {
             match tokio::time::timeout(timeout, response).await {
@@ -113,7 +111,6 @@ impl PeerClient {
             let (vote, previous) = (append.vote, append.prev_log_id);
             let last = append.entries.last().map_or(previous, |entry| Some(entry.log_id()));
             let request = Request::AppendEntries(append);
-            let timeout = timeout.max(APPEND_TIMEOUT_MIN);
             let response = self.call(RPCTypes::AppendEntries, &request, timeout);
             async move {
                 let response = response.await?;

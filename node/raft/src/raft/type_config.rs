@@ -7,10 +7,7 @@ use quorate_proto::{Entry, GroupId, Outcome, codec};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-#[cfg(not(madsim))]
-pub(super) use openraft_rt_tokio::TokioRuntime as Runtime;
-#[cfg(madsim)]
-pub(super) use quorate_madsim_runtime::MadsimRuntime as Runtime;
+pub(super) use super::runtime::Runtime;
 
 openraft::declare_raft_types!(
     /// The membership contains no addresses, since the address of a node can change. `quorate_cluster::peers` knows them.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentprocess::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
@@ -23,6 +23,9 @@ const CONCURRENT_GROUPS: usize = 4;
 /// If the store does not answer, each replica keeps this much of its log for the backup. After that, the group needs a new base.
 const KEPT_LOG_BYTES_MAX: u64 = 512 << 20;
 
+/// How often the files in the store are compared with what was stored. Also at each request of an operator.
+const CHECK_INTERVAL: Duration = Duration::from_mins(1);
+
 /// The backup of this node.
 pub struct Backup {
     pub groups: Arc<RaftGroups>,
@@ -42,6 +45,7 @@ struct LoopState {
     led: BTreeMap<GroupId, StoredGroup>,
     /// The last stored entry of each group, and [`RaftGroups::log_bytes`] when that became known.
     stored: BTreeMap<GroupId, (u64, u64)>,
+    checked_at: Option<Instant>,
 }
 
 /// Writes bases of several groups, one after another. Returns all bases that a group has then.
@@ -70,7 +74,7 @@ impl Backup {
                     bases = None;
                     backup.add_bases(&mut state, written.unwrap_or_default());
                 }
-                () = backup.groups.backup_requested() => {}
+                () = backup.groups.backup_requested() => state.checked_at = None,
                 () = tokio::time::sleep(until_next(backup.options.interval)) => {}
             }
         }
@@ -96,6 +100,7 @@ impl Backup {
             .map(|group| (group.group, group.term))
             .collect();
         state.led.retain(|group, stored| leads.get(group) == Some(&stored.term));
+        forget_missing(state, &storage).await?;
         let known = std::mem::take(&mut state.led);
         let stored = stream::iter(leads).map(|(group, term)| {
             let (known, storage, progress) = (known.get(&group).cloned(), &storage, &progress);
@@ -222,6 +227,24 @@ impl Backup {
             }
         }
     }
+}
+
+/// A group whose files were deleted starts again with a new base.
+async fn forget_missing(state: &mut LoopState, storage: &Storage) -> Result<(), BackupError> {
+    if state.checked_at.is_some_and(|at| at.elapsed() < CHECK_INTERVAL) {
+        return Ok(());
+    }
+    for (group, stored) in &mut state.led {
+        if let Some(next) = stored.next
+            && stored.has_base()
+            && !storage.holds(*group, next - 1).await?
+        {
+            tracing::warn!(group = folder(*group), "files of the backup are missing; storing a new base");
+            *stored = StoredGroup { term: stored.term, ..StoredGroup::default() };
+        }
+    }
+    state.checked_at = Some(Instant::now());
+    Ok(())
 }
 
 /// All nodes store their groups at the same moments, so that a restore gets all groups as of nearly the same time.

@@ -23,6 +23,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
+use super::log::continuous;
 use super::seal::{Seal, SealError};
 
 #[derive(Debug, thiserror::Error)]
@@ -244,6 +245,14 @@ impl Storage {
         let mut segments: Vec<_> = files.iter().filter_map(|file| Segment::parse(file.location.filename()?)).collect();
         segments.sort();
         Ok(segments)
+    }
+
+    /// Whether the files are there to restore a group up to this log entry: its newest base, and the log after it.
+    pub async fn holds(&self, group: GroupId, index: u64) -> Result<bool, StorageError> {
+        let Some(base) = self.bases(group).await?.0.pop() else { return Ok(false) };
+        let parts = listed_in_time(self.store.list_with_delimiter(Some(&self.path(&base.name(group))))).await?.objects;
+        let (_, end) = continuous(base.index, &self.segments(group, base.index).await?);
+        Ok(parts.len() >= base.parts as usize && end >= index)
     }
 
     pub async fn write_progress(&self, progress: &NodeProgress) -> Result<(), StorageError> {

@@ -93,7 +93,15 @@ impl ClusterBackup for NodeBackup {
         Box::pin(async {
             let storage = self.backup().open().await.map_err(|error| error.to_string())?;
             let progress = storage.progress().await.map_err(|error| error.to_string())?;
-            Ok(self.status_of(&progress))
+            let mut checked = Vec::new();
+            for group in std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()) {
+                if let Some(claimed) = progress.iter().find(|progress| progress.group == folder(group))
+                    && storage.holds(group, claimed.index).await.map_err(|error| error.to_string())?
+                {
+                    checked.push(claimed.clone());
+                }
+            }
+            Ok(self.status_of(&checked))
         })
     }
 

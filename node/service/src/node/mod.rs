@@ -21,6 +21,7 @@ use quorate_cluster::cluster::bootstrap::is_cluster_node;
 use quorate_cluster::cluster::control::{Control, SharedUnfit};
 use quorate_env::metrics::MetricsRegistry;
 use quorate_env::task::AbortOnDropHandle;
+use quorate_env::volume::Store;
 use quorate_raft::raft::{self, ApiHandler, RaftGroups};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -68,7 +69,9 @@ impl Node {
         let (groups, cluster) = match options.cluster {
             None => (start_single_node(alone).await?, None),
             Some(member) => {
+                store::recall_members(&*ports.volume, &member.connector).await?;
                 let node = ClusterNode::start(alone, member, waiting_for).await?;
+                ports.volume.delete(Store::SetAside)?;
                 (Arc::clone(&node.groups), Some(node))
             }
         };

@@ -99,12 +99,12 @@ impl Node {
     }
 }
 
-/// After [`Node::wait_until_unneeded`] and [`Node::stop`]: lets the next start join the cluster as a new node.
+/// After [`Node::wait_until_unneeded`] and [`Node::stop`]: lets the next start join the cluster as a new node. The data stays until
+/// it has joined.
 pub fn prepare_to_rejoin(volume: &dyn Volume) -> anyhow::Result<()> {
-    tracing::warn!(
-        "this node was removed from the cluster, and no other node needs its data: deleting it to join as a new node"
-    );
-    volume.delete(Store::Current)
+    tracing::warn!("this node was removed from the cluster, and no other node needs its data: joining as a new node");
+    volume.delete(Store::SetAside)?;
+    volume.rename(Store::Current, Store::SetAside)
 }
 
 /// Logs each new reason once.

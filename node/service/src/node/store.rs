@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
+use quorate_cluster::cluster::bootstrap::load_identity;
 use quorate_cluster::cluster::fitness::HealthLimits;
+use quorate_cluster::peers::Connector;
 use quorate_env::engine::{Engine, EngineError};
 use quorate_env::task::spawn_blocking;
 use quorate_env::volume::{Store, Volume};
 use quorate_raft::format1;
-use quorate_raft::raft::OpenError;
+use quorate_raft::raft::{OpenError, known_nodes};
 use tokio::sync::watch;
 
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,6 +21,10 @@ pub(super) async fn open(
     limits: &HealthLimits,
     waiting_for: &watch::Sender<String>,
 ) -> anyhow::Result<Arc<dyn Engine>> {
+    ensure!(
+        data.has(Store::Current) || !data.has(Store::Restoring),
+        "{data} has an unfinished restore; run quorate restore again, or empty the folder to start without data"
+    );
     wait_for_space(data, limits, waiting_for).await;
     let engine = data.open(Store::Current).await.map_err(explain)?;
     let (old, waiting_for) = (Arc::clone(&engine), waiting_for.clone());
@@ -32,6 +38,19 @@ pub(super) async fn open(
     migration.await?.with_context(|| format!("cannot migrate {data} from data format 1; the next start continues"))?;
     interruption.0 = None;
     Ok(engine)
+}
+
+/// Tells a node that was removed where its cluster is.
+pub(super) async fn recall_members(data: &dyn Volume, connector: &Connector) -> anyhow::Result<()> {
+    if data.has(Store::SetAside) {
+        let engine = data.open(Store::SetAside).await.map_err(explain)?;
+        let first = load_identity(&*engine)?.into_iter().flat_map(|identity| identity.nodes.into_values());
+        for node in known_nodes(&*engine)?.into_iter().rev().map(|(_, row)| row.node).chain(first) {
+            connector.add_known_member(node.address);
+        }
+        spawn_blocking(move || engine.close()).await??;
+    }
+    Ok(())
 }
 
 /// Ends a migration if the node is told to stop.

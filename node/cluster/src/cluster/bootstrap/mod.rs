@@ -9,10 +9,11 @@ mod agreement_tests;
 mod identity;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate_env::engine::{Engine, EngineError};
+use quorate_env::network::limits::BACKOFF_MAX;
 use quorate_env::repeated_messages::RepeatedMessages;
 use quorate_proto::FeatureLevels;
 use quorate_proto::catalog::Node;
@@ -26,6 +27,8 @@ use identity::BootstrapRecord;
 pub use identity::{create_restored_cluster, is_cluster_node, leave_for_new_cluster, load_identity};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The members of a cluster call each of its addresses within this time.
+const CALLERS_WAIT: Duration = BACKOFF_MAX.saturating_add(Duration::from_secs(1));
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BootstrapSettings {
@@ -74,6 +77,9 @@ pub async fn join_or_create_cluster(
     waiting_for: &watch::Sender<String>,
 ) -> Result<Identity, BootstrapError> {
     let new_cluster = settings.join_token.is_none().then(random_id);
+    // With these settings, the replacements of the initial nodes look like the nodes of a new cluster.
+    let may_be_replacement = settings.expect == 1 || connector.has_secret();
+    let start = Instant::now();
     let (mut record, mut joins, logged) = (BootstrapRecord::load(engine)?, 0, RepeatedMessages::default());
     loop {
         // Other nodes must not see anything that could be lost in a crash.
@@ -88,7 +94,18 @@ pub async fn join_or_create_cluster(
         // Repeats until this node's stage changes.
         loop {
             let others = ask_other_nodes(connector, settings, &this).await;
+            let members = connector.known_members();
             let reason = match next_step(&this, &others, new_cluster) {
+                BootstrapStep::Accept(_) | BootstrapStep::Fail(_) | BootstrapStep::Wait(_)
+                    if record.accepted.is_none() && new_cluster.is_some() && !members.is_empty() =>
+                {
+                    format!(
+                        "waiting to join the existing cluster of {members:?}, but none of them answers as a member; start one, or add a member to cluster.join"
+                    )
+                }
+                BootstrapStep::Accept(_) if may_be_replacement && start.elapsed() < CALLERS_WAIT => {
+                    "waiting for calls of an existing cluster before creating one".to_owned()
+                }
                 BootstrapStep::Accept(proposal) => {
                     record.accepted = Some(proposal);
                     break;
@@ -166,7 +183,11 @@ async fn join(
 }
 
 async fn ask_other_nodes(connector: &Connector, settings: &BootstrapSettings, this: &NodeInfo) -> Answers {
-    let (own, addresses): (Vec<_>, Vec<_>) = settings.join.iter().partition(|address| **address == settings.address);
+    // A join token goes only to the addresses in the settings.
+    let mut members = connector.known_members();
+    members.retain(|member| settings.join_token.is_none() && !settings.join.contains(member));
+    let (own, addresses): (Vec<_>, Vec<_>) =
+        settings.join.iter().chain(&members).partition(|address| **address == settings.address);
     let asked = addresses.into_iter().map(async |address| (address, connector.ask_initial_node(address).await));
     let (answers, mut includes_this) = (join_all(asked).await, !own.is_empty());
     // Two addresses can lead to the same node.
