@@ -75,8 +75,8 @@ pub fn count_log_line(line: &str) {
 }
 
 pub fn count_log_row(row: &[u8]) {
-    // A checksum, the log id, the kind of the payload, and the entry.
-    let Ok((_, _, 1, entry)) = codec::decode::<([u8; 4], [u64; 3], u32, Vec<u8>)>(row) else { return };
+    // After the checksum: the log id, the kind of the payload, and the entry.
+    let Ok((_, 1, entry)) = codec::decode::<([u64; 3], u32, Vec<u8>)>(&row[4..]) else { return };
     match Entry::decode(&entry).expect("a log entry").command {
         Command::Shard(command) => {
             count_variant("shard command", &command);

@@ -150,10 +150,11 @@ impl<'a, G: Groups> Notices<'a, G> {
 
     async fn read_new(&mut self) -> Result<GroupState, String> {
         let group = GroupId::Shard(self.shard);
-        // A new leader may not have applied the last changes of the previous one.
+        // A new leader may not have applied the last changes of the previous one. Waiting notices need the present time:
+        // that of the last entry stands still in a quiet shard.
         let state = match self.last_messages {
-            None => self.groups.state(group).await,
-            Some(_) => self.groups.state_with_own_writes(group).await,
+            Some(_) if self.waiting.is_empty() => self.groups.state_with_own_writes(group).await,
+            Some(_) | None => self.groups.state(group).await,
         };
         let state = state.map_err(|e| e.0)?;
         if self.last_messages.is_none() {
