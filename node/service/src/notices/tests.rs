@@ -1,5 +1,6 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod quiet_shard;
 mod silence;
 
 use std::sync::Mutex;
