@@ -47,7 +47,7 @@ impl Options {
                 "--limit" => options.limit = Duration::from_secs(number(&value()?)?),
                 "--jobs" => options.jobs = number(&value()?)?.max(1),
                 "--without" => {
-                    options.without = value()?.split_terminator(',').map(number).collect::<Result<_, _>>()?
+                    options.without = value()?.split_terminator(',').map(number).collect::<Result<_, _>>()?;
                 }
                 "--trace" => options.trace = Some(value()?),
                 "--twice" => options.twice = true,

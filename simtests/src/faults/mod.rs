@@ -123,7 +123,7 @@ impl Fault {
             }
             Kind::SlowDisk => self.disturb_disks(&[target], |disk| &mut disk.slower_ms, chosen % 2000).await,
             Kind::SlowDisks => {
-                self.disturb_disks(&world().machines.get(), |disk| &mut disk.slower_ms, chosen % 800).await
+                self.disturb_disks(&world().machines.get(), |disk| &mut disk.slower_ms, chosen % 800).await;
             }
             Kind::FailingDisk => self.disturb_disks(&[target], |disk| &mut disk.failing, 1).await,
             Kind::FullDisk => self.fill_disk(target).await,

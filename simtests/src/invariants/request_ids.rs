@@ -37,10 +37,13 @@ pub fn check(runs: &[Run], attempts: &[Attempt]) {
         for attempt in attempts {
             match attempt.answer.map(|answer| &answer.result) {
                 Some(Ok(data)) => {
-                    require!(attempt.call == call && is_same(data, original), "{request} gave {original} and {data}")
+                    require!(attempt.call == call && is_same(data, original), "{request} gave {original} and {data}");
                 }
                 Some(Err(error)) => {
-                    require!(attempt.call != call || attempt.sent < accepted_at, "the replay of {request} gave {error}")
+                    require!(
+                        attempt.call != call || attempt.sent < accepted_at,
+                        "the replay of {request} gave {error}"
+                    );
                 }
                 None => {}
             }

@@ -19,7 +19,7 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
                 timers.remove(&(*step, kind)).is_some_and(|at| at <= row.at),
                 "the {kind} of step {step} of {} ended early",
                 run.id
-            )
+            );
         };
         match event {
             Event::LeaseEnded { step } => fire(step, "lease"),

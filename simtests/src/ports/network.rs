@@ -26,11 +26,13 @@ use crate::world::{elapsed, sleep_ms, world};
 
 /// From one machine to another.
 pub type Way = (u16, u16);
+/// Refuses connections once its service is dropped.
+type Listener = (NodeHandle, std::sync::Weak<Arc<dyn PeerService>>);
 
 #[derive(Default)]
 pub struct Links {
     pub faults: Shared<BTreeMap<Way, LinkFaults>>,
-    listeners: Shared<BTreeMap<u16, (NodeHandle, std::sync::Weak<Arc<dyn PeerService>>)>>,
+    listeners: Shared<BTreeMap<u16, Listener>>,
     /// Each with the time of its last answered ping.
     streams: Shared<Vec<(Way, AbortHandle, Duration)>>,
 }
@@ -84,7 +86,7 @@ impl Links {
                         stream.abort();
                     }
                     !stream.is_aborted()
-                })
+                });
             });
         }
     }
@@ -107,14 +109,14 @@ fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>) -> Frames<T> {
             && sender.send((arrival(way), frame)).is_ok()
         {}
     }));
-    let received = stream::unfold((receiver, sending), move |(mut receiver, sending)| async move {
+    let far_end = stream::unfold((receiver, sending), move |(mut receiver, sending)| async move {
         let (at, frame) = receiver.recv().await.unzip();
         arrive(way, at.unwrap_or_else(|| arrival(way))).await;
         Some((frame?, (receiver, sending)))
     });
-    let (received, stream) = stream::abortable(received.fuse());
+    let (far_end, stream) = stream::abortable(far_end.fuse());
     world().links.streams.with(|streams| streams.push((way, stream, elapsed())));
-    received.boxed()
+    far_end.boxed()
 }
 
 pub fn listen(machine: u16, process: NodeHandle) -> Accept {

@@ -27,10 +27,10 @@ impl Rows {
         for change in batch.0 {
             match change {
                 Change::Put(table, key, value) => {
-                    self.tables[table as usize].entry(key).or_default().push((self.written, Some(value)))
+                    self.tables[table as usize].entry(key).or_default().push((self.written, Some(value)));
                 }
                 Change::Delete(table, key) => {
-                    self.tables[table as usize].entry(key).or_default().push((self.written, None))
+                    self.tables[table as usize].entry(key).or_default().push((self.written, None));
                 }
                 Change::DeleteRange(_, range) if range.is_empty() => {}
                 Change::DeleteRange(table, range) => {

@@ -150,7 +150,7 @@ async fn a_peer_that_connects_during_a_failing_attempt_is_tried_again_at_once() 
         drop(listener.accept().await.unwrap());
     }
     let attempt = listener.accept().await.unwrap();
-    super::super::lock(&one.peers.address_book)[&2].link.on_hello(&address.to_string());
+    super::super::lock(&one.peers.address_book)[&2].link.on_hello(&address.to_string()).unwrap();
     drop(attempt);
     let start = Instant::now();
     listener.accept().await.unwrap();
