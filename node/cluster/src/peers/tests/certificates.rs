@@ -183,5 +183,5 @@ async fn start_with_tls(number: u64, folder: &Folder) -> TestNode {
     let (network, (listener, address)) = (GrpcNetwork::new(Some(folder.files())).unwrap(), bind().await);
     let peers =
         Peers::new(LocalNode { connector: Connector::new(network.clone(), None), ..local_node(number, address) });
-    TestNode { listener: listen_with(&peers, network.listen(listener), echo()), peers, address }
+    TestNode { listener: listen_with(&peers, Arc::clone(&network).listen(listener), echo()), peers, address, network }
 }

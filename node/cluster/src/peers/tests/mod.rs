@@ -32,6 +32,7 @@ const CATALOG: GroupId = GroupId::Catalog;
 struct TestNode {
     peers: Arc<Peers>,
     address: SocketAddr,
+    network: Arc<GrpcNetwork>,
     listener: AbortOnDropHandle<()>,
 }
 
@@ -45,7 +46,7 @@ impl TestNode {
         let mut local = local_node(number, address);
         change(&mut local);
         let peers = Peers::new(local);
-        Self { listener: listen(&peers, listener, handler), peers, address }
+        Self { listener: listen(&peers, listener, handler), peers, address, network: plain_network() }
     }
 
     fn put(&self, peer: u64, address: SocketAddr) {
