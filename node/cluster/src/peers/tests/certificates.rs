@@ -63,7 +63,10 @@ impl Folder {
 async fn reconnect(one: &TestNode, two: &mut TestNode) -> u64 {
     let connects = one.stats(2).connects;
     let (listener, address) = bind().await;
-    drop(std::mem::replace(&mut two.listener, listen(&two.peers, listener, echo())));
+    drop(std::mem::replace(
+        &mut two.listener,
+        listen_with(&two.peers, Arc::clone(&two.network).listen(listener), echo()),
+    ));
     one.put(2, address);
     connects
 }
