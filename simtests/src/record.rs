@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::Document;
 use quorate_env::engine::{Batch, Change, Table};
+use quorate_proto::shard::Notification;
 use quorate_proto::{RunId, codec};
 use quorate_statemachine::shard::event::{Event, JournalRow, Started};
 use quorate_statemachine::shard::fold::fold_rows;
@@ -21,7 +22,7 @@ pub struct Record {
     pub journals: BTreeMap<RunId, BTreeMap<u64, Vec<u8>>>,
     /// The run and revision of each write, by its request id.
     pub writes: BTreeMap<String, Vec<(RunId, u64)>>,
-    /// The ids of all notifications.
+    /// The ids of the notifications that must be sent.
     pub notifications: BTreeSet<String>,
     /// After a restore or a recovery, history may continue differently.
     pub is_closed: bool,
@@ -53,10 +54,17 @@ impl Record {
                     self.writes.entry(write.request).or_default().push((run, revision));
                 }
             }
-            Some(Key::Outbox { sequence }) => drop(self.notifications.insert(format!("n_{shard}_{sequence}"))),
+            Some(Key::Outbox { sequence }) if must_be_sent(value) => {
+                self.notifications.insert(format!("n_{shard}_{sequence}"));
+            }
             Some(_) | None => {}
         }
     }
+}
+
+/// Retention deletes the unsent notifications of a run with it.
+fn must_be_sent(notification: &[u8]) -> bool {
+    codec::decode::<Notification>(notification).expect("a notification").process != SHORT_LIVED
 }
 
 pub fn decode(row: &[u8]) -> JournalRow {

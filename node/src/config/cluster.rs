@@ -47,7 +47,7 @@ pub struct ClusterConfig {
     /// File with a secret that all nodes share. With it, a node with an empty data folder creates the cluster with the other
     /// initial nodes, or joins the existing one.
     pub secret_file: Option<PathBuf>,
-    /// A node that was removed deletes its data once no other node needs it, and joins as a new node.
+    /// A node that was removed joins as a new node once no other node needs its data, and then deletes that data.
     #[serde(default)]
     pub rejoin: bool,
     /// Name of the Kubernetes `StatefulSet` of this node. If a smaller set stops the node, it first leaves the cluster for good.

@@ -1,4 +1,4 @@
-//! A node leaves the cluster for good: it removes itself from the catalog. `server::shutdown` stops it once other nodes have its
+//! A node leaves the cluster for good: it removes itself from the catalog. `Node::leave` stops it once other nodes have its
 //! replicas.
 
 use std::collections::BTreeSet;

@@ -1,5 +1,5 @@
 //! Recovery after the permanent loss of a majority (`quorate cluster recover`, ADR 0033): a stopped node becomes the
-//! only voter of all groups. It copies groups that it does not have from other data folders. Afterwards, `crate::cli::recover`
+//! only voter of all groups. It copies groups that it does not have from other data folders. Afterwards, `cluster::recovery`
 //! removes the other nodes from the catalog.
 //!
 //! A new entry at the end of each log makes the node the only member, in a term after any that it voted in. All earlier
