@@ -1,9 +1,9 @@
 # `make` lists the targets.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-.PHONY: help setup dev test lint bench bench-crowd bench-isolation bench-listeners bench-pages bench-refusals bench-restart faults faults-long \
-  faults-proof upgrade-proof failover week sim sim-long sim-proof fuzz openai-proof scenario-gaps package test-kubernetes backup-proof \
-  agentd workflow-proof pages-proof sign-in-proof mail-proof install-proof worker-faults worker-model-proof worker-agentd-proof bench-worker
+.PHONY: help setup dev test lint bench bench-crowd bench-fleet bench-isolation bench-listeners bench-pages bench-refusals bench-restart faults faults-long \
+  faults-proof upgrade-proof failover week sim sim-large sim-long sim-proof fuzz openai-proof scenario-gaps package test-kubernetes backup-proof azure-proof arm64-proof \
+  agentd workflow-proof pages-proof repair-proof sign-in-proof proxy-proof mail-proof install-proof worker-faults worker-model-proof worker-agentd-proof bench-worker
 
 # The durations of `make week` and `make test-kubernetes` in seconds, unless LIMIT_S is set.
 WEEK_S := $(or $(LIMIT_S),600)
@@ -33,9 +33,13 @@ lint: ## Run the quick checks: format, forbidden code, linters, clippy
 scenario-gaps: ## List the scenarios of the specification without a test
 	@scripts/scenario-gaps
 
-package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=)
+package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=, ARCH=)
 	@$(if $(BINARY),,scripts/setup --package)
-	@VERSION="$(VERSION)" OUT="$(OUT)" BINARY="$(BINARY)" IMAGE="$(IMAGE)" deploy/package/build
+	@VERSION="$(VERSION)" OUT="$(OUT)" BINARY="$(BINARY)" IMAGE="$(IMAGE)" ARCH="$(ARCH)" deploy/package/build
+
+arm64-proof: ## Build the packages for arm64, and run their program under QEMU (BINARY=)
+	@$(if $(BINARY),,scripts/setup --package)
+	@BINARY="$(BINARY)" deploy/package/test-arm64
 
 install-proof: ## Install from the package and with cargo, and run the README's example (ONLY=package or cargo, BINARY=)
 	@scripts/setup --package
@@ -61,9 +65,28 @@ bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an over
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
 	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" crowd --seconds $(LIMIT_S) $(ARGS)
 
+bench-fleet: setup ## Check 100 agents that take the first item, and 100 idle subscribers (ARGS="--runs 5 --seconds 10 --nodes 1,3")
+	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
+	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" fleet $(ARGS)
+
 bench-refusals: setup ## Check that refused writes do not get slower (ARGS="--count 100000")
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
 	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" refusals $(ARGS)
+
+.PHONY: bench-scale
+bench-scale: setup ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
+	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
+	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" scale $(ARGS)
+
+.PHONY: bench-uploads
+bench-uploads: setup ## Measure the bytes that a node writes for each uploaded byte (ARGS="--mib 1024")
+	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
+	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" uploads $(ARGS)
+
+.PHONY: bench-figures
+bench-figures: setup ## Measure the figures of a process: their page, and their cost for a write (ARGS="--runs 100000 --rounds 7")
+	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
+	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" figures $(ARGS)
 
 bench-pages: setup ## Measure how fast the pages open with many open runs (ARGS="--open 100000")
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
@@ -100,11 +123,18 @@ sim: setup ## Simulate clusters under faults, one seed after another (LIMIT_S=60
 sim-long: setup ## Simulate 5,000 seeds, and fail if a fault, command, code or action was never reached (SEEDS=)
 	@LIMIT_S=14400 SEEDS=$(or $(SEEDS),5000) simtests/run --coverage $(ARGS)
 
+sim-large: setup ## Simulate 50 nodes with 100 shards, and count the messages for a write and when idle (at most an hour)
+	@LIMIT_S=3600 simtests/run --large $(ARGS)
+
 sim-proof: setup ## Check that the simulation finds the bugs in simtests/bugs (ARGS=stale-read)
 	@simtests/proof $(ARGS)
 
 backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
 	@scripts/backup-proof
+
+azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, and restore from it
+	@. scripts/env && cargo test --workspace --locked --test cluster --no-run && \
+	  scripts/azurite/run cargo test --workspace --locked --test cluster -- backup::
 
 agentd: setup ## Install agentd 1.21.1 into the cache for tests, and print its path
 	@scripts/agentd
@@ -128,14 +158,24 @@ worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart,
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
 	@scripts/worker-proof bench
 
+.PHONY: egress-proof
+egress-proof: setup ## Send all outgoing calls through a real forward proxy, tinyproxy, with a private CA (BINARY=)
+	@BINARY="$(BINARY)" scripts/egress-proof
+
 mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
 	@scripts/mail-proof
 
 pages-proof: setup ## Use the pages with a real browser, as three people do (SCREENSHOTS=folder)
 	@. scripts/env && cargo build --locked --bin quorate && clients/pages/run $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
 
+repair-proof: setup ## Reassign the work of an approver who has left, with a real browser (SCREENSHOTS=folder)
+	@. scripts/env && cargo build --locked --bin quorate && clients/pages/repair $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
+
 sign-in-proof: setup ## Check access tokens and sign-in with a real OpenID provider, oidc-provider
 	@. scripts/env && cargo build --locked --bin quorate && clients/sign_in/run
+
+proxy-proof: setup ## Use the pages, a worker and an OAuth client through real nginx with TLS and a path prefix
+	@. scripts/env && cargo build --locked --bin quorate && clients/proxy/test $(ARGS)
 
 fuzz: setup ## Fuzz the parsers and the API (LIMIT_S=60; needs a nightly compiler and cargo-fuzz)
 	@. scripts/env && scripts/fuzz $(LIMIT_S)

@@ -47,7 +47,7 @@ def check():
     message = email.message_from_bytes(MESSAGE.read_bytes(), policy=email.policy.default)
     assert message["To"] == "fin@example.com" and message["Message-ID"] == "<0.1.2@q.example.com>", message.items()
     assert message["List-Unsubscribe"] == "<https://q.example.com/me>" and message["Date"], message.items()
-    assert "Pay the supplier" in message["Subject"], message["Subject"]
+    assert "Approve: Pay" in message["Subject"], message["Subject"]
     for kind in ["plain", "html"]:
         text = message.get_body([kind]).get_content()
         assert "Ümläut" in text and "https://q.example.com/runs/r_" in text, text

@@ -1,6 +1,6 @@
-"""Completes all ready steps of supplier-onboarding, then exits.
+"""Completes all ready steps of supplier-onboarding, then exits. With --wait, it waits for more.
 
-For your own process, change `do_step` and the name in the call of `get_work`.
+For your own process, change `PROCESS` and `do_step`.
 
     pip install "mcp>=2,<3"
     QUORATE_URL=http://127.0.0.1:8080/mcp QUORATE_TOKEN=... python agent.py
@@ -8,21 +8,25 @@ For your own process, change `do_step` and the name in the call of `get_work`.
 
 import asyncio
 import base64
+import contextlib
 import os
+import sys
 import uuid
 
 import httpx2
 from mcp import Client
 from mcp.client.streamable_http import streamable_http_client
 
+PROCESS = "supplier-onboarding"
 
-async def do_step(claim):
+
+async def do_step(run, claim):
     """Replace this with your agent. Returns the arguments of `submit`."""
     print(claim["step"]["instructions"], claim["data"]["inputs"], claim["handoff"])
     # Long work renews its claim from time to time. The new token replaces the old one.
-    claim |= await write("renew", token=claim["token"], progress="Searched the OFAC list.")
+    claim |= await write(run, "renew", token=claim["token"], progress="Searched the OFAC list.")
     report = base64.b64encode(b"No match on the OFAC and EU lists.").decode()
-    file = await write("upload", fileName="report.txt", contentType="text/plain", contentBase64=report)
+    file = await write(run, "upload", fileName="report.txt", contentType="text/plain", contentBase64=report)
     return {
         "output": {"cleared": True, "summary": "No match on either list."},
         "evidence": [{"kind": "file", "ref": file["id"]}],
@@ -34,11 +38,12 @@ async def do_step(claim):
 
 async def work(item):
     """Claims a step, does it and submits the result. Escalates after three refused results."""
-    claim = await write("claim", **item["claim"]["arguments"])
+    run = item["runId"]
+    claim = await write(run, "claim", **item["claim"]["arguments"])
     for _ in range(3):
-        result = await do_step(claim)
+        result = await do_step(run, claim)
         try:
-            return await write("submit", token=claim["token"], **result)
+            return await write(run, "submit", token=claim["token"], **result)
         except Refused as refused:
             if refused.code != "not_accepted":
                 raise
@@ -46,7 +51,7 @@ async def work(item):
             # The next attempt reads what was wrong.
             claim["handoff"] = {**(claim["handoff"] or {}), "issues": refused.issues}
     issues = "; ".join(claim["handoff"]["issues"])
-    return await write("escalate", token=claim["token"], note=f"My result was refused three times: {issues}")
+    return await write(run, "escalate", token=claim["token"], note=f"My result was refused three times: {issues}")
 
 
 class Refused(Exception):
@@ -57,23 +62,22 @@ class Refused(Exception):
         self.code, self.issues = error["code"], error.get("issues", [])
 
 
-async def write(tool, **arguments):
-    """Calls a tool that changes something. Each new call needs a new request id."""
-    return await call(tool, **{**arguments, "requestId": str(uuid.uuid4())})
+async def write(run, tool, **arguments):
+    """Calls a tool that changes something. Each new call needs a new request id. One that starts with the run's id is fastest."""
+    return await call(tool, **{**arguments, "requestId": f"{run}:{uuid.uuid4()}"})
 
 
 async def call(tool, **arguments):
     """Returns the data of the result. Repeats the same call until its outcome is known."""
-    headers = {"Authorization": f"Bearer {os.environ['QUORATE_TOKEN']}"}
     for pause in 1, 2, 5, 10, 30, None:
+        retry_after = []
         try:
-            async with httpx2.AsyncClient(headers=headers, timeout=60, event_hooks={"response": [check_status]}) as http:
-                transport = streamable_http_client(os.environ["QUORATE_URL"], http_client=http)
-                async with Client(transport, mode="2026-07-28") as client:
-                    result = (await client.call_tool(tool, arguments)).structured_content
+            async with connect(retry_after) as client:
+                result = (await client.call_tool(tool, arguments)).structured_content
         except Exception as error:
             if pause is None:
                 raise
+            pause = max([pause, *retry_after])
             print(f"{tool} failed, trying again in {pause} s: {error!r}")
         else:
             if result["ok"]:
@@ -83,20 +87,58 @@ async def call(tool, **arguments):
         await asyncio.sleep(pause)
 
 
-async def check_status(response):
-    """Without this, the client does not tell that the token is wrong."""
-    response.raise_for_status()
+@contextlib.asynccontextmanager
+async def connect(retry_after):
+    """Adds the seconds that a response with 429 or 503 asks to wait to the list `retry_after`."""
+
+    async def check_status(response):
+        """Without this, the client does not tell that the token is wrong."""
+        if response.headers.get("Retry-After", "").isdigit():
+            retry_after.append(int(response.headers["Retry-After"]))
+        response.raise_for_status()
+
+    headers = {"Authorization": f"Bearer {os.environ['QUORATE_TOKEN']}"}
+    async with httpx2.AsyncClient(headers=headers, timeout=60, event_hooks={"response": [check_status]}) as http:
+        transport = streamable_http_client(os.environ["QUORATE_URL"], http_client=http)
+        async with Client(transport, mode="2026-07-28") as client:
+            yield client
+
+
+async def work_all():
+    """Takes the first item, and then reads the list again: other agents take the other items meanwhile."""
+    while items := (await call("get_work", process=PROCESS, limit=1))["items"]:
+        item = items[0]
+        try:
+            view = await work(item)
+            states = {step["id"]: step["state"] for step in view["steps"]}
+            print(item["runId"], item["stepId"], states[item["stepId"]])
+        except Refused as refused:
+            print(item["runId"], item["stepId"], refused)
+
+
+async def watch(changed):
+    """Sets `changed` whenever there may be new work."""
+    while True:
+        try:
+            async with connect([]) as client, client.listen(resource_subscriptions=[f"work://ready/{PROCESS}"]) as updates:
+                changed.set()
+                async for _ in updates:
+                    changed.set()
+        except Exception as error:
+            print(f"the subscription failed: {error!r}")
+        changed.set()
+        await asyncio.sleep(2)
 
 
 async def main():
-    while items := (await call("get_work", process="supplier-onboarding"))["items"]:
-        for item in items:
-            try:
-                view = await work(item)
-                states = {step["id"]: step["state"] for step in view["steps"]}
-                print(item["runId"], item["stepId"], states[item["stepId"]])
-            except Refused as refused:
-                print(item["runId"], item["stepId"], refused)
+    if "--wait" not in sys.argv:
+        return await work_all()
+    changed = asyncio.Event()
+    watcher = asyncio.create_task(watch(changed))
+    while not watcher.done():
+        await changed.wait()
+        changed.clear()
+        await work_all()
 
 
 if __name__ == "__main__":

@@ -13,13 +13,19 @@ from pydantic_ai import Agent
 from pydantic_ai.mcp import MCPToolset
 
 SKILL = Path(__file__).parents[2] / "skills" / "agentprocess" / "SKILL.md"
+RUN_OF_TOKEN = {}
 
 
 async def add_request_id(context, call_tool, name, arguments):
     """Models repeat the ids that they make up, so the program makes them."""
     if "requestId" in arguments:
-        arguments = {**arguments, "requestId": str(uuid.uuid4())}
-    return await call_tool(name, arguments)
+        # An id that starts with the id of its run is fastest.
+        run = arguments.get("runId") or RUN_OF_TOKEN.get(arguments.get("token"))
+        arguments = {**arguments, "requestId": f"{run}:{uuid.uuid4()}" if run else str(uuid.uuid4())}
+    result = await call_tool(name, arguments)
+    if name in ("claim", "renew") and result["ok"]:
+        RUN_OF_TOKEN[result["data"]["token"]] = arguments.get("runId") or RUN_OF_TOKEN.get(arguments["token"])
+    return result
 
 
 def create_agent(model):

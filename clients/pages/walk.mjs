@@ -8,6 +8,8 @@ import { chromium } from "playwright-core";
 import { accessibilityIssues, firstVisit, fitsPhone } from "./checks.mjs";
 import { signInAtProvider } from "./provider_sign_in.mjs";
 import { keyboard, mouse } from "./devices.mjs";
+import { writeProcess } from "./rehearse.mjs";
+import { forms } from "./forms.test.mjs";
 import { Server } from "./server.mjs";
 
 const [executablePath, siteFile, supplierFile, screenshots] = process.argv.slice(2);
@@ -32,6 +34,30 @@ steps:
 ---
 # Open an office
 `;
+const CLAIM = `---
+name: travel-claim
+description: Pay back the costs of a trip.
+inputs: { purpose: string, amount: { type: number, description: In EUR } }
+steps:
+  - { id: audit, agent: Compare each receipt with the limits., output: { receipts: { type: list, items: object } } }
+  - id: lead_ok
+    person: lead
+    approve: |
+      Approve inputs.purpose if **both** are true:
+
+      1. You agreed to the trip.
+      2. inputs.amount EUR fits the limits below.
+    due: 2d
+  - { id: budget_ok, person: lead, approve: Is there money for it this quarter?, due: 3d }
+  - { id: paid, finish: paid }
+---
+# Travel claim
+
+| Kind | Limit |
+|---|---|
+| Taxi | 60 EUR a day |
+| Stand at a fair | 15 000 EUR |
+`;
 const problems = [];
 
 const say = text => console.log(`ok: ${text}`);
@@ -52,7 +78,7 @@ async function signIn(name, options = {}) {
   return page;
 }
 
-const open = (page, path) => page.goto(new URL(path, page.url()).href);
+const open = (page, path) => page.goto(server.pages.find(url => page.url().startsWith(`${url}/`)) + path);
 const runOf = page => page.url().match(/\/runs\/(r_[a-z0-9]+)/)[1];
 const stateOf = async run => (await server.call("agent-1", "get_run", { runId: run })).run;
 
@@ -198,6 +224,64 @@ async function twoPeople() {
   return run;
 }
 
+/** Two approvals of a claim, by people whose ids say nothing. Takes the pictures of the guide. */
+async function whatPeopleSee() {
+  const [ops, mira, fin] = [await signIn(OPS), await signIn(MIRA), await signIn(FIN)];
+  const check = async (page, picture, texts) => {
+    const shown = await page.locator("main").innerText();
+    for (const text of texts) assert(shown.includes(text), `${page.url()} lacks ${text}:\n${shown}`);
+    assert.doesNotMatch(shown, /[0-9a-f]{8}-[0-9a-f]{4}-|\*\*/, `${page.url()} shows an id or Markdown`);
+    if (picture) await page.screenshot({ path: `${screenshots}/people-${picture}.png`, fullPage: true });
+    problems.push(...(await accessibilityIssues(page)).map(issue => `${page.url()}: ${issue}`));
+    problems.push(...(await fitsPhone(page)).map(tag => `${page.url()} is wider than 320 pixels: ${tag}`));
+  };
+  const claim = async purpose => {
+    await open(mira, "/processes/travel-claim/start");
+    await mira.getByLabel("Purpose").fill(purpose);
+    await mira.getByLabel("Amount").fill("12595");
+    await mira.getByRole("button", { name: "Start the run" }).click();
+    await mira.waitForURL(/\/runs\/r_/);
+    await server.call("agent-1", "submit", {
+      token: await server.claim(runOf(mira), "audit"),
+      output: { receipts: [{ kind: "Stand at a fair", amount: 12500, withinLimit: true }, { kind: "Taxi", amount: 95, withinLimit: false }] },
+      summary: `**1 of 2 receipts** is above its limit:\n\n- The taxi for ${purpose} cost 35 EUR too much.`,
+    });
+    return runOf(mira);
+  };
+  const [requester, approver] = [`Mira Lee (${MIRA})`, `Fin Berg (${FIN})`];
+  await importAndPublish(mouse, ops, CLAIM, "travel-claim");
+  const run = await claim("Trade fair in Zürich");
+  await open(fin, "/?q=zurich");
+  await check(fin, "inbox", ["Trade fair in Zürich", `From ${requester}`]);
+  await openItem(mouse, fin, "Trade fair in Zürich");
+  await fin.getByRole("radio", { name: /^Approve/ }).click();
+  await fin.getByLabel(/^Note/).fill("Only 60 EUR for the taxi.");
+  await check(fin, "decision", [requester, "60 EUR a day", "12\u202f500"]);
+  await fin.getByRole("button", { name: /^Approve/ }).click();
+  await fin.getByText(/^You approved/).first().waitFor();
+  await openItem(mouse, fin, "Trade fair in Zürich");
+  await check(fin, "second-approval", ["You approved Lead ok earlier.", "Only 60 EUR for the taxi.", approver]);
+  await open(mira, `/runs/${run}`);
+  await check(mira, "run", [requester, approver]);
+  await mira.emulateMedia({ media: "print" });
+  assert.match(await mira.locator("main").innerText(), /Started \d+ \w+ \d{4}, \d\d:\d\d UTC\+[12] by Mira Lee/);
+  await mira.screenshot({ path: `${screenshots}/people-record.png`, fullPage: true });
+  await mira.emulateMedia({ media: null });
+  await open(ops, "/audit?q=berg");
+  await check(ops, null, [approver]);
+
+  const url = `https://intranet.example.com/${"fairs2027".repeat(20)}`;
+  const long = await claim(url);
+  await openItem(mouse, fin, "fairs2027");
+  await check(fin, null, [url]);
+  for (const path of ["/", "/runs", `/runs/${long}`]) {
+    await open(fin, path);
+    await check(fin, null, ["fairs2027"]);
+  }
+  say("people are shown by name, texts are formatted, and a long URL wraps on a phone");
+  for (const page of [ops, mira, fin]) await page.context().close();
+}
+
 async function allPages(run) {
   const item = (await server.call(FIN, "get_work", {})).items.find(({ runId }) => runId === run).workItem.id;
   const pages = {
@@ -233,8 +317,23 @@ try {
     await escalation(device);
   }
   await shortcuts();
+  if (!server.issuer) {
+    const [ops, fin] = [await signIn(OPS), await signIn(FIN)];
+    const before = problems.length;
+    await forms({ server, ops, fin, importAndPublish });
+    // A form that asks what was meant has this status.
+    problems.push(...problems.splice(before).filter(problem => !problem.includes("status of 422")));
+    say("forms keep answers and files, ask what was meant, and take a slow double click once");
+    for (const page of [ops, fin]) await page.context().close();
+  }
   const run = await twoPeople();
-  if (!server.issuer) await allPages(run);
+  if (server.issuer) {
+    await whatPeopleSee();
+  } else {
+    await allPages(run);
+    await writeProcess(await signIn(MIRA), await signIn(OPS), server, screenshots);
+    say("from an example to a changed, rehearsed and published process");
+  }
   // The page that does not exist is an error on purpose.
   const found = [...new Set(problems)].filter(problem => !problem.includes("/nothing: Failed to load resource"));
   assert.deepEqual(found, []);

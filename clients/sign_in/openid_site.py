@@ -77,7 +77,7 @@ def settings(data, listen, admin, signed, opaque):
               "when": [{"pointer": "/scope", "contains": "processes"}, {"pointer": "/groups", "absent": True}]}
     people = {"name": "people", "kind": "human", "clients": {"pointer": "/client_id", "one_of": ["pages"]},
               "organization": {"value": "acme"}, "id": {"pointer": "/sub"}, "groups": {"pointer": "/groups"},
-              "operator_group": "g_ops"}
+              "email": {"pointer": "/email"}, "operator_group": "g_ops"}
     introspection = {"url": f"{opaque}/token/introspection", "client_id": "quorate", "client_secret_env": "SIGN_IN_API_SECRET"}
 
     def issuer(url, name, **verification):
@@ -96,18 +96,21 @@ def settings(data, listen, admin, signed, opaque):
 class Site:
     """Runs `quorate serve` and three issuers, until `stack` is closed. The server trusts `signed` and `opaque`."""
 
-    def __init__(self, stack, binary):
+    def __init__(self, stack, binary, public_url=None, more_groups=0, adjust=lambda settings: None):
         self.binary, self.stack = binary, stack
         scratch = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="quorate-sign-in-")))
         self.log = stack.enter_context(open(scratch / "log", "w"))
         listen, admin, *ports = free_ports(5)
-        self.url = f"http://127.0.0.1:{listen}"
+        self.listen = f"127.0.0.1:{listen}"
+        self.url = public_url or f"http://{self.listen}"
         self.signed, self.opaque, self.unknown = (f"http://127.0.0.1:{port}" for port in ports)
         folder = install_node(HERE, "provider.mjs")
-        self.provider = self.start(find_node(folder), folder / "provider.mjs", self.url, *map(str, ports))
+        self.provider = self.start(find_node(folder), folder / "provider.mjs", self.url, str(more_groups), *map(str, ports))
         self.file = scratch / "quorate.yaml"
         addresses = f"127.0.0.1:{listen}", f"127.0.0.1:{admin}"
-        self.file.write_text(json.dumps(settings(str(scratch / "data"), *addresses, self.signed, self.opaque)))
+        chosen = {**settings(str(scratch / "data"), *addresses, self.signed, self.opaque), "public_url": self.url}
+        adjust(chosen)
+        self.file.write_text(json.dumps(chosen))
         self.start(binary, "serve", "--config", self.file)
         for url in [f"{self.signed}/jwks", f"{self.opaque}/jwks", f"{self.unknown}/jwks", f"http://127.0.0.1:{admin}/readyz"]:
             wait_for(url, lambda url=url: is_up(url), START_LIMIT_S)

@@ -126,6 +126,37 @@ def mail_server_never_answers(experiment: Experiment) -> None:
     check_stuck_message(experiment, cluster, "cannot send a notice")
 
 
+def check_unclaimed_step(experiment: Experiment, cluster: Cluster) -> None:
+    cluster.nodes[0].set_faults(Faults(skipped_s=2 * HOUR_S))
+    experiment.wait_for_alerts(process="p")
+    experiment.wait_for_series('quorate_ready_steps{process="p"} == 1')
+    status, stuck = request(cluster.nodes[0].admin_port, "/admin/v1/runs/stuck", token=cluster.operator)
+    assert status == 200 and '"unclaimed"' in stuck, stuck
+
+
+@cases.add(Onset.LATER, "QuorateWorkUnclaimed")
+def no_agent_takes_a_new_step(experiment: Experiment) -> None:
+    cluster, _ = single_node(experiment)
+    experiment.start_healthy()
+    cluster.publish("agent: do it, due: 90m")
+    cluster.start_run()
+    check_unclaimed_step(experiment, cluster)
+    experiment.wait_for_series('quorate_stuck_steps{process="p", cause="overdue"} == 1')
+
+
+@cases.add(Onset.AT_START, "QuorateWorkUnclaimed")
+def node_starts_with_an_unclaimed_step(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    node.start()
+    node.wait_until_ready()
+    cluster.publish()
+    cluster.start_run()
+    node.kill()
+    node.set_faults(Faults(skipped_s=2 * HOUR_S))
+    experiment.start()
+    check_unclaimed_step(experiment, cluster)
+
+
 def check_old_backup(experiment: Experiment, node: Node) -> None:
     experiment.wait_for_series("count(quorate_backup_age_seconds) == 2")
     node.set_faults(Faults(skipped_s=2 * HOUR_S))

@@ -109,6 +109,7 @@ class Node:
         self.process: subprocess.Popen[bytes] | None = None
         self.environment: dict[str, str] = {}
         self.settings: dict[str, Any] = {
+            "shards": 1,
             "data_dir": str(self.data),
             "listen": f"127.0.0.1:{self.port}",
             "admin_listen": self.instance,

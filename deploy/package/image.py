@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Writes a folder as a container image: an OCI archive, without a container engine.
 
-Everything belongs to root, except the data folder. The same folder always gives the same bytes.
+Everything belongs to root, except the data folder. Its group is 0, which a container with any other user id has.
+The same folder always gives the same bytes.
 """
 import argparse
 import gzip
@@ -21,7 +22,7 @@ MEDIA_TYPE = "application/vnd.oci.image."
 def add(archive, name, data=None, mode=0o644, owner=0):
     """Adds a file, or a folder if there are no data."""
     member = tarfile.TarInfo(name)
-    member.mode, member.uid, member.gid = mode, owner, owner
+    member.mode, member.uid, member.gid = mode, owner, 0
     member.mtime = int(os.environ["SOURCE_DATE_EPOCH"])
     if data is None:
         member.type = tarfile.DIRTYPE
@@ -38,7 +39,7 @@ def layer(folder):
             if path.is_file():
                 add(archive, name, path.read_bytes(), path.stat().st_mode & 0o755)
             elif name == DATA:
-                add(archive, name, mode=0o700, owner=USER)
+                add(archive, name, mode=0o770, owner=USER)
             else:
                 add(archive, name, mode=0o755)
     return packed.getvalue()

@@ -4,7 +4,6 @@ container image adds."""
 import argparse
 import json
 import os
-import re
 import subprocess
 import time
 import tomllib
@@ -17,9 +16,8 @@ def output(*command):
     return subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout
 
 
-def crates():
+def crates(target):
     """All crates that the binary contains, and what each depends on."""
-    target = re.search(r"host: (.*)", output("rustc", "-vV")).group(1)
     metadata = json.loads(output("cargo", "metadata", "--locked", "--format-version", "1", "--filter-platform", target))
     packages = {package["id"]: package for package in metadata["packages"]}
     nodes = {node["id"]: node for node in metadata["resolve"]["nodes"]}
@@ -58,9 +56,10 @@ def system_libraries(names):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--version", required=True)
+    parser.add_argument("--target", required=True, help="Rust's name of the platform")
     parser.add_argument("system_packages", nargs="*", help="Debian packages of the system libraries")
     options = parser.parse_args()
-    packages, found = crates()
+    packages, found = crates(options.target)
     lock = tomllib.loads((ROOT / "Cargo.lock").read_text())["package"]
     checksums = {(crate["name"], crate["version"]): crate["checksum"] for crate in lock if "checksum" in crate}
     quorate, *others = sorted(found, key=lambda id: (packages[id]["name"] != "quorate", reference(packages[id])))

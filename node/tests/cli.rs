@@ -10,6 +10,8 @@ mod auth;
 mod binary;
 #[path = "cli/debug.rs"]
 mod debug;
+#[path = "cli/doctor/mod.rs"]
+mod doctor;
 #[path = "cli/examples.rs"]
 mod examples;
 #[path = "cli/limits.rs"]
@@ -20,12 +22,16 @@ mod login;
 mod pages;
 #[path = "cli/people.rs"]
 mod people;
+#[path = "cli/rehearse.rs"]
+mod rehearse;
 #[path = "cli/released_names.rs"]
 mod released_names;
 #[path = "cli/reload.rs"]
 mod reload;
 #[path = "cli/serve.rs"]
 mod serve;
+#[path = "cli/stores.rs"]
+mod stores;
 #[path = "cli/workflow.rs"]
 mod workflow;
 

@@ -20,6 +20,15 @@ pub(crate) fn most_similar<'a>(name: &str, known: impl IntoIterator<Item = &'a s
     close.min().map(|(_, other)| other)
 }
 
+/// Whether two neighbouring letters have changed places. In a short name, [`most_similar`] counts that as too much.
+pub(crate) fn is_swapped(name: &str, other: &str) -> bool {
+    let same = name.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+    match (&name.as_bytes()[same..], &other.as_bytes()[same..]) {
+        ([first, second, rest @ ..], [one, two, other_rest @ ..]) => (first, second, rest) == (two, one, other_rest),
+        _ => false,
+    }
+}
+
 /// The number of letters to insert, remove or replace (Levenshtein distance).
 fn distance(a: &[char], b: &[char]) -> usize {
     let mut row: Vec<usize> = (0..=b.len()).collect();

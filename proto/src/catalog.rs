@@ -6,7 +6,9 @@ use agentprocess::Process;
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::assignment::{Absence, Assigned};
 use crate::caller::ClientInfo;
+use crate::homes::HomeMove;
 use crate::id::RunId;
 use crate::retention::Rules;
 
@@ -121,6 +123,34 @@ pub enum CatalogCommand {
     },
     /// Sets the catalog's clock back, but not to a time before that of this entry.
     ResetClock { to: Timestamp },
+    /// Stores the name and address by which a person is shown. What is `None` stays as it is.
+    NamePerson {
+        org: String,
+        /// Identity id.
+        id: String,
+        name: Option<String>,
+        address: Option<String>,
+    },
+    /// Records a step of a move of request ids, unless another node was faster. Since feature level 2.
+    MoveHomes { before: HomeMove, after: HomeMove },
+    /// Retires one version of a process, or restores it (VERSIONS).
+    RetireVersion {
+        org: String,
+        process: String,
+        version: u32,
+        /// `false` restores the version.
+        retired: bool,
+        /// Identity id of the operator.
+        by: String,
+    },
+    /// Names the deputy of a person. `None` removes the deputy.
+    SetDeputy {
+        org: String,
+        /// Identity id of an operator, or of the person.
+        by: String,
+        person: Assigned,
+        absence: Option<Absence>,
+    },
 }
 
 /// What a person wants to be told by e-mail.

@@ -19,8 +19,22 @@ impl FeatureLevels {
     pub const SUPPORTED: Self = Self { oldest: 1, newest: 2 };
     /// The first level with the profile `workflow-1`.
     pub const WORKFLOWS: u32 = 2;
+    /// The first level at which shards count runs for the figures of processes.
+    pub const FIGURES: u32 = 2;
     /// The first level at which the catalog has the retention rules and the pause of deletion, and clocks can be reset.
     pub const AGREED_RETENTION: u32 = 2;
+    /// The first level at which the search ignores accents, and finds parts of text without spaces.
+    pub const SEARCH_TERMS: u32 = 2;
+    /// The first level at which the catalog has the names of people, and shards tell who started the runs of an inbox.
+    pub const NAMES: u32 = 2;
+    /// The first level at which leaders offer steps, refuse lost claims without an entry, and act on leases that end again and again.
+    pub const FLEETS: u32 = 2;
+    /// The first level at which the homes of request ids move to added shards, and to the shards of their runs.
+    pub const MOVING_HOMES: u32 = 2;
+    /// The first level with reassignment, deputies, retired versions, requests to stop a run, and notices of its end.
+    pub const REPAIRS: u32 = 2;
+    /// The first level at which group names can have spaces, and sessions can refer to groups in the catalog.
+    pub const DIRECTORY_GROUPS: u32 = 2;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.
     pub fn check(self, level: u32, node: &str) -> Result<(), String> {

@@ -1,11 +1,14 @@
 //! The data types of log entries, replies and messages between nodes, and their encoding.
 
+pub mod assignment;
 pub mod caller;
 pub mod catalog;
 pub mod check;
 pub mod codec;
 pub mod entry;
 pub mod feature_level;
+pub mod figures;
+pub mod homes;
 pub mod id;
 pub mod inbox;
 #[cfg(feature = "peers")]
@@ -19,6 +22,7 @@ pub mod shard;
 pub mod stored_process;
 pub mod usage;
 
+pub use assignment::*;
 pub use caller::*;
 pub use check::*;
 pub use entry::*;

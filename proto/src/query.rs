@@ -4,7 +4,9 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::assignment::WorkFilter;
 use crate::caller::Caller;
+use crate::figures::{Counter, FigureCounts, FigureScope};
 use crate::id::{FileId, RunId, WorkItemId};
 use crate::inbox::{Inbox, InboxQuery};
 use crate::retention::{ExpiredRuns, Rules};
@@ -59,6 +61,17 @@ pub enum Query {
     FileInfo { org: String, files: Vec<FileId> },
     /// Counts the runs that these rules delete at a time. Since feature level 2.
     ExpiredRuns { rules: Rules, at: Timestamp },
+    /// Who started these runs. Since feature level 2.
+    Starters { org: String, runs: Vec<RunId> },
+    /// Like `RequestUsed`, with the same answer, but an id also counts as used if its home is another shard. Since feature level 2.
+    RequestUsedOrMoved { org: String, request: String },
+    /// The counters behind the figures of a process. Since feature level 2.
+    Figures(FigureScope),
+    /// The newest runs after `after` that add to a counter in one of these inclusive ranges. [`QueryAnswer::Runs`] answers it. Since
+    /// feature level 2.
+    FigureRuns { scope: FigureScope, counters: Vec<(Counter, Counter)>, after: Option<RunsKey>, limit: usize },
+    /// [`Query::Search`] for the runs of one version. Since feature level 2.
+    SearchVersion { org: String, search: RunSearch, version: u32, after: Option<RunsKey>, limit: usize },
 }
 
 /// The answer to the [`Query`] variant of the same name. `Search` and `Run` are answered with `Runs`, `Stuck` with `Work`,
@@ -88,6 +101,9 @@ pub enum QueryAnswer {
     FileInfo(Vec<(FileId, FileInfo)>),
     /// Only of processes that have some.
     ExpiredRuns(Vec<ExpiredRuns>),
+    /// Identity ids, only for the runs of this shard.
+    Starters(Vec<(RunId, String)>),
+    Figures(FigureCounts),
 }
 
 /// What people see of a file.
@@ -189,10 +205,12 @@ pub enum StuckCause {
     Escalated = 1,
     /// Leases ended, or submitted work was refused again and again.
     Failing = 2,
+    /// The person who started the run has asked to stop it. Since feature level 2.
+    StopRequested = 3,
 }
 
 impl StuckCause {
-    pub const ALL: [Self; 3] = [Self::Overdue, Self::Escalated, Self::Failing];
+    pub const ALL: [Self; 4] = [Self::Overdue, Self::Escalated, Self::Failing, Self::StopRequested];
 }
 
 /// A list of steps that may be stuck.
@@ -205,6 +223,12 @@ pub enum StuckList {
     },
     /// Open work of a group.
     Group(String),
+    /// Open work of people or groups. Since feature level 2.
+    Assigned(WorkFilter),
+    /// Work items without a due time that have been open since this time or longer. Since feature level 2.
+    Undecided {
+        since: Timestamp,
+    },
 }
 
 /// A row of `list_runs`.

@@ -5,6 +5,7 @@ use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::CatalogReply;
+use crate::homes::LeavingIds;
 use crate::id::{FileId, RunId};
 use crate::request::RequestReply;
 
@@ -34,6 +35,10 @@ pub enum Reply {
     Request(RequestReply),
     /// To an operator who reminds people, for each run.
     Reminded(Vec<RemindedRun>),
+    /// `Claimed` for a step whose lease has ended again and again (LEASE-REPEATED). Since feature level 2.
+    ClaimedAgain { revision: RunRevision, claim: Claim, leases_ended: u32 },
+    /// To the node that moves the homes of request ids. Since feature level 2.
+    Leaving(LeavingIds),
 }
 
 /// What an operator's reminder did about one run.

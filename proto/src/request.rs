@@ -3,6 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::homes::IdHolder;
+
 /// The state of a write's request id when the write is proposed to the shard that executes it (the target shard).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestIdStatus {
@@ -63,4 +65,7 @@ pub enum RequestReply {
     /// To a write: the attempt can no longer take effect, because of a refusal or fence. `last` is the shard's last
     /// attempt number.
     Stale { last: u64 },
+    /// To `Reserve`, `Release` and a write at home: ask the shard `home` instead, after it has received `holder`. Since feature
+    /// level 2.
+    Moved { home: u16, holder: Option<IdHolder> },
 }

@@ -7,8 +7,11 @@ use agentprocess::time::{Span, Timestamp};
 use agentprocess::{EvidenceKind, Process};
 use serde::{Deserialize, Serialize};
 
+use crate::assignment::{Assigned, Reassign};
 use crate::caller::Caller;
 use crate::check::Evaluation;
+use crate::figures::FigureBatch;
+use crate::homes::HomesCommand;
 use crate::id::{FileId, RunId};
 use crate::request::{Attempt, RequestCommand, RequestIdStatus};
 use crate::usage::Capacity;
@@ -61,6 +64,12 @@ pub enum ShardCommand {
     ForgetFiles { files: Vec<FileId>, until: Timestamp },
     /// Sets the shard's clock back, but not to a time before that of this entry. Since feature level 2.
     ResetClock { to: Timestamp },
+    /// Moves the homes of request ids. Since feature level 2.
+    Homes(HomesCommand),
+    /// Adds runs to the figures of their processes. Since feature level 2.
+    CountRuns(Box<FigureBatch>),
+    /// Reassigns a limited number of an absent person's work items to the deputy. Since feature level 2.
+    HandOver { org: String, person: Assigned, deputy: Assigned },
 }
 
 /// A person or a channel that gets messages about work.
@@ -221,6 +230,35 @@ pub enum Action {
         run: RunId,
         reason: String,
     },
+    /// A `Claim` that takes effect only if the step has been ready since a revision of its run. Since feature level 2.
+    ClaimIfReady {
+        run: RunId,
+        step: String,
+        key: u32,
+        /// The revision that the proposer has read.
+        seen: u64,
+        /// The setting `repeated_leases`. The shard keeps it, because timers have no settings.
+        lease_limit: u32,
+    },
+    /// An operator gives an agent step to the escalation group (LEASE-REPEATED). Since feature level 2.
+    EscalateByOperator {
+        run: RunId,
+        /// The step's id as sent.
+        step: String,
+        note: String,
+    },
+    /// Since feature level 2, like the actions below.
+    Reassign(Box<Reassign>),
+    /// The person who started a run asks the operators to cancel it.
+    RequestStop {
+        run: RunId,
+        reason: String,
+    },
+    /// An operator declines that request.
+    DeclineStop {
+        run: RunId,
+        reason: String,
+    },
 }
 
 /// The content of a token whose MAC is valid. The state machine judges whether its claim is current (TOKEN-FORM).
@@ -307,7 +345,8 @@ pub enum FileCheck {
 /// A notification for the webhook, or a notice for people, as a row stores it. Test runs have none (§3.3).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {
-    /// `step_overdue` or `escalation_unattended`. For people: `work_opened`, `work_reminder` or `step_overdue`.
+    /// `step_overdue`, `lease_repeated` or `escalation_unattended`. For people: the first two, `work_opened`, `work_reminder`,
+    /// `work_reassigned`, `run_ended`, `stop_requested` or `stop_declined`.
     pub kind: String,
     pub at: Timestamp,
     pub org: String,

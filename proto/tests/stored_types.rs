@@ -25,8 +25,9 @@ const SOURCES: [&str; 12] = [
     "node/raft/src/raft",
     "node/web/src/sign_in.rs",
 ];
-/// Stored as JSON, with the names of its fields. All releases ignore unknown fields and accept missing optional ones.
-const JSON_TYPE: &str = "GroupProgress(";
+/// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON. The others
+/// are answers of an issuer.
+const JSON_TYPES: [&str; 3] = ["GroupProgress(", "Answer(", "Endpoints("];
 const UNRELEASED: &str = "proto/tests/unreleased_types.txt";
 
 fn in_repository(path: &str) -> PathBuf {
@@ -107,8 +108,9 @@ fn only_in(lines: &BTreeSet<String>, others: &BTreeSet<String>) -> String {
 
 /// Whether `new` is the JSON type `old` with more optional fields at its end.
 fn extends(new: &str, old: &str) -> bool {
+    let [new, old] = [new, old].map(|line| line.trim_end_matches("#[serde(default)]"));
     let added = || new.strip_prefix(old.strip_suffix(')')?)?.strip_prefix(", ")?.strip_suffix(')');
-    old.starts_with(JSON_TYPE)
+    JSON_TYPES.iter().any(|name| old.starts_with(name))
         && added().is_some_and(|added| added.split(", ").all(|field| field.contains(": Option<")))
 }
 

@@ -11,7 +11,7 @@ use crate::options::{Options, USAGE};
 use crate::plan::plan;
 use crate::report::Report;
 use crate::shared::Shared;
-use crate::{coverage, scenario};
+use crate::{coverage, large, scenario};
 
 /// Lines of the timeline that a failure prints.
 const TIMELINE_LINES: usize = 60;
@@ -32,7 +32,7 @@ pub fn main() -> ExitCode {
         if options.is_child {
             scenario::simulate(&options)
         }
-        run(&options)
+        if options.large { Ok(run_large(&options)) } else { run(&options) }
     });
     result.map_or_else(
         |why| {
@@ -41,6 +41,17 @@ pub fn main() -> ExitCode {
         },
         |is_clean| ExitCode::from(u8::from(!is_clean)),
     )
+}
+
+fn run_large(options: &Options) -> bool {
+    let report = simulate(options, options.first, &[]);
+    let lines: Vec<_> = report.timeline.lines().collect();
+    if let Some((invariant, why)) = &report.violation {
+        println!("{}\n{invariant}: {why}", lines[lines.len().saturating_sub(TIMELINE_LINES)..].join("\n"));
+    }
+    let figures = lines.iter().rev().find_map(|line| line.split_once(large::FIGURES));
+    println!("{}", figures.map_or(r#"{"violations":1}"#, |(_, figures)| figures));
+    report.violation.is_none()
 }
 
 fn run(options: &Options) -> Result<bool, String> {
@@ -120,6 +131,8 @@ fn simulate(options: &Options, seed: u64, without: &[u64]) -> Report {
     child
         .env("GLIBC_TUNABLES", GLIBC_TUNABLES)
         .args(["--child", "--first", &seed.to_string(), "--without", &list(without)])
+        .args(options.large.then_some("--large"))
+        .args(["--limit", &options.limit.as_secs().to_string()])
         .args(options.late_flush.then_some("--late-flush"));
     let output = child.output().expect("this program can start itself");
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| {

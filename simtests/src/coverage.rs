@@ -3,6 +3,7 @@
 use std::fmt::{self, Debug, Write};
 
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
+use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Code, Command, Entry, RequestCommand, codec};
 use quorate_service::api::tools;
@@ -12,7 +13,7 @@ use crate::faults::KINDS;
 use crate::report::count;
 
 /// The actions of the control loop, each with a part of its log line.
-const ACTIONS: [(&str, &str); 12] = [
+const ACTIONS: [(&str, &str); 13] = [
     ("OpenShards", "opened the added shards"),
     ("TransferLeader", "transferring leadership"),
     ("AddLearner", "change=AddLearner"),
@@ -24,6 +25,7 @@ const ACTIONS: [(&str, &str); 12] = [
     ("PlanReplicas", "moving a replica"),
     ("RemoveDeadNode", "removing a node that has not answered"),
     ("RaiseFeatureLevel", "uses a new feature level"),
+    ("AddShards", "adding shards"),
     ("Rejoin", "no other node needs its data"),
 ];
 
@@ -42,6 +44,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
         ("shard command", variants::<ShardCommand>()),
         ("write", variants::<Action>()),
         ("request command", variants::<RequestCommand>()),
+        ("homes command", variants::<HomesCommand>()),
         ("catalog command", variants::<CatalogCommand>()),
         ("node command", variants::<NodeCommand>()),
         ("control action", ACTIONS.iter().map(|(action, _)| (*action).to_owned()).collect()),
@@ -82,6 +85,9 @@ pub fn count_log_row(row: &[u8]) {
             count_variant("shard command", &command);
             if let ShardCommand::Write { write, .. } = &command {
                 count_variant("write", &write.action);
+            }
+            if let ShardCommand::Homes(command) = &command {
+                count_variant("homes command", command);
             }
             if let ShardCommand::Request { command, .. } = &command {
                 count_variant("request command", command);

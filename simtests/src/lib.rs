@@ -7,6 +7,7 @@ mod coverage;
 mod dice;
 mod faults;
 mod invariants;
+mod large;
 mod machine;
 mod options;
 mod plan;

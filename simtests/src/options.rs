@@ -13,6 +13,7 @@ pub const USAGE: &str = "simulate [OPTION]…
   --coverage       print what was reached, and fail if anything never was
   --keep-going     list all seeds that fail, without shrinking
   --no-shrink      report the first failure with its whole plan
+  --large          grow one cluster to 50 nodes and 100 shards, and count its messages
   --late-flush     let the disks lie about flushes: the simulation must fail";
 
 #[derive(Default)]
@@ -29,6 +30,7 @@ pub struct Options {
     pub keep_going: bool,
     pub no_shrink: bool,
     pub late_flush: bool,
+    pub large: bool,
     /// This process simulates the first seed, for its parent.
     pub is_child: bool,
 }
@@ -55,6 +57,7 @@ impl Options {
                 "--keep-going" => options.keep_going = true,
                 "--no-shrink" => options.no_shrink = true,
                 "--late-flush" => options.late_flush = true,
+                "--large" => options.large = true,
                 "--child" => options.is_child = true,
                 other => return Err(format!("{other} is no option")),
             }

@@ -12,7 +12,7 @@ use crate::options::Options;
 use crate::plan::plan;
 use crate::ports::disk::Disk;
 use crate::world::{World, sleep_ms, world};
-use crate::{clients, invariants, report};
+use crate::{clients, invariants, large, report};
 
 /// Real time. A seed needs about a second, unless a task never yields or never sleeps.
 const HANG_LIMIT: Duration = Duration::from_mins(2);
@@ -23,14 +23,18 @@ pub fn simulate(options: &Options) -> ! {
     let (seed, (setup, faults)) = (options.first, plan(options.first));
     let faults =
         (1..).zip(faults).filter(|(number, _)| !options.without.contains(number)).map(|(_, fault)| fault).collect();
-    World::create(setup, options.late_flush);
+    let (is_large, limit) = (options.large, if options.large { options.limit } else { HANG_LIMIT });
+    World::create(if is_large { large::setup() } else { setup }, options.late_flush);
     std::panic::set_hook(Box::new(|panic| report::finish(Some(("no_panic", panic.to_string())))));
     tracing::subscriber::set_global_default(report::NodeLog).expect("the only subscriber");
     // madsim can seed hash maps only in a thread that has not used one.
-    let simulation = move || Runtime::with_seed_and_config(seed, madsim::Config::default()).block_on(scenario(faults));
+    let simulation = move || {
+        let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
+        if is_large { runtime.block_on(large::scenario()) } else { runtime.block_on(scenario(faults)) }
+    };
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(simulation).expect("a thread");
-    std::thread::sleep(HANG_LIMIT);
-    report::finish(Some(("no_hang", format!("the seed did not end within {HANG_LIMIT:?} of real time"))))
+    std::thread::sleep(limit);
+    report::finish(Some(("no_hang", format!("the seed did not end within {limit:?} of real time"))))
 }
 
 async fn scenario(faults: Vec<Fault>) {

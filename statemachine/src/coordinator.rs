@@ -4,7 +4,8 @@
 //! A coordinator does no I/O: its caller proposes the commands. If a coordinator is lost, the client repeats the call,
 //! and a new coordinator finds all state in the shards.
 
-use quorate_proto::shard::{ShardCommand, Write};
+use quorate_proto::homes::{HomesCommand, IdHolder, MovedId};
+use quorate_proto::shard::{Action, ShardCommand, Write};
 use quorate_proto::{
     Attempt, Code, Evaluation, Outcome, Refusal, Reply, RequestCommand, RequestIdStatus, RequestReply, Reservation,
     RunRevision,
@@ -21,6 +22,8 @@ pub struct Coordinator {
     write: Write,
     last_attempt: u64,
     rounds: u32,
+    /// What the old home has stored for the id. The new home gets it before the next step.
+    moved: Option<IdHolder>,
     step: Step,
 }
 
@@ -39,7 +42,7 @@ enum Step {
     /// To the home shard: free the id from an attempt that can no longer take effect. Then refuse the call, or start
     /// over.
     Release(Attempt, Option<Refusal>),
-    /// Nothing to propose: an earlier try of this call reserved the id for this shard.
+    /// Nothing to propose: an earlier try of this call reserved the id for this shard, or it is the new home of an upload's id.
     RetryInShard(u16),
     /// Nothing to propose: this is the outcome of the call.
     Done(Outcome),
@@ -59,16 +62,22 @@ pub enum NextAction {
 }
 
 impl Coordinator {
+    /// `home` can be an earlier home of the id, but not a future one.
+    ///
     /// `last_attempt` is the last attempt number of the home shard that this node knows. A number that is too low, such
     /// as 0, only costs one more proposal.
     pub fn new(write: Write, home: u16, target: u16, last_attempt: u64) -> Self {
-        let mut coordinator = Self { home, target, write, last_attempt, rounds: 0, step: Step::Reserve };
+        let mut coordinator = Self { home, target, write, last_attempt, rounds: 0, moved: None, step: Step::Reserve };
         coordinator.step = coordinator.first_step();
         coordinator
     }
 
     /// What to do next. Does not change until [`handle_outcome`](Self::handle_outcome) is called.
     pub fn next_action(&self) -> NextAction {
+        if let Some(holder) = self.moved {
+            let id = MovedId { org: self.write.caller.org.clone(), request: self.write.request.clone(), holder };
+            return NextAction::Propose(self.home, ShardCommand::Homes(HomesCommand::Receive(vec![id])));
+        }
         let (shard, command) = match &self.step {
             Step::Reserve => {
                 let (home, target, fingerprint) = (self.home, self.target, self.write.fingerprint);
@@ -103,6 +112,11 @@ impl Coordinator {
         &self.write
     }
 
+    /// The last known home of the id.
+    pub fn home(&self) -> u16 {
+        self.home
+    }
+
     /// The last known attempt number of the home shard.
     pub fn last_attempt(&self) -> u64 {
         self.last_attempt
@@ -110,13 +124,23 @@ impl Coordinator {
 
     /// Handles the outcome of the current proposal.
     pub fn handle_outcome(&mut self, outcome: Outcome) {
-        use RequestReply::{Fenced, Reserved, ReservedByOther, Stale, Used};
+        use RequestReply::{Fenced, Moved, Reserved, ReservedByOther, Stale, Used};
+        if self.moved.take().is_some() {
+            return;
+        }
         let step = std::mem::replace(&mut self.step, Step::Reserve);
         self.step = match (step, outcome) {
+            (step, Ok(Reply::Request(Moved { home, holder }))) => {
+                (self.home, self.moved, self.last_attempt) = (home, holder, 0);
+                self.rounds += 1;
+                if matches!(step, Step::Release(..)) && self.rounds <= ROUNDS_MAX { step } else { self.first_step() }
+            }
             (Step::Release(_, Some(refusal)), _) => Step::Done(Err(refusal)),
             (Step::Release(_, None), Ok(_)) => self.start_over(),
             (Step::Reserve | Step::Write(_), Ok(Reply::Request(Reserved(reservation)))) => {
-                if reservation.target == self.target {
+                if self.is_upload() {
+                    Step::Fence(reservation)
+                } else if reservation.target == self.target {
                     Step::Write(RequestIdStatus::Reserved(reservation.attempt))
                 } else {
                     Step::RetryInShard(reservation.target)
@@ -124,6 +148,11 @@ impl Coordinator {
             }
             (Step::Reserve | Step::Write(_), Ok(Reply::Request(ReservedByOther(reservation)))) => {
                 Step::Fence(reservation)
+            }
+            // The file is in an earlier home, which has the reply.
+            (Step::Fence(held), Ok(Reply::Request(Used))) if self.is_upload() => {
+                self.target = held.target;
+                Step::Write(RequestIdStatus::Used)
             }
             // Do not refuse the call here: the target shard may have a refusal that comes earlier in ERR-ORDER.
             (Step::Reserve | Step::Fence(_), Ok(Reply::Request(Used))) => Step::Write(RequestIdStatus::Used),
@@ -153,16 +182,26 @@ impl Coordinator {
         }
     }
 
+    /// An upload takes effect only in the home of its id, since the row of a file names no reservation that retention could release.
+    fn is_upload(&self) -> bool {
+        matches!(self.write.action, Action::Upload { .. })
+    }
+
     fn first_step(&self) -> Step {
-        let attempt = Attempt { home: self.home, number: self.last_attempt.saturating_add(1) };
-        if self.home == self.target { Step::Write(RequestIdStatus::AtHome(attempt)) } else { Step::Reserve }
+        if self.rounds > ROUNDS_MAX {
+            Step::Done(Err(busy("other calls use it at the same time")))
+        } else if self.home == self.target {
+            let attempt = Attempt { home: self.home, number: self.last_attempt.saturating_add(1) };
+            Step::Write(RequestIdStatus::AtHome(attempt))
+        } else if self.is_upload() {
+            Step::RetryInShard(self.home)
+        } else {
+            Step::Reserve
+        }
     }
 
     fn start_over(&mut self) -> Step {
         self.rounds += 1;
-        if self.rounds > ROUNDS_MAX {
-            return Step::Done(Err(busy("other calls use it at the same time")));
-        }
         self.first_step()
     }
 

@@ -5,6 +5,7 @@ pub mod catalog;
 pub mod coordinator;
 pub mod digest;
 mod key_bytes;
+pub mod layout;
 pub mod machine;
 pub mod query;
 pub mod shard;

@@ -5,7 +5,7 @@ use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
-use crate::shard::{Definitions, audit, inbox, read, retention, search, stuck, usage};
+use crate::shard::{Definitions, audit, figures, homes, inbox, read, retention, search, stuck, usage};
 use crate::store::{Fatal, Read};
 
 /// How much of a file one answer holds, in bytes; the last chunk may go beyond.
@@ -33,6 +33,9 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         Query::Files { org, files, bytes_max } => QueryAnswer::Files(check_files(state, org, files, *bytes_max)?),
         Query::File { org, file, chunk } => QueryAnswer::File(file_part(state, org, *file, *chunk)?),
         Query::RequestUsed { org, request } => QueryAnswer::RequestUsed(read::request(state, org, request)?.is_some()),
+        Query::RequestUsedOrMoved { org, request } => QueryAnswer::RequestUsed(
+            read::request(state, org, request)?.is_some() || homes::other_home(state, (org, request))?.is_some(),
+        ),
         Query::RoleMap { org, process, version } => {
             QueryAnswer::RoleMap(read::version(state, org, process, *version)?.map(|installed| installed.mapping))
         }
@@ -46,6 +49,10 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         }
         Query::Search { org, search, after, limit } => {
             QueryAnswer::Runs(search::search_page(state, definitions, org, search, (after.as_ref(), *limit), at)?)
+        }
+        Query::SearchVersion { org, search, version, after, limit } => {
+            let (search, page) = ((search, Some(*version)), (after.as_ref(), *limit));
+            QueryAnswer::Runs(search::version_page(state, definitions, org, search, page, at)?)
         }
         Query::Run { org, run } => QueryAnswer::Runs(search::run(state, definitions, org, *run, at)?),
         Query::Stuck { org, list, after, limit } => {
@@ -63,6 +70,11 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         Query::ClosedItem { org, item } => QueryAnswer::ClosedItem(read::closed_item(state, definitions, org, *item)?),
         Query::FileInfo { org, files } => QueryAnswer::FileInfo(file_infos(state, org, files)?),
         Query::ExpiredRuns { rules, at } => QueryAnswer::ExpiredRuns(retention::expired_runs(state, rules, *at)?),
+        Query::Starters { org, runs } => QueryAnswer::Starters(read::starters(state, org, runs)?),
+        Query::Figures(scope) => QueryAnswer::Figures(figures::query::counts(state, definitions, scope)?),
+        Query::FigureRuns { scope, counters, after, limit } => {
+            QueryAnswer::Runs(figures::query::runs_page(state, definitions, (scope, counters), (*after, *limit), at)?)
+        }
     })
 }
 

@@ -99,6 +99,7 @@ impl Secret {
             Self::Fixed(text) => Ok(text.trim().to_owned()),
             Self::File(file) => {
                 let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+                let text = text.trim_start_matches('\u{feff}');
                 ensure!(text.trim().lines().count() == 1, "{} must contain exactly one line", file.display());
                 Ok(text.trim().to_owned())
             }

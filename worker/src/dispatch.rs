@@ -20,7 +20,9 @@ use crate::step::{self, Report};
 use crate::task::ReadyStep;
 use crate::worker::Worker;
 
-/// The worker chooses at random among this many of the oldest steps, so that workers rarely claim the same one.
+const WORK: &str = "work://ready";
+/// The worker starts with the first step of a list, which the server offers to one agent at a time. For its other slots, it chooses at
+/// random among this many of the oldest steps, so that workers rarely claim the same one.
 const CANDIDATES: usize = 32;
 const CANDIDATES_MAX_AGE: Duration = Duration::from_secs(2);
 const LARGEST_PAGE: usize = 100;
@@ -45,7 +47,7 @@ impl StopSignals {
 
 pub async fn run(worker: Arc<Worker>, mut signals: StopSignals) -> anyhow::Result<()> {
     log!("looking for work at {}", worker.server.urls.join(", "));
-    let changed = Notify::new();
+    let (changed, lists) = (Notify::new(), work_lists(&worker.args.process));
     let mut dispatcher = Dispatcher {
         worker: worker.clone(),
         tasks: JoinSet::new(),
@@ -59,10 +61,16 @@ pub async fn run(worker: Arc<Worker>, mut signals: StopSignals) -> anyhow::Resul
         biased;
         () = signals.next() => Ok(()),
         result = dispatcher.dispatch(&changed) => result,
-        never = worker.server.watch("work://ready", &changed) => match never {},
+        never = worker.server.watch(&lists, &changed) => match never {},
     };
     dispatcher.drain(&mut signals).await;
     result
+}
+
+/// The resources to wait for: the work of the given processes, or all work if there are none or the server has no such resources.
+fn work_lists(processes: &[String]) -> Vec<Vec<String>> {
+    let own: Vec<_> = processes.iter().map(|process| format!("{WORK}/{process}")).collect();
+    [own, vec![WORK.to_owned()]].into_iter().filter(|uris| !uris.is_empty()).collect()
 }
 
 struct Dispatcher {
@@ -132,15 +140,17 @@ impl Dispatcher {
     }
 
     async fn list(&self) -> anyhow::Result<Vec<ReadyStep>> {
-        let mut found = Vec::new();
+        let mut pages = Vec::new();
         if self.worker.args.process.is_empty() {
-            found = self.list_pages(json!({})).await?;
+            pages.push(self.list_pages(json!({})).await?);
         }
         for process in &self.worker.args.process {
-            found.extend(self.list_pages(json!({ "process": process })).await?);
+            pages.push(self.list_pages(json!({ "process": process })).await?);
         }
-        found.sort_by_cached_key(|_| Uuid::new_v4());
-        Ok(found)
+        let mut found: Vec<_> = pages.into_iter().flat_map(|page| page.into_iter().enumerate()).collect();
+        // Candidates are taken from the end.
+        found.sort_by_cached_key(|(position, _)| (*position == 0, Uuid::new_v4()));
+        Ok(found.into_iter().map(|(_, ready)| ready).collect())
     }
 
     /// Reads pages until one has a step for this worker.

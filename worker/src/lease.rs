@@ -20,6 +20,7 @@ pub const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
 
 pub struct Lease<'a> {
     worker: &'a Worker,
+    run_id: String,
     /// Locked during each call that uses the token, since a renewal invalidates it.
     current: Mutex<Grant>,
     /// The start of each progress note.
@@ -62,6 +63,7 @@ impl<'a> Lease<'a> {
         };
         Self {
             worker,
+            run_id: task.ready.run_id.clone(),
             current: Mutex::new(Grant { token: std::mem::take(&mut task.claim.token), requested_at }),
             marker: format!("[claim {}{since}]", u64::from(expiries) + 1),
             expiries,
@@ -73,7 +75,7 @@ impl<'a> Lease<'a> {
     pub async fn write(&self, tool: &str, mut arguments: Value) -> Result<RunView, CallError> {
         let current = self.current.lock().await;
         arguments["token"] = current.token.as_str().into();
-        self.worker.server.write(tool, arguments, SLOW_CALL_TIMEOUT).await
+        self.worker.server.write(&self.run_id, tool, arguments, SLOW_CALL_TIMEOUT).await
     }
 
     /// Records this claim before the work starts, so that work that kills its worker at once is counted too.
@@ -114,7 +116,7 @@ impl<'a> Lease<'a> {
         let requested_at = Instant::now();
         let progress = format!("{} {}", self.marker, self.progress.latest());
         let arguments = json!({ "token": current.token, "progress": progress.trim_end() });
-        let Renewal { token } = self.worker.server.write("renew", arguments, limit).await?;
+        let Renewal { token } = self.worker.server.write(&self.run_id, "renew", arguments, limit).await?;
         *current = Grant { token, requested_at };
         Ok(())
     }
@@ -123,7 +125,7 @@ impl<'a> Lease<'a> {
     async fn watch_run(&self, ready: &ReadyStep) -> String {
         sleep(WATCH_DELAY).await;
         let (server, changed) = (&self.worker.server, Notify::new());
-        let (uri, arguments) = (format!("run://{}", ready.run_id), json!({ "runId": ready.run_id }));
+        let (uris, arguments) = ([vec![format!("run://{}", ready.run_id)]], json!({ "runId": ready.run_id }));
         let lost = async {
             loop {
                 changed.notified().await;
@@ -139,7 +141,7 @@ impl<'a> Lease<'a> {
         };
         tokio::select! {
             reason = lost => reason,
-            never = server.watch(&uri, &changed) => match never {},
+            never = server.watch(&uris, &changed) => match never {},
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Prometheus metrics.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -62,7 +62,10 @@ impl Metrics {
             Ok::<_, StatusCode>(([(header::CONTENT_TYPE, CONTENT_TYPE)], text))
         };
         let routes = axum::Router::new().route("/metrics", get(metrics)).route("/livez", get(async || "ok\n"));
-        let listener = tokio::net::TcpListener::bind(address).await;
+        // A kernel without IPv6 refuses `[::]`.
+        let ipv4 = SocketAddr::from((Ipv4Addr::UNSPECIFIED, address.port()));
+        let addresses = if address.ip().is_unspecified() { vec![address, ipv4] } else { vec![address] };
+        let listener = tokio::net::TcpListener::bind(addresses.as_slice()).await;
         let listener = listener.with_context(|| format!("cannot listen at --metrics-listen {address}"))?;
         log!("metrics are at http://{}/metrics", listener.local_addr()?);
         tokio::spawn(axum::serve(listener, routes).into_future());

@@ -30,6 +30,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// A subscription at a node that has vanished can stay silent, so silence also counts as an update.
 const SILENCE: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES: usize = 256 << 20;
+const REQUEST_ID_MAX: usize = 128;
 
 #[derive(Debug)]
 pub enum CallError {
@@ -88,11 +89,12 @@ impl Server {
     /// All repetitions carry the same request id, so the write takes effect at most once.
     pub async fn write<T: DeserializeOwned>(
         &self,
+        run: &str,
         tool: &str,
         mut arguments: Value,
         limit: Duration,
     ) -> Result<T, CallError> {
-        arguments["requestId"] = Uuid::new_v4().to_string().into();
+        arguments["requestId"] = request_id(run).into();
         self.call(tool, &arguments, limit).await
     }
 
@@ -183,25 +185,32 @@ impl Server {
         &self.urls[node % self.urls.len()]
     }
 
-    /// Notifies whenever the resource may have changed: by subscription, or else at each polling interval.
-    pub async fn watch(&self, uri: &str, changed: &Notify) -> Infallible {
+    /// Notifies whenever a resource may have changed: by subscription, or else at each polling interval. Subscribes to the first list
+    /// of resources that the server accepts completely.
+    pub async fn watch(&self, choices: &[Vec<String>], changed: &Notify) -> Infallible {
         loop {
             let next_poll = sleep(self.poll);
-            // The read that follows the notification reports errors, and moves on to another node.
-            drop(Box::pin(self.subscribe(uri, changed)).await);
+            for uris in choices {
+                // The read that follows the notification reports errors, and moves on to another node.
+                if !matches!(Box::pin(self.subscribe(uris, changed)).await, Ok(false)) {
+                    break;
+                }
+            }
             changed.notify_one();
             next_poll.await;
         }
     }
 
-    async fn subscribe(&self, uri: &str, changed: &Notify) -> anyhow::Result<()> {
+    /// Returns whether the server has accepted the resources.
+    async fn subscribe(&self, uris: &[String], changed: &Notify) -> anyhow::Result<bool> {
         let (node, token) = (self.node.load(Ordering::Relaxed), self.credentials.token().await?);
         let session = timeout(CALL_TIMEOUT, self.session(node, &token)).await??;
         let mut filter = SubscriptionFilter::new();
-        filter.resource_subscriptions = Some(vec![uri.to_owned()]);
+        filter.resource_subscriptions = Some(uris.to_vec());
         let mut subscription = timeout(CALL_TIMEOUT, session.mcp.listen(filter)).await??;
-        if subscription.acknowledged().resource_subscriptions.as_ref().is_none_or(Vec::is_empty) {
-            return Ok(());
+        let accepted = subscription.acknowledged().resource_subscriptions.clone().unwrap_or_default();
+        if !uris.iter().all(|uri| accepted.contains(uri)) {
+            return Ok(false);
         }
         while self.node.load(Ordering::Relaxed) == node {
             changed.notify_one();
@@ -209,8 +218,14 @@ impl Server {
                 break;
             }
         }
-        Ok(())
+        Ok(true)
     }
+}
+
+/// An id that starts with that of its run needs only the run's shard. Run ids of other servers may be too long for that.
+fn request_id(run: &str) -> String {
+    let unique = Uuid::new_v4().to_string();
+    if run.len() + unique.len() < REQUEST_ID_MAX { format!("{run}:{unique}") } else { unique }
 }
 
 /// Prefers the text, since rmcp rounds long numbers in the structured content.

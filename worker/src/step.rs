@@ -71,7 +71,8 @@ impl<'a> Executor<'a> {
 /// Returns only when all processes of the step have ended.
 pub async fn run(worker: Arc<Worker>, ready: ReadyStep, shutdown: CancellationToken) -> Result<Report, CallError> {
     let start = Instant::now();
-    let claim = worker.server.write("claim", json!({ "runId": ready.run_id, "stepId": ready.step_id }), CALL_TIMEOUT);
+    let arguments = json!({ "runId": ready.run_id, "stepId": ready.step_id });
+    let claim = worker.server.write(&ready.run_id, "claim", arguments, CALL_TIMEOUT);
     let mut task = match shutdown.run_until_cancelled(claim).await {
         None => return Ok(Report::Ended),
         Some(Err(CallError::Refused(refusal))) if refusal.code == "conflict" => return Ok(Report::Taken),
@@ -186,7 +187,8 @@ impl Step<'_> {
             let bytes = file.read(&task.folder, self.worker.description.max_upload_bytes()).await?;
             let upload = json!({ "fileName": file.name(), "contentType": file.content_type(), "contentBase64": STANDARD.encode(bytes) });
             // A failed upload leaves the claim intact.
-            let stored = self.worker.server.write::<Value>("upload", upload, SLOW_CALL_TIMEOUT).await;
+            let stored =
+                self.worker.server.write::<Value>(&task.ready.run_id, "upload", upload, SLOW_CALL_TIMEOUT).await;
             let stored =
                 stored.map_err(|error| Failure::retry(format!("files: cannot upload {}: {error}", file.name())))?;
             evidence.push(json!({ "kind": "file", "ref": stored["id"] }));

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use reqwest::{Certificate, Client};
+use reqwest::{Certificate, Client, NoProxy, Proxy};
 use rmcp::RoleClient;
 use rmcp::model::{CallToolRequestParams, CallToolResult, ProtocolVersion};
 use rmcp::service::{ClientInitializeError, ClientLifecycleMode, ClientServiceExt, RunningService};
@@ -23,14 +23,31 @@ pub fn http(ca_file: Option<&Path>) -> anyhow::Result<Client> {
     drop(rustls::crypto::ring::default_provider().install_default());
     let read = |file: &Path| certificates(file).with_context(|| format!("cannot use --ca-file {}", file.display()));
     let trusted = ca_file.map(read).transpose()?.unwrap_or_default();
+    let proxies = proxies()?;
     let builder = || {
-        Client::builder()
+        proxies
+            .iter()
+            .cloned()
+            .fold(Client::builder().no_proxy(), reqwest::ClientBuilder::proxy)
             .user_agent(concat!("quorate-worker/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)
             .redirect(reqwest::redirect::Policy::none())
     };
     // A small container has no CAs of its own.
     Ok(builder().tls_certs_merge(trusted.clone()).build().or_else(|_| builder().tls_certs_only(trusted).build())?)
+}
+
+/// The proxies of the environment. They never get requests for this machine, which they would take for their own.
+fn proxies() -> anyhow::Result<Vec<Proxy>> {
+    let get = |name: &str| {
+        [std::env::var(name), std::env::var(name.to_lowercase())].into_iter().flatten().find(|value| !value.is_empty())
+    };
+    let url = |name: &str| get(name).or_else(|| get("ALL_PROXY"));
+    let exceptions = format!("localhost,127.0.0.0/8,::1,{}", get("NO_PROXY").unwrap_or_default());
+    let proxies = [url("HTTP_PROXY").map(Proxy::http), url("HTTPS_PROXY").map(Proxy::https)].into_iter().flatten();
+    // Without the cause, which can show the password.
+    let invalid = "HTTPS_PROXY, HTTP_PROXY and ALL_PROXY must be URLs such as http://proxy.example.com:3128";
+    proxies.map(|proxy| Ok(proxy.ok().context(invalid)?.no_proxy(NoProxy::from_string(&exceptions)))).collect()
 }
 
 fn certificates(file: &Path) -> anyhow::Result<Vec<Certificate>> {

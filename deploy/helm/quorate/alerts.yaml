@@ -67,6 +67,14 @@ groups:
           summary: Notifications of shard {{ $labels.group }} have waited for {{ $value | humanizeDuration }}
           runbook_url: docs/operators/runbooks.md#notifications-are-not-sent
 
+      - alert: QuorateWorkUnclaimed
+        expr: max by (namespace, job, organization, process) (quorate_ready_steps_oldest_age_seconds) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A step of process {{ $labels.process }} has waited for an agent for {{ $value | humanizeDuration }}
+          runbook_url: docs/operators/runbooks.md#no-agent-takes-the-work
+
       # Causes: nobody notices these yet.
       - alert: QuorateBackupFails
         # While the store fails, the age starts at 0 again after each restart and each change of the leader.

@@ -1,5 +1,8 @@
 # The comments that begin with `--` are the reference in README.md. After a change, run `deploy/helm/check --write`.
 
+# -- For the `condition` of a parent chart. This chart does not read it.
+enabled: true
+
 # -- Number of nodes. Use an odd number. Nodes that you remove first hand over their data.
 replicaCount: 3
 
@@ -8,6 +11,8 @@ image:
   repository: docker.io/library/quorate
   # -- Default: the version of the chart's application.
   tag: ""
+  # -- Such as `sha256:…`. Pins the image, whatever the tag is.
+  digest: ""
   pullPolicy: IfNotPresent
 # -- Names of Secrets for a private registry, such as `[{name: registry}]`.
 imagePullSecrets: []
@@ -16,7 +21,7 @@ imagePullSecrets: []
 fullnameOverride: ""
 
 # -- [Settings of the server](../../../docs/operators/settings.md), merged into those of the chart. At least `auth` is needed
-# before anybody can sign in. Changed settings restart one pod after another.
+# before anybody can sign in. They are stored in a Secret. Changed settings restart one pod after another.
 settings: {}
 
 # -- Environment variables with secrets that `settings` name, such as
@@ -83,7 +88,10 @@ resources:
   limits: { memory: 2Gi }
 
 service:
+  # -- `NodePort` and `LoadBalancer` publish only the port `http`. The port `admin` then has the Service `NAME-admin`.
   type: ClusterIP
+  # -- `PreferDualStack` gives the Service an IPv4 and an IPv6 address. Default: the primary family of the cluster.
+  ipFamilyPolicy: ""
   annotations: {}
 
 ingress:
@@ -91,6 +99,7 @@ ingress:
   className: ""
   # -- Such as `quorate.example.com`. Then `settings.public_url` is `https://` and this host.
   host: ""
+  # -- Merged into the chart's [body limit and time-out](../../../docs/operators/kubernetes.md#clients-outside-of-kubernetes).
   annotations: {}
   # -- Secret with the certificate for the host.
   tlsSecret: ""
@@ -102,6 +111,8 @@ gateway:
   parentRefs: []
   # -- Like `ingress.host`.
   host: ""
+  # -- Time limit of a request. `0s` is none, which subscriptions need. `""` leaves it out, for a Gateway without this feature.
+  timeout: 0s
 
 networkPolicy:
   # -- Only the nodes can connect to each other's cluster port. Clients can connect to the port `http`.
@@ -122,8 +133,16 @@ monitoring:
 workers: {}
 
 serviceAccount:
+  # -- With `false`, the account in `name` must exist. The chart still lets it read the StatefulSet.
+  create: true
+  # -- Default: the name of the StatefulSet.
+  name: ""
   # -- Such as a role of your cloud provider.
   annotations: {}
+
+# -- Security context of all pods, also of jobs and workers. On [OpenShift](../../../docs/operators/kubernetes.md#openshift-and-user-ids),
+# set the three ids to `null`.
+podSecurityContext: { runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001 }
 
 podLabels: {}
 podAnnotations: {}

@@ -1,4 +1,4 @@
-//! Stores the records of runs in a folder or in an S3-compatible store.
+//! Stores the records of runs in a folder or in an object store.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::object_storage;
 pub struct Archive(Arc<dyn ObjectStore>);
 
 impl Archive {
-    /// `url`: `file:///folder` or `s3://bucket/prefix`.
+    /// `url`: as for [`object_storage::open`].
     pub fn open(url: &str) -> anyhow::Result<Self> {
         object_storage::open(url).map(Self)
     }

@@ -105,34 +105,33 @@ fn remove_folder(folder: &Path) -> anyhow::Result<()> {
 pub fn private_folder(folder: &Path, content: &str) -> anyhow::Result<()> {
     let error = || format!("cannot create the data folder {}", folder.display());
     DirBuilder::new().recursive(true).mode(0o700).create(folder).with_context(error)?;
-    let content = folder.join(content);
-    let owner = |path: &Path| std::fs::metadata(path).ok().map(|metadata| metadata.uid());
-    let is_used = content.exists();
-    // A mounted volume can belong to another user. Then only its content becomes private.
-    let is_volume = is_used && owner(&content) != owner(folder);
-    let result = match make_private(if is_volume { &content } else { folder }, is_used) {
-        Err(e) if e.kind() == ErrorKind::PermissionDenied && (is_volume || !is_used) => Ok(()),
-        result => result,
-    };
-    result.with_context(|| {
-        format!(
-            "other users of this machine can open the data folder {0}; as its owner, run: chmod 700 {0}",
-            folder.display()
-        )
+    protect(folder, &folder.join(content), |path, mode| std::fs::set_permissions(path, mode)).with_context(|| {
+        format!("cannot make the data folder private; as its owner, run: chmod 700 {}", folder.display())
     })
 }
 
-fn make_private(path: &Path, is_used: bool) -> std::io::Result<()> {
+type Chmod = fn(&Path, Permissions) -> std::io::Result<()>;
+
+fn protect(folder: &Path, content: &Path, chmod: Chmod) -> std::io::Result<()> {
+    let owner = |path: &Path| std::fs::metadata(path).ok().map(|metadata| metadata.uid());
+    let is_used = content.exists();
+    // A mounted volume can belong to another user. Then only its content becomes private.
+    let path = if is_used && owner(content) != owner(folder) { content } else { folder };
     let mode = std::fs::metadata(path)?.mode() & 0o777;
     let private = mode & 0o700;
-    if mode != private {
-        std::fs::set_permissions(path, Permissions::from_mode(private))?;
-        if is_used {
-            tracing::warn!(
-                "other users of this machine could open {}; changed its mode from {mode:o} to {private:o}",
-                path.display()
-            );
+    if mode == private {
+        return Ok(());
+    }
+    let outcome = match chmod(path, Permissions::from_mode(private)) {
+        Ok(()) => format!("changed its mode from {mode:o} to {private:o}"),
+        // With `fsGroup` of Kubernetes, the node can write through its group, but may own nothing, as on a network volume.
+        Err(e) if matches!(e.kind(), ErrorKind::PermissionDenied | ErrorKind::Unsupported) => {
+            format!("this user cannot change its mode {mode:o}, so make sure that only the node can reach it")
         }
+        Err(e) => return Err(e),
+    };
+    if is_used {
+        tracing::warn!("other users of this machine could open {}; {outcome}", path.display());
     }
     Ok(())
 }
@@ -178,5 +177,18 @@ mod tests {
         }
         private_folder(volume.path(), STORE).unwrap();
         assert_eq!(paths.map(|path| std::fs::metadata(path).unwrap().mode() & 0o777), [0o775, 0o700]);
+    }
+
+    #[test]
+    fn a_volume_whose_mode_cannot_change_opens_at_every_start() {
+        let volume = Folder::new();
+        let store = volume.path().join(STORE);
+        std::fs::set_permissions(volume.path(), Permissions::from_mode(0o770)).unwrap();
+        let not_the_owner: Chmod = |_, _| Err(ErrorKind::PermissionDenied.into());
+        protect(volume.path(), &store, not_the_owner).unwrap();
+        std::fs::create_dir(&store).unwrap();
+        protect(volume.path(), &store, not_the_owner).unwrap();
+        let read_only: Chmod = |_, _| Err(ErrorKind::ReadOnlyFilesystem.into());
+        assert!(protect(volume.path(), &store, read_only).is_err());
     }
 }

@@ -1,6 +1,7 @@
 //! Implements the ports of `quorate-env` for a real machine. Nothing here is simulated.
 
 pub mod archive;
+mod cloud_stores;
 pub mod connections;
 pub mod data_folder;
 pub mod engine;
@@ -11,4 +12,5 @@ pub mod object_storage;
 pub mod outbox;
 pub mod peers;
 pub mod stateful_set;
+pub mod tcp;
 pub mod telemetry;

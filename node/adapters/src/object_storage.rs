@@ -1,28 +1,24 @@
-//! Opens a folder or an S3-compatible store by its URL.
+//! Opens a folder or an object store by its URL.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::BoxFuture;
-use object_store::aws::AmazonS3Builder;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
+use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _};
 use quorate_env::object_storage::{OpenStore, STORED_PART_BYTES, StoredPart, UploadStore, in_time};
 use quorate_proto::FileId;
 use reqwest::Url;
 use tokio::sync::Semaphore;
 
-use crate::http_client::install_tls;
+use crate::cloud_stores::Cloud;
 
-/// Later errors are reported, and the caller tries again.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
-const RETRIES_MAX: usize = 5;
+const URL_FORMS: &str = "file:///folder, s3://bucket/prefix, az://container/prefix or gs://bucket/prefix";
 
 /// [`open`] for a running server: a mount that hangs blocks no other task.
 pub fn opener() -> OpenStore {
@@ -47,13 +43,13 @@ async fn open_in_time(url: String) -> anyhow::Result<Arc<dyn ObjectStore>> {
 #[derive(Debug, PartialEq, Eq)]
 enum Location {
     Folder(PathBuf),
-    S3 { bucket: String, prefix: String },
+    Bucket { cloud: Cloud, bucket: String, prefix: String },
 }
 
-/// Opens `file:///folder` or `s3://bucket/prefix`.
+/// Opens `file:///folder`, `s3://bucket/prefix`, `az://container/prefix` or `gs://bucket/prefix`.
 ///
 /// Creates the folder if only its last part is missing, so that a missing mount is an error. Reads the address and the
-/// credentials of an S3-compatible store from the usual environment variables, such as `AWS_ENDPOINT` and `AWS_ACCESS_KEY_ID`.
+/// credentials of an object store from the usual environment variables, such as `AWS_ENDPOINT` and `AWS_ACCESS_KEY_ID`.
 pub fn open(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
     match locate(url).map_err(|error| anyhow!("{url}: {error}"))? {
         Location::Folder(folder) => {
@@ -65,12 +61,8 @@ pub fn open(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
             let store = LocalFileSystem::new_with_prefix(folder)?;
             Ok(Arc::new(store.with_fsync(true).with_automatic_cleanup(true)))
         }
-        Location::S3 { bucket, prefix } => {
-            install_tls();
-            let retry =
-                RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT, ..RetryConfig::default() };
-            let store = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry).build()?;
-            Ok(Arc::new(PrefixStore::new(store, Path::parse(prefix)?)))
+        Location::Bucket { cloud, bucket, prefix } => {
+            Ok(Arc::new(PrefixStore::new(cloud.open(bucket)?, Path::parse(prefix)?)))
         }
     }
 }
@@ -81,21 +73,20 @@ pub fn validate(url: &str) -> Result<(), String> {
 }
 
 fn locate(text: &str) -> Result<Location, String> {
-    let url =
-        Url::parse(text).map_err(|e| format!("not a URL ({e}); write it like file:///folder or s3://bucket/prefix"))?;
+    let url = Url::parse(text).map_err(|e| format!("not a URL ({e}); write it like {URL_FORMS}"))?;
     if url.query().is_some() || url.fragment().is_some() || !url.username().is_empty() || url.password().is_some() {
         return Err("must not have a user, query or fragment".to_owned());
     }
-    match (url.scheme(), url.host_str()) {
-        ("file", None) if url.path() != "/" => {
+    match (Cloud::of_scheme(url.scheme()), url.host_str()) {
+        (None, None) if url.scheme() == "file" && url.path() != "/" => {
             Ok(Location::Folder(url.to_file_path().map_err(|()| "not the path of a folder".to_owned())?))
         }
-        ("s3", Some(bucket)) => {
+        (Some(cloud), Some(bucket)) => {
             let prefix = url.path().trim_matches('/').to_owned();
             Path::parse(&prefix).map_err(|e| e.to_string())?;
-            Ok(Location::S3 { bucket: bucket.to_owned(), prefix })
+            Ok(Location::Bucket { cloud, bucket: bucket.to_owned(), prefix })
         }
-        _ => Err("must be like file:///folder or s3://bucket/prefix".to_owned()),
+        _ => Err(format!("must be like {URL_FORMS}")),
     }
 }
 
@@ -141,6 +132,8 @@ fn path(file: FileId) -> Path {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::time::Duration;
+
     use object_store::ObjectStoreExt as _;
 
     use super::*;
@@ -149,9 +142,12 @@ mod tests {
     #[test]
     fn urls_lead_to_a_folder_or_a_bucket() {
         assert_eq!(locate("file:///a/b%20c").unwrap(), Location::Folder("/a/b c".into()));
-        let s3 = |bucket: &str, prefix: &str| Location::S3 { bucket: bucket.to_owned(), prefix: prefix.to_owned() };
-        assert_eq!(locate("s3://bucket").unwrap(), s3("bucket", ""));
-        assert_eq!(locate("s3://bucket/a/b/").unwrap(), s3("bucket", "a/b"));
+        for (scheme, cloud) in [("s3", Cloud::S3), ("az", Cloud::Azure), ("gs", Cloud::Google)] {
+            let bucket =
+                |prefix: &str| Location::Bucket { cloud, bucket: "bucket".to_owned(), prefix: prefix.to_owned() };
+            assert_eq!(locate(&format!("{scheme}://bucket")).unwrap(), bucket(""));
+            assert_eq!(locate(&format!("{scheme}://bucket/a/b/")).unwrap(), bucket("a/b"));
+        }
         for wrong in [
             "/a",
             "file://host/a",
@@ -160,6 +156,8 @@ mod tests {
             "s3://b/a//b",
             "s3://key:secret@b/a",
             "s3://b/a?x=1",
+            "az://container@account/a",
+            "gs:///a",
             "https://a/b",
         ] {
             assert!(validate(wrong).is_err(), "{wrong}");

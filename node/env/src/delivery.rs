@@ -1,9 +1,16 @@
 //! Where messages go: notifications for programs to a webhook, and notices for people to a mail server and to channels.
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 use quorate_proto::shard::Notification;
 use quorate_statemachine::shard::data::hex;
 use sha2::{Digest as _, Sha256};
+
+use crate::rejection::Rejection;
+
+/// Connections of a node to the mail server. Microsoft 365 allows three for a mailbox.
+pub const MAIL_CONNECTIONS_MAX: usize = 3;
 
 pub trait NotificationSender: Send + Sync {
     /// Makes one attempt, within a deadline.
@@ -37,6 +44,8 @@ pub struct Letter {
 
 /// Something that a person should do.
 pub struct Item {
+    /// Names the act, the run and the requester: `Approve: Payment “Acme” from Mira Lee (mira@example.com)`.
+    pub title: String,
     /// Such as `Approve: Pay the supplier`.
     pub ask: String,
     pub process: String,
@@ -62,7 +71,7 @@ pub enum WebhookError {
     NoResponse(String),
     /// A status other than 2xx.
     #[error("the receiver responded with status {0}")]
-    Refused(http::StatusCode),
+    Refused(Rejection),
 }
 
 impl WebhookError {
@@ -70,7 +79,15 @@ impl WebhookError {
     pub fn is_receiver_unavailable(&self) -> bool {
         match self {
             Self::NoResponse(_) => true,
-            Self::Refused(status) => matches!(status.as_u16(), 429 | 502 | 503 | 504),
+            Self::Refused(rejection) => matches!(rejection.status.as_u16(), 429 | 502 | 503 | 504),
+        }
+    }
+
+    /// How long the receiver asks us to wait. Zero if it does not say.
+    pub fn retry_after(&self) -> Duration {
+        match self {
+            Self::NoResponse(_) => Duration::ZERO,
+            Self::Refused(rejection) => rejection.retry_after.unwrap_or_default(),
         }
     }
 }
@@ -97,18 +114,32 @@ impl DeliveryError {
     pub fn is_server_unavailable(&self) -> bool {
         matches!(self, Self::ServerUnavailable(_))
     }
+
+    /// See [`WebhookError::retry_after`].
+    pub fn retry_after(&self) -> Duration {
+        if let Self::Channel(error) = self { error.retry_after() } else { Duration::ZERO }
+    }
 }
 
-/// The prefix of the URL of a channel that takes Slack's messages.
-const SLACK: &str = "slack+";
+/// The messages that a channel takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChannelFormat {
+    /// Our own JSON, which the receiver authenticates by its signature.
+    Json,
+    Slack,
+    Teams,
+}
+
+/// The prefixes of the URLs of channels.
+const FORMATS: [(&str, ChannelFormat); 2] = [("slack+", ChannelFormat::Slack), ("teams+", ChannelFormat::Teams)];
 
 /// The prefix of the names of channels.
 const CHANNEL: &str = "channel:";
 
-/// The URL of a channel, and whether it takes Slack's messages. `None` if this is no URL.
-pub fn parse_channel(address: &str) -> Option<(&str, bool)> {
-    let url = address.strip_prefix(SLACK);
-    address.contains("://").then(|| (url.unwrap_or(address), url.is_some()))
+/// The URL and the format of a channel. `None` if this is no URL.
+pub fn parse_channel(address: &str) -> Option<(&str, ChannelFormat)> {
+    let prefixed = FORMATS.iter().find_map(|(prefix, format)| Some((address.strip_prefix(*prefix)?, *format)));
+    address.contains("://").then_some(prefixed.unwrap_or((address, ChannelFormat::Json)))
 }
 
 /// The name of a channel in the state of a shard, which must not contain the secret in its URL.

@@ -13,6 +13,7 @@ pub mod network;
 pub mod object_storage;
 pub mod pod_set;
 pub mod random;
+pub mod rejection;
 pub mod repeated_messages;
 pub mod task;
 pub mod trace;

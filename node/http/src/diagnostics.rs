@@ -37,7 +37,9 @@ fn without_secrets(name: &str, value: &Value) -> Value {
             settings.iter().map(|(name, value)| (name.clone(), without_secrets(name, value))).collect()
         }
         Value::String(text) => match Url::parse(text) {
-            Ok(url) if url.has_host() && url.path() != "/" && !PUBLIC_URLS.contains(&name) => {
+            Ok(url)
+                if url.has_host() && (url.path() != "/" || url.query().is_some()) && !PUBLIC_URLS.contains(&name) =>
+            {
                 format!("{}/{HIDDEN}", url.origin().ascii_serialization()).into()
             }
             Ok(_) | Err(_) => value.clone(),

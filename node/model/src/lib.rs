@@ -1,7 +1,10 @@
 //! Types and rules that the server, its pages and its commands share. No I/O.
 
 pub mod admin;
+pub mod figures;
 pub mod input;
+pub mod outcome;
+pub mod rehearsal;
 pub mod sentence;
 pub mod settings;
 pub mod view;

@@ -89,6 +89,12 @@ pub fn subject_name(field: &str, value: &str) -> String {
     if !is_reference || words.is_empty() { value.to_owned() } else { format!("{} {value}", capital(&words.join(" "))) }
 }
 
+/// Whether a field has a number that names something, such as `invoiceNumber`. People copy it, so its digits are not grouped.
+pub fn is_label(field: &str) -> bool {
+    let labels = ["id", "ref", "number", "no", "code", "zip", "postcode", "phone", "account"];
+    words(field).last().is_some_and(|last| labels.contains(&&*last.to_lowercase()))
+}
+
 /// A name from a file as people write it: “Check vendor” for `check_vendor`.
 pub fn title(name: &str) -> String {
     capital(&words(name).join(" "))

@@ -9,15 +9,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_proto::{Code, Command, FeatureLevels, GroupId, Outcome, Refusal};
+use quorate_statemachine::layout::Layout;
 use quorate_statemachine::shard::topics::Topic;
 use quorate_statemachine::store::{Fatal, Read, Row};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 /// The group did not answer in time. A proposed command may still take effect: the client repeats the call with the
 /// same request id.
@@ -27,7 +26,7 @@ pub struct Unavailable(pub String);
 /// The number of shards in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shards {
-    /// The number of initial shards. It never changes. Only these shards are home shards of request ids.
+    /// The number of initial shards. It never changes.
     pub initial: u16,
     /// Includes shards that were added later.
     pub total: u16,
@@ -39,33 +38,14 @@ impl Shards {
     }
 }
 
-/// The home shard of a request id. It never changes, so it is one of the initial shards.
+/// The home shard of a request id before the first move of homes: one of the initial shards.
 pub fn home_shard(org: &str, request: &str, shards: Shards) -> u16 {
-    remainder(hash(org, request).0, shards.initial)
+    Layout { initial: shards.initial, shards: 0 }.home(org, request)
 }
 
-/// The shard of a new run. This is the home shard of the request id, since one commit is enough there. If shards were
-/// added later, some runs go to those instead, so that each shard gets an equal number of runs.
+/// The shard of a new run: the home of the request id once all shards are homes, since one commit is enough there.
 pub fn new_run_shard(org: &str, request: &str, shards: Shards) -> u16 {
-    let (first, second) = hash(org, request);
-    match remainder(second, shards.total) {
-        added if added >= shards.initial => added,
-        _ => remainder(first, shards.initial),
-    }
-}
-
-fn hash(org: &str, request: &str) -> (u64, u64) {
-    // Canonical JSON keeps ("a", "bc") and ("ab", "c") apart.
-    let pair = canonical(&Value::Array(vec![org.into(), request.into()]));
-    let hash = Sha256::digest(pair.as_bytes());
-    let (mut first, mut second) = ([0; 8], [0; 8]);
-    first.copy_from_slice(&hash[..8]);
-    second.copy_from_slice(&hash[8..16]);
-    (u64::from_be_bytes(first), u64::from_be_bytes(second))
-}
-
-fn remainder(hash: u64, shards: u16) -> u16 {
-    u16::try_from(hash % u64::from(shards.max(1))).unwrap_or(0)
+    Layout { initial: shards.initial, shards: shards.total }.home(org, request)
 }
 
 /// The state of a group at one moment. Later writes do not change it.

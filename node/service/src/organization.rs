@@ -25,7 +25,7 @@ pub struct Organization {
 pub struct RetentionConfig {
     /// For organizations without a time of their own.
     pub ended_runs: Option<String>,
-    /// Folder or S3-compatible store for the records of runs. A run is deleted only after its record was stored.
+    /// Folder or object store for the records of runs. A run is deleted only after its record was stored.
     pub archive: Option<String>,
     /// How long a file that no run cites is kept after its upload.
     pub unused_uploads: Option<String>,

@@ -73,7 +73,11 @@ impl Audit {
             AuditCommand::Export { run } => {
                 client()?.download(&format!("/runs/{run}/record"), &[], &mut std::io::stdout()).await
             }
-            AuditCommand::Verify { file, key } => check(&file, key.as_deref()),
+            AuditCommand::Verify { file, key } => {
+                self.connection.ignore_server();
+                self.connection.ignore_json("the exit status says whether the file is valid");
+                check(&file, key.as_deref())
+            }
             AuditCommand::Key => {
                 let keys: AuditKeys = client()?.get("/audit/keys").await?;
                 client()?.print(&keys, |keys| keys.keys.iter().for_each(|key| print!("{}", pem(key))))

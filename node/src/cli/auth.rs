@@ -61,10 +61,8 @@ impl Explain {
             }
             anyhow::anyhow!("the auth settings cannot be used")
         })?;
-        let token = self.token()?;
-        // People copy whole headers.
-        let token = token.trim().trim_start_matches("Authorization:").trim().trim_start_matches("Bearer ").trim();
-        let explanation = authenticator.explain(token).await;
+        let token = quorate_model::input::token(&self.token()?);
+        let explanation = authenticator.explain(&token).await;
         if self.json {
             println!("{}", serde_json::to_string(&explanation)?);
         } else {
@@ -75,9 +73,7 @@ impl Explain {
 
     fn token(&self) -> anyhow::Result<String> {
         match (&self.token, &self.token_file) {
-            (_, Some(file)) => {
-                std::fs::read_to_string(file).with_context(|| format!("cannot read --token-file {}", file.display()))
-            }
+            (_, Some(file)) => super::connection::read_token(file),
             (Some(token), None) if token != "-" => Ok(token.clone()),
             (_, None) => {
                 let mut token = String::new();

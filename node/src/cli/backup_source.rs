@@ -16,7 +16,7 @@ use crate::config::Config;
 pub(super) struct Source {
     #[command(flatten)]
     pub(super) file: config::File,
-    /// URL of the backup: file:///folder or s3://bucket/prefix. Default: the setting backup.url
+    /// URL of the backup: file:///folder, or s3://, az:// or gs://bucket/prefix. Default: the setting backup.url
     #[arg(long, value_name = "URL")]
     from: Option<String>,
     /// Id of the cluster. If the store has backups of several, the command asks for it, or fails without a terminal

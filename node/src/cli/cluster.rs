@@ -84,7 +84,11 @@ impl Cluster {
         // Not opened for `recover`, which needs no running server.
         let client = || self.connection.open();
         match self.command {
-            ClusterCommand::Recover(recover) => recover.run().await,
+            ClusterCommand::Recover(recover) => {
+                self.connection.ignore_server();
+                self.connection.ignore_json("this command prints text");
+                recover.run().await
+            }
             ClusterCommand::Status => status(&client()?).await,
             ClusterCommand::Plan => {
                 client()?.run(Method::GET, "/cluster/plan", "", |plan| println!("{}", plan_text(plan))).await
@@ -248,6 +252,11 @@ fn status_text(status: &ClusterStatus) -> String {
     }
     if let Some(feature_level) = &status.feature_level {
         let _ = writeln!(text, "\n{}", feature_level_text(feature_level));
+    }
+    if let Some(ids) = &status.request_id_move {
+        let (shards, done, old) = (ids.shards, ids.old_shards_done, ids.old_shards);
+        let _ =
+            writeln!(text, "Request ids are being spread over {shards} shards: {done} of {old} old shards are done.");
     }
     text.push_str("\nGROUP    LEADER   TERM       LAST  REPLICAS (node: log entries behind; *: no vote)");
     for group in &status.groups {

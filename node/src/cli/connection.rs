@@ -3,9 +3,10 @@
 use std::io::Error;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use quorate_adapters::http_client::{client, client_trusting};
+use quorate_model::input;
 use reqwest::{Client as Http, Url, header};
 
 use super::client::{Client, TIMEOUT};
@@ -13,6 +14,7 @@ use super::dev::DEFAULT_DATA;
 use super::devfile::{self, OPERATOR};
 use super::login::logins::{Login, Logins};
 use super::mcp::Mcp;
+use super::output::warn_of_ignored;
 
 pub(super) const METADATA: &str = "/.well-known/oauth-protected-resource/mcp";
 
@@ -79,6 +81,26 @@ impl Connection {
         Ok(Mcp { url, token, json: self.json, http })
     }
 
+    /// For a command that needs no server: warns of the options that have no effect then.
+    pub(super) fn ignore_server(&self) {
+        let variable = std::env::var("QUORATE_SERVER").ok();
+        warn_of_ignored(
+            &[
+                ("--server", self.server.is_some() && self.server != variable),
+                ("--token-file", self.token_file.is_some()),
+                ("--ca-file", self.ca_file.is_some()),
+                ("--data", self.data.as_os_str() != DEFAULT_DATA),
+                ("--as", self.dev_name != OPERATOR),
+            ],
+            "this command uses no server",
+        );
+    }
+
+    /// For a command whose result is not JSON.
+    pub(super) fn ignore_json(&self, reason: &str) {
+        warn_of_ignored(&[("--json", self.json)], reason);
+    }
+
     /// `quorate dev` in this folder comes before the login, so that nobody changes another server by mistake.
     fn find(&self) -> anyhow::Result<Server> {
         let logins = Logins::read()?;
@@ -89,6 +111,10 @@ impl Connection {
                 Some(_) | None => self.dev(),
             };
         };
+        self.refuse_dev_name()?;
+        if self.data.as_os_str() != DEFAULT_DATA {
+            eprintln!("warning: --data is ignored, because --server or QUORATE_SERVER names the server");
+        }
         if let Some((server, login)) = logins.find(&server) {
             return self.signed_in(server, login);
         }
@@ -98,7 +124,17 @@ impl Connection {
         Ok(Server { admin: server, mcp: None, token: Token::Fixed(token), http: self.http(None)? })
     }
 
+    /// The command would act as somebody else than it says.
+    fn refuse_dev_name(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.dev_name == OPERATOR,
+            "--as works only with the tokens of quorate dev, but another token or a login is in use; remove --as"
+        );
+        Ok(())
+    }
+
     fn signed_in(&self, server: &str, login: &Login) -> anyhow::Result<Server> {
+        self.refuse_dev_name()?;
         let token = self.given_token()?.map_or_else(|| Token::OfLogin(server.to_owned()), Token::Fixed);
         Ok(Server {
             admin: login.admin.clone().unwrap_or_else(|| server.to_owned()),
@@ -110,6 +146,11 @@ impl Connection {
 
     fn dev(&self) -> anyhow::Result<Server> {
         let mut dev = devfile::read(&self.data)?;
+        if self.token_file.is_some() {
+            self.refuse_dev_name()?;
+        } else if std::env::var_os("QUORATE_TOKEN").is_some_and(|token| !token.is_empty()) {
+            eprintln!("warning: QUORATE_TOKEN is ignored without --server; you are {} at quorate dev", self.dev_name);
+        }
         let token = match &self.token_file {
             Some(file) => read_token(file)?,
             None => dev.tokens.remove(&self.dev_name).with_context(|| {
@@ -127,7 +168,7 @@ impl Connection {
 
     /// The token of the options or of the environment.
     fn given_token(&self) -> anyhow::Result<Option<String>> {
-        let variable = || std::env::var("QUORATE_TOKEN").ok().map(|token| token.trim().to_owned());
+        let variable = || std::env::var("QUORATE_TOKEN").ok().map(|token| input::token(&token));
         self.token_file.as_deref().map_or_else(|| Ok(variable()), |file| read_token(file).map(Some))
     }
 
@@ -143,8 +184,9 @@ pub(super) fn http(ca_file: Option<&Path>) -> anyhow::Result<Http> {
 }
 
 pub(super) fn read_token(file: &Path) -> anyhow::Result<String> {
-    let text = std::fs::read_to_string(file).with_context(|| format!("cannot read --token-file {}", file.display()))?;
-    Ok(text.trim().to_owned())
+    let bytes = std::fs::read(file).with_context(|| format!("cannot read --token-file {}", file.display()))?;
+    let token = input::decode(&bytes).map(|text| input::token(&text)).filter(|token| !token.is_empty());
+    token.with_context(|| format!("--token-file {} has no token; save it as text in UTF-8", file.display()))
 }
 
 /// The URL without a slash at the end. People also copy the URL of MCP.

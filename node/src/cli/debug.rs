@@ -43,6 +43,7 @@ enum DebugCommand {
 impl Debug {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let DebugCommand::Bundle { output } = self.command;
+        self.connection.ignore_json("this command writes a file");
         let client = self.connection.open()?;
         let files = collect(&client).await;
         write(&output, &files).with_context(|| format!("cannot write {}", output.display()))?;

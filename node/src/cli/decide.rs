@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::fields::{Given, ask_for_missing, parse_value, values};
 use super::mcp::{Mcp, read};
-use super::run_view::{item_text, state_text};
+use super::run_view::{context, item_text, state_text};
 use super::terminal::{ask, confirm, is_interactive, line};
 use super::work::find;
 
@@ -88,9 +88,11 @@ impl Decide {
         let item = &view.work_items[position];
         let is_asked = !self.yes && is_interactive();
         if is_asked {
-            eprintln!("{}\n", item_text(&view, item));
+            let context = context(mcp, &view.run.id).await;
+            eprintln!("{}\n", item_text(&view, item, &context));
         }
         let decision = self.choose(item, is_asked)?;
+        self.refuse_unused_options(decision)?;
         let mut output = values(&item.output, &self.outputs)?;
         if is_asked {
             self.ask_for_rest(decision, item, &mut output)?;
@@ -114,7 +116,22 @@ impl Decide {
             }
         }
         let decided = mcp.change("decide", arguments).await?;
-        mcp.print(&decided, |view: &RunView| println!("Sent. Run {} is {}.", view.run.id, state_text(&view.run)))
+        let context = context(mcp, &view.run.id).await;
+        mcp.print(&decided, |view: &RunView| {
+            println!("Sent. Run {} is {}.", view.run.id, state_text(&view.run, &context));
+        })
+    }
+
+    /// The tool never sees these without `completed`, so it could not refuse them.
+    fn refuse_unused_options(&self, decision: Decision) -> anyhow::Result<()> {
+        for (option, count) in [("output", self.outputs.len()), ("file", self.files.len()), ("link", self.links.len())]
+        {
+            ensure!(
+                count == 0 || decision == Decision::Completed,
+                "--{option} is possible only with completed; remove it"
+            );
+        }
+        Ok(())
     }
 
     /// There is no default: a person or a script has to name the decision.

@@ -19,13 +19,14 @@ use quorate_env::live::Live;
 use quorate_http::auth::dev::{DevIssuer, OPERATOR_GROUP};
 use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
+use quorate_http::http::rate_limit::FairSharing;
 use quorate_raft::groups::Unavailable;
 use quorate_service::api::{CheckSettings, Settings};
 use quorate_service::evaluator::{Endpoint, Evaluator, Limits, Scripted};
 use quorate_service::retention::Rules;
 
 use super::{conformance, devcluster, devfile, examples, log, signal};
-use crate::config::{LogFormat, validate_url};
+use crate::config::{LogFormat, validate_service_url};
 use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server};
 
 pub(super) const DEFAULT_DATA: &str = "./.quorate-dev";
@@ -52,7 +53,7 @@ pub(super) struct Dev {
     /// Number of nodes, all in this process. Must stay the same for the same data folder
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// Number of shards of a new data folder [default: 1]
+    /// Number of shards of a new data folder [default: one for each node]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
     shards: Option<u16>,
     /// Stop the clock. To advance it: POST /admin/v1/test/clock {"advance": "10m"}
@@ -61,6 +62,9 @@ pub(super) struct Dev {
     /// Make the clock of one node wrong by some milliseconds
     #[arg(long, value_name = "NODE=MS", hide = true, value_parser = parse_clock_skew, conflicts_with = "test_clock")]
     test_clock_skew: Option<(u16, i64)>,
+    /// Count no runs for the figures in the background, to measure what that costs
+    #[arg(long, hide = true)]
+    test_no_counting: bool,
     /// Ask this evaluator the questions of checks. Without it, a script answers instead of a model
     #[arg(long, value_name = "URL")]
     evaluator_url: Option<String>,
@@ -83,7 +87,7 @@ impl Dev {
         let issuer = DevIssuer::open(&self.data)?;
         let clock = Arc::new(if self.test_clock { Clock::test(Timestamp(0)) } else { Clock::system() });
         let mut nodes = Vec::new();
-        for (number, cluster) in (0..).zip(devcluster::options(self.nodes, self.shards.unwrap_or(1)).await?) {
+        for (number, cluster) in (0..).zip(devcluster::options(self.nodes, self.shards.unwrap_or(self.nodes)).await?) {
             let skewed = self.test_clock_skew.filter(|(node, _)| *node == number + 1).map(|(_, ms)| {
                 let system = move || Timestamp(system_time().0.saturating_add(ms));
                 Arc::new(Clock::steady(system, HealthLimits::default().clock_skew_ms_max))
@@ -185,13 +189,14 @@ impl Dev {
         let endpoint: Box<dyn Endpoint> = match &self.evaluator_url {
             None => Box::new(Scripted),
             Some(url) => {
-                validate_url(url).map_err(|why| anyhow!("--evaluator-url {url}: {why}"))?;
+                validate_service_url(url).map_err(|why| anyhow!("--evaluator-url {url}: {why}"))?;
                 Box::new(Http::new(client(checks.timeout)?, url, None))
             }
         };
         let limits = Limits { timeout: checks.timeout, concurrent_max: CONCURRENT_CHECKS_MAX };
         let mut settings = Settings::new("");
         OPERATOR_GROUP.clone_into(&mut settings.operators);
+        settings.counts_runs = !self.test_no_counting;
         let mut guard = Guard::loopback();
         // With another address than loopback, clients may use any name of this machine.
         if !self.listen.ip().is_loopback() {
@@ -215,6 +220,7 @@ impl Dev {
             evaluator: Some(Evaluator::new(endpoint, limits)),
             backup: None,
             health_limits: HealthLimits::default(),
+            fair_sharing: FairSharing::default(),
             upgrade_after: Span(0),
             diagnostics: Diagnostics::default(),
             dev_people: devfile::people(issuer)?,

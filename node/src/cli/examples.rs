@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
-use include_dir::{Dir, include_dir};
+use include_dir::Dir;
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
 use quorate_proto::{Command, FeatureLevels, GroupId};
 use quorate_raft::groups::{Groups, Unavailable};
 use quorate_statemachine::catalog::read;
+use quorate_web::EXAMPLES;
 
 use super::devfile::OPERATOR;
 
-static EXAMPLES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../examples");
 /// Time limit for the catalog group to elect a leader after a start.
 const LEADER_TIMEOUT: Duration = Duration::from_mins(1);
 

@@ -1,14 +1,16 @@
 //! Values that people type, for the fields that a process declares.
 
+use agentprocess::FieldType;
 use agentprocess::json::{Object, Value};
-use anyhow::bail;
-use quorate_model::input::{Declared, value};
-use quorate_model::view::exact_object;
+use anyhow::{anyhow, bail};
+use jiff::tz::TimeZone;
+use quorate_model::input::{self, Declared, Unclear};
+use quorate_model::view::{INPUTS_SCHEME, exact_object};
 use serde::Deserialize;
 use similar::get_close_matches;
 
-use super::mcp::{Mcp, read};
-use super::terminal::{ask, line};
+use super::mcp::{Mcp, Page, read};
+use super::terminal::{ask, is_interactive, line};
 
 /// How similar a name must be to be suggested.
 const SIMILARITY: f32 = 0.6;
@@ -21,9 +23,16 @@ pub(super) fn parse_value(text: &str) -> Result<Given, String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
+/// Asks a question, and returns the answer.
+type Ask<'a> = &'a mut dyn FnMut(&str) -> anyhow::Result<String>;
+
 /// The values with the declared types. The server checks them, and reports all issues together.
 pub(super) fn values(declared: &Object, given: &[Given]) -> anyhow::Result<Object> {
-    let mut values = Object::new();
+    values_or_ask(declared, given, is_interactive())
+}
+
+fn values_or_ask(declared: &Object, given: &[Given], can_ask: bool) -> anyhow::Result<Object> {
+    let (mut values, zone) = (Object::new(), TimeZone::system());
     for (name, text) in given {
         if values.get(name).is_some() {
             bail!("{name} is set twice; remove one");
@@ -32,27 +41,90 @@ pub(super) fn values(declared: &Object, given: &[Given]) -> anyhow::Result<Objec
             let names: Vec<_> = declared.iter().map(|(name, _)| name).collect();
             bail!("there is no field {name}{}", suggestion(name, &names));
         };
-        values.set(name, value(Declared::parse(shape).kind, text));
+        let field = Declared::parse(shape);
+        let value = match read_value(name, &field, text, &zone) {
+            Ok(value) => value,
+            Err(unclear) if unclear.readings.is_empty() => {
+                eprintln!("{}", line(&format!("cannot read {name}; {unclear}")));
+                input::unreadable(field.kind, text)
+            }
+            Err(unclear) if can_ask => choose(name, &field, &unclear, &zone, &mut ask)?,
+            // Scripts write numbers as JSON does.
+            Err(_) if let number @ Value::Number(_) = input::value(field.kind, text) => {
+                eprintln!("warning: the point in {}={number} is read as a decimal point", line(name));
+                number
+            }
+            Err(unclear) => bail!("{}", line(&format!("{name}: {unclear}"))),
+        };
+        values.set(name, value);
     }
     Ok(values)
 }
 
-/// Asks for each field that has no value yet. An empty answer leaves it out.
-pub(super) fn ask_for_missing(declared: &Object, values: &mut Object) -> anyhow::Result<()> {
-    for (name, shape) in declared.iter() {
-        if values.get(name).is_some() {
-            continue;
+/// Reads a text as the forms do. Says how, if it was converted: the person cannot see the time zone otherwise.
+fn read_value(name: &str, field: &Declared, text: &str, zone: &TimeZone) -> Result<Value, Unclear> {
+    let read_text = if field.kind == FieldType::List { input::read_list } else { input::read };
+    let value = read_text(field, text, zone)?;
+    if value != input::value(field.kind, text) {
+        eprintln!("{} is read as {}", line(name), show(&value));
+    }
+    Ok(value)
+}
+
+/// Asks which reading is meant.
+fn choose(name: &str, field: &Declared, unclear: &Unclear, zone: &TimeZone, ask: Ask<'_>) -> anyhow::Result<Value> {
+    let choices = unclear.readings.iter().zip('a'..='z');
+    let labels: Vec<_> = choices.clone().map(|(reading, letter)| format!("{letter}) {}", reading.label)).collect();
+    let question = line(&format!("{name}: {}. Do you mean {}?", unclear.message, labels.join(" or ")));
+    loop {
+        let answer = ask(&question)?.to_lowercase();
+        if let Some((reading, _)) = choices.clone().find(|(_, letter)| answer.chars().eq([*letter])) {
+            return read_value(name, field, &reading.text, zone).map_err(|unclear| anyhow!("{name}: {unclear}"));
         }
+    }
+}
+
+/// Asks for each field that has no value yet, and again until the answer is valid. An empty one leaves an optional field out.
+pub(super) fn ask_for_missing(declared: &Object, values: &mut Object) -> anyhow::Result<()> {
+    ask_in(&TimeZone::system(), declared, values, &mut ask)
+}
+
+fn ask_in(zone: &TimeZone, declared: &Object, values: &mut Object, ask: Ask<'_>) -> anyhow::Result<()> {
+    for (name, shape) in declared.iter() {
         let field = Declared::parse(shape);
         let choices = if field.choices.is_empty() { String::new() } else { format!(": {}", field.choices.join(", ")) };
         let optional = if field.is_optional { ", optional" } else { "" };
-        let question = line(&format!("{name} ({}{choices}{optional}) {}", field.kind.as_str(), field.help));
-        let answer = ask(&format!("{question}:"))?;
-        if !answer.is_empty() {
-            values.set(name, value(field.kind, &answer));
+        let mut question = format!("{name} ({}{choices}{optional}) {}", field.kind.as_str(), field.help);
+        while values.get(name).is_none() {
+            let answer = ask(&format!("{}:", line(&question)))?;
+            if answer.is_empty() && field.is_optional {
+                break;
+            }
+            if answer.is_empty() && field.kind != FieldType::List {
+                question = format!("An answer is needed. {name}");
+                continue;
+            }
+            let value = match read_value(name, &field, &answer, zone) {
+                Ok(value) => value,
+                Err(unclear) if unclear.readings.is_empty() => {
+                    question = format!("Not accepted: {unclear}. {name}");
+                    continue;
+                }
+                Err(unclear) => choose(name, &field, &unclear, zone, &mut *ask)?,
+            };
+            values.set(name, value);
         }
     }
     Ok(())
+}
+
+/// An empty list can come from a mistyped name. It is no error, because a retired process is not listed either.
+pub(super) async fn warn_of_unknown_process(mcp: &Mcp, found: &Page, process: Option<&str>) {
+    if let Some(process) = process.filter(|_| found.is_empty())
+        && let Err(error) = inputs_of(mcp, process).await
+    {
+        eprintln!("warning: {error:#}");
+    }
 }
 
 /// A value for people: strings without quotes.
@@ -73,6 +145,20 @@ struct ListedProcess {
     name: String,
     #[serde(deserialize_with = "exact_object")]
     inputs: Object,
+}
+
+/// The inputs that a version declares, by default the latest one.
+pub(super) async fn inputs_of_version(mcp: &Mcp, process: &str, version: Option<u32>) -> anyhow::Result<Object> {
+    let Some(version) = version else { return inputs_of(mcp, process).await };
+    if let Some(text) = mcp.resource(&format!("{INPUTS_SCHEME}{process}/{version}")).await? {
+        return Ok(exact_object(&mut serde_json::Deserializer::from_str(&text))?);
+    }
+    // An older server can still start it.
+    let latest = inputs_of(mcp, process).await?;
+    eprintln!(
+        "warning: the server does not list the inputs of version {version}; they are read as in the latest version"
+    );
+    Ok(latest)
 }
 
 /// The inputs that the latest version of a process declares.
@@ -128,5 +214,30 @@ mod tests {
         assert_eq!(error("amuont=5"), "there is no field amuont; did you mean amount?");
         assert_eq!(error("x=5"), "there is no field x; there are name, amount, urgent, tags, due");
         assert!(parse_value("amount").is_err());
+    }
+
+    #[test]
+    fn a_script_can_pass_any_json_number() {
+        let declared = agentprocess::json::parse(br#"{"rate":"number"}"#, 9).unwrap().as_object().unwrap().clone();
+        let read = |text| values_or_ask(&declared, &[parse_value(text).unwrap()], false);
+        assert_eq!(read("rate=1.125").unwrap().to_string(), r#"{"rate":1.125}"#);
+        assert!(read("rate=1,125").is_err());
+    }
+
+    #[test]
+    fn a_wrong_answer_is_asked_again_at_once() {
+        let declared = br#"{"fee":"number","rent":"number","day":"date","at":"datetime","note":{"type":"string","optional":true}}"#;
+        let declared = agentprocess::json::parse(declared, 9).unwrap().as_object().unwrap().clone();
+        let mut answers = ["", "some", "12,50", "48.000", "x", "a", "24.12.2026", "2027-03-01 10:00", ""].into_iter();
+        let (mut questions, mut found) = (Vec::new(), Object::new());
+        let mut answer = |question: &str| -> anyhow::Result<String> {
+            questions.push(question.to_owned());
+            Ok(answers.next().unwrap().to_owned())
+        };
+        ask_in(&TimeZone::get("Europe/Berlin").unwrap(), &declared, &mut found, &mut answer).unwrap();
+        let expected = r#"{"fee":12.50,"rent":48000,"day":"2026-12-24","at":"2027-03-01T10:00:00+01:00"}"#;
+        assert_eq!(found.to_string(), expected);
+        assert!(questions[2].starts_with("Not accepted: a number is needed"), "{questions:?}");
+        assert!(questions[4].ends_with("Do you mean a) 48000 or b) 48?"), "{questions:?}");
     }
 }

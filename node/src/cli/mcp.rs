@@ -18,6 +18,7 @@ use super::output::print_error_body;
 const REVISION: &str = "2026-07-28";
 /// The server ends a subscription earlier.
 const LISTEN_TIMEOUT: Duration = Duration::from_hours(1);
+const RESOURCE_NOT_FOUND: i64 = -32002;
 const PAGE_ITEMS_MAX: u64 = 100;
 const LINE_BYTES_MAX: usize = 1 << 20;
 
@@ -38,6 +39,14 @@ pub(super) struct Page {
 }
 
 impl Page {
+    pub(super) fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    pub(super) fn read_items<T: DeserializeOwned>(&self) -> anyhow::Result<Vec<T>> {
+        self.items.iter().map(|item| read(item)).collect()
+    }
+
     /// Prints the list as JSON with `--json`, or else as a table.
     pub(super) fn print<T: DeserializeOwned>(
         &self,
@@ -48,8 +57,7 @@ impl Page {
             println!("{}", serde_json::to_string(self)?);
             return Ok(());
         }
-        let items = self.items.iter().map(|item| read(item)).collect::<anyhow::Result<_>>()?;
-        println!("{}", text(items));
+        println!("{}", text(self.read_items()?));
         if self.next_cursor.is_some() {
             eprintln!("There are more. To see them, set a higher --limit.");
         }
@@ -107,6 +115,20 @@ impl Mcp {
         }
     }
 
+    /// The JSON text of a resource. `None` if the server has no such resource.
+    pub(super) async fn resource(&self, uri: &str) -> anyhow::Result<Option<String>> {
+        let call =
+            serde_json::json!({ "jsonrpc": "2.0", "id": 1, "method": "resources/read", "params": { "uri": uri } });
+        let answer = text(self.post(&call.to_string()).await?).await.map_err(reqwest::Error::without_url);
+        let (status, body) = answer.with_context(|| self.unreachable())?;
+        let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
+        match answer["result"]["contents"][0]["text"].as_str() {
+            Some(text) => Ok(Some(text.to_owned())),
+            None if answer["error"]["code"] == RESOURCE_NOT_FOUND => Ok(None),
+            None => bail!("{} did not return {uri} ({status}); try again", self.url),
+        }
+    }
+
     /// At most `limit` items of a list.
     pub(super) async fn list(&self, tool: &str, filter: &Object, limit: u64) -> anyhow::Result<Page> {
         let mut all = Page { items: Vec::new(), next_cursor: None };
@@ -127,7 +149,9 @@ impl Mcp {
 
     /// Calls a tool that changes something.
     pub(super) async fn change(&self, tool: &str, mut arguments: Object) -> anyhow::Result<Box<RawValue>> {
-        arguments.set("requestId", uuid::Uuid::new_v4().to_string());
+        // With the run's id first, the call needs no other shard.
+        let run = arguments.get("runId").and_then(|run| run.as_str()).map(|run| format!("{run}:")).unwrap_or_default();
+        arguments.set("requestId", format!("{run}{}", uuid::Uuid::new_v4()));
         self.call(tool, arguments).await
     }
 

@@ -8,6 +8,7 @@ mod audit;
 mod auth;
 mod backup;
 mod backup_source;
+mod bind;
 mod client;
 mod cluster;
 mod completions;
@@ -16,11 +17,14 @@ mod conformance;
 mod connection;
 mod debug;
 mod decide;
+mod deputy;
 mod dev;
 pub(crate) mod devcluster;
 mod devfile;
+mod doctor;
 mod examples;
 mod fields;
+mod figures;
 mod keys;
 mod limits;
 mod log;
@@ -29,10 +33,13 @@ mod mcp;
 mod process;
 mod process_file;
 mod ready;
+mod reassign;
 mod recover;
 #[cfg(test)]
 mod reference;
+mod rehearse;
 mod reload;
+mod repair;
 mod restore;
 mod retention;
 mod run_view;
@@ -88,6 +95,7 @@ enum Command {
     Limits(limits::Limits),
     Keys(keys::Keys),
     Config(config::Config),
+    Doctor(doctor::Doctor),
     Debug(debug::Debug),
     Auth(auth::Auth),
     Audit(audit::Audit),
@@ -138,6 +146,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Limits(limits) => limits.run().await,
         Command::Keys(keys) => keys.run().await,
         Command::Config(config) => config.run(),
+        Command::Doctor(doctor) => Box::pin(doctor.run()).await,
         Command::Debug(debug) => debug.run().await,
         Command::Auth(auth) => auth.run().await,
         Command::Audit(audit) => audit.run().await,

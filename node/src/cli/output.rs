@@ -36,6 +36,13 @@ pub(super) fn print_error(text: Arguments<'_>) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
+/// `options`: names, and whether they are set. It is no error, since scripts may pass the same options to all commands.
+pub(super) fn warn_of_ignored(options: &[(&str, bool)], reason: &str) {
+    for (name, _) in options.iter().filter(|(_, is_set)| *is_set) {
+        eprintln!("warning: {name} is ignored; {reason}");
+    }
+}
+
 /// Prints the issues, or the whole body with `--json`. Returns the error of the command.
 pub(super) fn print_error_body(body: &ErrorBody, json: bool) -> anyhow::Error {
     let error = &body.error;
@@ -114,7 +121,11 @@ pub(super) fn print_versions(page: &VersionPage) {
 }
 
 pub(super) fn print_version(version: &Version) {
-    println!("version {}, published {} by {}", version.version, version.published_at, version.published_by);
+    let by = version.published_by_name.as_ref().unwrap_or(&version.published_by);
+    println!("version {}, published {} by {by}", version.version, version.published_at);
+    if version.retired {
+        println!("  retired");
+    }
     println!("  hash {}", version.hash);
     for (role, group) in &version.roles {
         println!("  role {role} = {group}");

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use agentprocess::map::{self, MapOptions};
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{Draft, MapRequest, ProcessPage, PublishRequest, VersionPage};
+use quorate_model::admin::{Draft, ProcessPage, PublishRequest, Version, VersionPage};
 use reqwest::Method;
 
+use super::bind::bind;
 use super::client::{Client, Connection};
-use super::output::{print_draft, print_drafts, print_published, print_version, print_versions};
+use super::output::{print_draft, print_drafts, print_published, print_versions};
 use super::process_file::ProcessFile;
+use super::rehearse::Try;
 
 /// Check, import, publish and manage processes
 ///
@@ -21,7 +23,7 @@ use super::process_file::ProcessFile;
 ///   quorate process show supplier-onboarding
 ///   quorate process map ./supplier-onboarding > map.svg
 ///
-/// All but `check` and `map` require the access token of an operator. On an error, prints each issue on its own line and exits with status 1.
+/// All but `check`, `try` and `map` require the access token of an operator. On an error, prints each issue on its own line and exits with status 1.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Process {
@@ -39,6 +41,7 @@ enum ProcessCommand {
         #[arg(value_name = "FOLDER|FILE")]
         path: PathBuf,
     },
+    Try(Try),
     /// Draw a process without a server: prints an SVG
     Map {
         /// A PROCESS.md, or its folder. The folder must have the name of the process
@@ -93,6 +96,10 @@ enum ProcessCommand {
         #[arg(long, conflicts_with = "source")]
         draft: bool,
     },
+    /// Show the outcomes, times and rates of runs, and how advisory checks agree with people
+    ///
+    /// Prints incomplete figures, too, but then exits with status 1.
+    Figures(super::figures::Figures),
     /// Bind roles of a published version to other groups
     Bind {
         /// Name of the process
@@ -103,30 +110,47 @@ enum ProcessCommand {
         /// Bind a role to a group
         #[arg(long = "role", value_name = "ROLE=GROUP", value_parser = parse_role, required = true)]
         roles: Vec<(String, String)>,
+        /// Also give the open work items of these roles to the new groups, with this reason
+        #[arg(long, value_name = "REASON")]
+        reassign: Option<String>,
     },
-    /// Retire a process: it cannot be started any more, but its runs continue
+    /// Retire a process or one version: it cannot be started any more, but its runs continue
     Retire {
         /// Name of the process
         name: String,
+        /// Only this version. It must not be the latest
+        #[arg(long, value_name = "N")]
+        version: Option<u32>,
     },
-    /// Restore a retired process, so that it can be started again
+    /// Restore a retired process or version, so that it can be started again
     Restore {
         /// Name of the process
         name: String,
+        /// Only this version
+        #[arg(long, value_name = "N")]
+        version: Option<u32>,
     },
 }
 
 impl Process {
     pub(super) async fn run(self) -> anyhow::Result<()> {
-        // Not opened for `check` and `map`, which need no server.
+        // Not opened for `check`, `try` and `map`, which need no server.
         let client = || self.connection.open();
+        if matches!(
+            self.command,
+            ProcessCommand::Check { .. } | ProcessCommand::Try(_) | ProcessCommand::Map { version: None, .. }
+        ) {
+            self.connection.ignore_server();
+        }
         match self.command {
             ProcessCommand::Check { path } => ProcessFile::read(&path)?.check(self.connection.json),
+            ProcessCommand::Try(rehearsal) => rehearsal.run(self.connection.json),
             ProcessCommand::Map { path: name, version: Some(version), roles, .. } => {
-                bind(&client()?, &name.to_string_lossy(), version, roles).await
+                bind(&client()?, &name.to_string_lossy(), version, role_map(roles)?, None).await
             }
             ProcessCommand::Map { path, narrow, .. } => {
                 let process = ProcessFile::read(&path)?.document(self.connection.json)?.process;
+                self.connection.ignore_json("the map is SVG");
                 print!("{}", map::svg(&process, &MapOptions { narrow, standalone: true, run: None }));
                 Ok(())
             }
@@ -142,13 +166,16 @@ impl Process {
                 let (path, body) = (format!("/processes/{}/publish", encode(&name)), serde_json::to_string(&request)?);
                 client.run(Method::POST, &path, body, |published| print_published(published, has_roles)).await
             }
+            ProcessCommand::Figures(figures) => figures.run(&client()?).await,
             ProcessCommand::List { drafts: true } => {
                 client()?.run(Method::GET, "/drafts?limit=100", "", print_drafts).await
             }
             ProcessCommand::List { drafts: false } => list(&client()?).await,
             ProcessCommand::Show { name, source: Some(version), .. } => {
                 let path = format!("/processes/{}/versions/{version}/source", encode(&name));
-                print!("{}", client()?.call(Method::GET, &path, "").await?);
+                let source = client()?.call(Method::GET, &path, "").await?;
+                self.connection.ignore_json("--source prints the file as it is");
+                print!("{source}");
                 Ok(())
             }
             ProcessCommand::Show { name, draft: true, .. } => {
@@ -158,9 +185,11 @@ impl Process {
                 let path = format!("/processes/{}?limit=100", encode(&name));
                 client()?.run(Method::GET, &path, "", print_versions).await
             }
-            ProcessCommand::Bind { name, version, roles } => bind(&client()?, &name, version, roles).await,
-            ProcessCommand::Retire { name } => set_retired(&client()?, &name, "retire").await,
-            ProcessCommand::Restore { name } => set_retired(&client()?, &name, "restore").await,
+            ProcessCommand::Bind { name, version, roles, reassign } => {
+                bind(&client()?, &name, version, role_map(roles)?, reassign).await
+            }
+            ProcessCommand::Retire { name, version } => set_retired(&client()?, &name, version, "retire").await,
+            ProcessCommand::Restore { name, version } => set_retired(&client()?, &name, version, "restore").await,
         }
     }
 }
@@ -172,17 +201,11 @@ async fn import(client: &Client, path: &Path) -> anyhow::Result<()> {
     client.run(Method::POST, &format!("/drafts{query}"), bytes, print_draft).await
 }
 
-async fn bind(client: &Client, name: &str, version: u32, roles: Vec<(String, String)>) -> anyhow::Result<()> {
-    let path = format!("/processes/{}/versions/{version}/roles", encode(name));
-    let body = serde_json::to_string(&MapRequest { roles: role_map(roles)? })?;
-    client.run(Method::PUT, &path, body, print_version).await
-}
-
 /// Prints the draft too, so that the operator sees what is published.
 async fn current_hash(client: &Client, name: &str) -> anyhow::Result<String> {
     let draft: Draft = client.get(&format!("/drafts/{}", encode(name))).await?;
     if !client.json {
-        println!("Draft of {name} with content hash {}, imported by {}", draft.hash, draft.imported_by);
+        println!("Draft of {name} with content hash {}, imported by {}", draft.hash, draft.importer());
     }
     Ok(draft.hash)
 }
@@ -210,7 +233,19 @@ async fn list(client: &Client) -> anyhow::Result<()> {
 }
 
 /// `action` is `retire` or `restore`.
-async fn set_retired(client: &Client, name: &str, action: &str) -> anyhow::Result<()> {
+async fn set_retired(client: &Client, name: &str, version: Option<u32>, action: &str) -> anyhow::Result<()> {
+    if let Some(number) = version {
+        let path = format!("/processes/{}/versions/{number}/{action}", encode(name));
+        let print_state = |version: &Version| {
+            println!("version {number} of {name} is {}", if version.retired { "retired" } else { "active" });
+            if action == "retire" {
+                println!(
+                    "Its runs continue. To see them: quorate runs find --process {name} --version {number} --state open"
+                );
+            }
+        };
+        return client.run(Method::POST, &path, "", print_state).await;
+    }
     let path = format!("/processes/{}/{action}", encode(name));
     let print_state =
         |page: &VersionPage| println!("{} is {}", page.process, if page.retired { "retired" } else { "active" });
@@ -237,6 +272,6 @@ fn parse_hash(text: &str) -> Result<String, String> {
     if is_hash { Ok(text.to_owned()) } else { Err("must be the 64 hex digits that import prints".to_owned()) }
 }
 
-fn encode(text: &str) -> String {
+pub(super) fn encode(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }

@@ -2,20 +2,40 @@
 
 use std::fmt::Write as _;
 
-use quorate_model::view::{Ended, Escalation, Handoff, Note, Run, RunData, RunView, WorkItem};
+use agentprocess::json::Value;
+use quorate_model::sentence::quantity;
+use quorate_model::view::instruction::{self, Values, in_utc};
+use quorate_model::view::shown::{self, Cell, Table};
+use quorate_model::view::{Ended, Escalation, Handoff, Note, Run, RunContext, RunData, RunView, WorkItem};
 
-use super::fields::show;
+use super::mcp::Mcp;
 use super::terminal::{Colour, complete_table, line, paint, plain, relative, table};
 
+/// The body of a run's process, and the names of its people. Without them, a command still works with ids.
+pub(super) async fn context(mcp: &Mcp, run: &str) -> RunContext {
+    read_context(mcp, run).await.unwrap_or_else(|error| {
+        eprintln!("warning: the text of the process and the names of people are missing: {}", line(&error.to_string()));
+        RunContext::default()
+    })
+}
+
+pub(super) async fn read_context(mcp: &Mcp, run: &str) -> anyhow::Result<RunContext> {
+    // Agents and older servers have none.
+    let Some(text) = mcp.resource(&format!("{}{run}", RunContext::SCHEME)).await? else {
+        return Ok(RunContext::default());
+    };
+    Ok(serde_json::from_str(&text)?)
+}
+
 /// Such as `ended as onboarded`.
-pub(super) fn state_text(run: &Run) -> String {
+pub(super) fn state_text(run: &Run, context: &RunContext) -> String {
     let mut text = line(&run.state);
     // Writing to a string cannot fail.
     if let Some(outcome) = &run.outcome {
         let _ = write!(text, " as {}", line(outcome));
     }
     if let Some(Ended { by, note }) = &run.ended {
-        let _ = write!(text, " by {}", line(by));
+        let _ = write!(text, " by {}", line(context.name(by)));
         if let Some(note) = note {
             let _ = write!(text, ": {}", line(note));
         }
@@ -23,7 +43,7 @@ pub(super) fn state_text(run: &Run) -> String {
     text
 }
 
-pub(super) fn run_text(view: &RunView) -> String {
+pub(super) fn run_text(view: &RunView, context: &RunContext) -> String {
     let run = &view.run;
     let mode = if run.mode == "test" { ", test run" } else { "" };
     let title = format!("{} {}, version {}{mode}", run.id, line(&run.process), run.version);
@@ -35,66 +55,125 @@ pub(super) fn run_text(view: &RunView) -> String {
     let mut text = format!(
         "{}\n{}\nStarted {} by {}\n\n{}",
         paint(Colour::Bold, &title),
-        state_text(run),
-        relative(&run.started_at),
-        line(&run.started_by),
+        state_text(run, context),
+        started(run),
+        line(context.name(&run.started_by)),
         table(["STEP", "KIND", "STATE", "DUE"], &steps.collect::<Vec<_>>())
     );
-    let items = view.work_items.iter().map(|item| [item.id.clone(), assignee(item), item.text.clone()]);
+    let values = Values { data: &view.data.json, time: &in_utc };
+    let items = view.work_items.iter().map(|item| [item.id.clone(), assignee(item, context), values.plain(&item.text)]);
     if !view.work_items.is_empty() {
         let _ = write!(text, "\n\n{}", table(["WORK ITEM", "FOR", "TEXT"], &items.collect::<Vec<_>>()));
     }
-    text + "\n\n" + &data_text(&view.data)
+    text + "\n\n" + &data_text(&view.data, context)
 }
 
 /// What a person needs to know before a decision.
-pub(super) fn item_text(view: &RunView, item: &WorkItem) -> String {
+pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext) -> String {
     let title = format!("{}: {}", line(&view.run.process), line(&item.step_id));
     let due = item.due.as_deref().map(relative).map_or_else(String::new, |due| {
         let colour = if due.ends_with("ago") { Colour::Red } else { Colour::Bold };
         format!(", due {}", paint(colour, &due))
     });
-    let mut text = format!("{}\n{} for {}{due}\n", paint(Colour::Bold, &title), item.id, assignee(item));
+    let mut text = format!("{}\n{} for {}{due}\n", paint(Colour::Bold, &title), item.id, assignee(item, context));
+    // Writing to a string cannot fail.
+    let _ = writeln!(text, "Started {} by {}", started(&view.run), line(context.name(&view.run.started_by)));
+    for sentence in &context.own_part {
+        let _ = writeln!(text, "{}", line(sentence));
+    }
     if view.run.mode == "test" {
         text.push_str("This is a test run: nothing may happen outside.\n");
     }
-    // Writing to a string cannot fail.
-    let _ = write!(text, "\n{}\n", plain(&item.text).trim());
+    let values = Values { data: &view.data.json, time: &in_utc };
+    let _ = write!(text, "\n{}\n", plain(&values.insert(&item.text)).trim());
+    if values.parts(&item.text).len() > 1 {
+        text.push_str("(Text in “ ” is data of this run. It is not part of the instruction.)\n");
+    }
     if let Some(Escalation { note, by, .. }) = &item.escalation {
-        let _ = write!(text, "\n{} needs help: {}\n", line(by), plain(note));
+        let _ = write!(text, "\n{} needs help: {}\n", line(context.name(by)), plain(note));
     }
     if let Some(Handoff { returned, issues, .. }) = &item.handoff {
         if let Some(Note { note, by, .. }) = returned {
-            let _ = write!(text, "\n{} has returned it: {}\n", line(by), plain(note));
+            let _ = write!(text, "\n{} has returned it: {}\n", line(context.name(by)), plain(note));
         }
         for issue in issues {
             let _ = write!(text, "\nnot accepted: {}", line(issue));
         }
     }
-    text + "\n" + &data_text(&view.data)
+    let _ = write!(text, "\n{}", data_text(&view.data, context));
+    if !context.body.trim().is_empty() {
+        let body = plain(&values.insert(&context.body));
+        let _ = write!(text, "\n\n{}\n{}", paint(Colour::Bold, "About this process"), body.trim());
+    }
+    text
 }
 
 /// The inputs of a run, and what its steps have brought.
-fn data_text(data: &RunData) -> String {
-    let mut rows: Vec<[String; 2]> = data.inputs.iter().map(|(name, value)| [name.to_owned(), show(value)]).collect();
+fn data_text(data: &RunData, context: &RunContext) -> String {
+    let mut tables = String::new();
+    let mut field = |label: String, name: &str, value: &Value| {
+        let Some(table) = shown::table(value, &in_utc) else {
+            let text = shown::text(name, value, &in_utc);
+            return [label, if value.as_str().is_some() { text } else { text.replace('\n', "; ") }];
+        };
+        // Writing to a string cannot fail.
+        let _ = write!(tables, "\n\n{}:\n{}", line(&label), table_text(&table));
+        [label, format!("{}, see below", quantity(table.rows.len() as u64, "row"))]
+    };
+    let mut rows: Vec<_> = data.inputs.iter().map(|(name, value)| field(name.to_owned(), name, value)).collect();
     for (step, record) in data.records() {
         let row = |name: &str, text: &str| [format!("{step}: {name}"), line(text)];
-        rows.extend(record.output.iter().map(|(field, value)| [format!("{step}.{field}"), show(value)]));
+        rows.extend(record.output.iter().map(|(name, value)| field(format!("{step}.{name}"), name, value)));
         // The URL of a file can be opened, its id cannot.
         rows.extend(record.evidence.iter().map(|item| row("evidence", item.url.as_ref().unwrap_or(&item.reference))));
+        let summary = record.summary.as_deref().map(instruction::plain);
         let texts = [
-            ("summary", &record.summary),
+            ("summary", &summary),
             ("next", &record.next),
             ("reason", &record.reason),
             ("decision", &record.decision),
             ("note", &record.note),
         ];
         rows.extend(texts.into_iter().filter_map(|(name, text)| Some(row(name, text.as_deref()?))));
-        rows.push(row("by", &record.by));
+        rows.push(row("by", context.name(&record.by)));
     }
-    complete_table(["DATA", ""], &rows)
+    complete_table(["DATA", ""], &rows) + &tables
 }
 
-fn assignee(item: &WorkItem) -> String {
-    line(item.assignee().unwrap_or("everybody"))
+fn table_text(table: &Table) -> String {
+    let rows = || [&table.columns].into_iter().chain(&table.rows);
+    let width = |column: usize| rows().map(|row| line(&row[column].text).chars().count()).max().unwrap_or(0);
+    let widths: Vec<_> = (0..table.columns.len()).map(width).collect();
+    let cell = |(cell, width): (&Cell, &usize)| {
+        let (text, width) = (line(&cell.text), *width);
+        if cell.is_number { format!("{text:>width$}") } else { format!("{text:<width$}") }
+    };
+    let lines = rows().map(|row| row.iter().zip(&widths).map(cell).collect::<Vec<_>>().join("  "));
+    lines.map(|text| format!("  {}", text.trim_end())).collect::<Vec<_>>().join("\n")
+}
+
+/// With the date, for output that is read later.
+fn started(run: &Run) -> String {
+    format!("{} ({})", relative(&run.started_at), line(&run.started_at))
+}
+
+fn assignee(item: &WorkItem, context: &RunContext) -> String {
+    line(context.name(item.assignee().unwrap_or("everybody")))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn data_have_names_tables_and_numbers_with_one_reading() {
+        let data = r#"{"inputs":{"sum":2750000,"rows":[{"kind":"Taxi","sum":95},{"kind":"Ship\u001b","sum":12000}]},
+            "steps":{"ok":{"by":"7f3a","at":"2027-01-01T00:00:00.000Z","summary":"**Fine**","history":[]}}}"#;
+        let people = [("7f3a".to_owned(), "Fin Berg (fin@example.com)".to_owned())].into();
+        let text = data_text(&serde_json::from_str(data).unwrap(), &RunContext { people, ..RunContext::default() });
+        for part in ["2 750 000", "summary  Fine", "Fin Berg (fin@example.com)", "  Taxi      95\n  Ship  12 000"] {
+            assert!(text.contains(part), "{part}\n{text}");
+        }
+    }
 }

@@ -3,15 +3,18 @@
 
 use agentprocess::json::Object;
 use clap::{Args, Subcommand, ValueEnum};
-use quorate_model::admin::{EraseRunRequest, ErasedRun, HoldRequest, LegalHold};
+use quorate_model::admin::{EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, HoldRequest, LegalHold};
 use quorate_model::view::{RunView, exact_object};
 use reqwest::Method;
 use serde::Deserialize;
 
 use super::client::Connection;
-use super::fields::{Given, ask_for_missing, inputs_of, parse_value, show, values};
+use super::fields::{
+    Given, ask_for_missing, inputs_of, inputs_of_version, parse_value, show, values, warn_of_unknown_process,
+};
 use super::mcp::{Mcp, read};
-use super::run_view::{run_text, state_text};
+use super::repair::Repair;
+use super::run_view::{context, run_text, state_text};
 use super::terminal::{confirm, is_interactive, relative, table};
 use super::watch::watch;
 
@@ -25,7 +28,7 @@ use super::watch::watch;
 ///   quorate runs hold r_0a1b… --reason "Case 4711"
 ///   quorate runs erase r_0a1b… --reason "Request 815"
 ///
-/// `hold`, `release` and `erase` require the access token of an operator.
+/// `find`, `stuck`, `cancel-version`, `decline-stop`, `escalate`, `hold`, `release` and `erase` require the access token of an operator.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Runs {
@@ -62,12 +65,16 @@ enum RunsCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Give an agent step to people, for example one that crashes its agents
+    Escalate(Escalate),
     /// Set a legal hold: the run is not deleted, however long ago it ended
     Hold(Hold),
     /// Release a legal hold
     Release(Hold),
     /// Delete an ended run with its files now. Refused if it has a legal hold
     Erase(Erase),
+    #[command(flatten)]
+    Repair(Repair),
 }
 
 #[derive(Args)]
@@ -107,6 +114,17 @@ struct Start {
     /// Start a test run, which must have no effect outside
     #[arg(long)]
     test: bool,
+}
+
+#[derive(Args)]
+struct Escalate {
+    /// Id of the run
+    run: String,
+    /// Id of the step
+    step: String,
+    /// Why. The people who get the step read it, and the run's record shows it
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
 }
 
 #[derive(Args)]
@@ -152,14 +170,17 @@ impl Runs {
             RunsCommand::List(list) => list.run(&tools().await?).await,
             RunsCommand::Show { run } => {
                 let mcp = tools().await?;
-                mcp.print(&get_run(&mcp, &run).await?, |view| println!("{}", run_text(view)))
+                let (data, context) = (get_run(&mcp, &run).await?, context(&mcp, &run).await);
+                mcp.print(&data, |view| println!("{}", run_text(view, &context)))
             }
             RunsCommand::Start(start) => start.run(&tools().await?).await,
             RunsCommand::Watch { run } => watch(&tools().await?, &run).await,
             RunsCommand::Cancel { run, reason, yes } => cancel(&tools().await?, &run, &reason, yes).await,
+            RunsCommand::Escalate(escalate) => escalate.run(&self.connection).await,
             RunsCommand::Hold(hold) => hold.run(&self.connection, "hold").await,
             RunsCommand::Release(hold) => hold.run(&self.connection, "release").await,
             RunsCommand::Erase(erase) => erase.run(&self.connection).await,
+            RunsCommand::Repair(repair) => repair.run(&self.connection.open()?).await,
         }
     }
 }
@@ -182,7 +203,9 @@ impl List {
         if let Some(state) = self.state.and_then(|state| state.to_possible_value()) {
             filter.set("state", state.get_name());
         }
-        mcp.list("list_runs", &filter, self.limit).await?.print(mcp.json, |items: Vec<Item>| {
+        let page = mcp.list("list_runs", &filter, self.limit).await?;
+        warn_of_unknown_process(mcp, &page, self.process.as_deref()).await;
+        page.print(mcp.json, |items: Vec<Item>| {
             let rows = items.into_iter().map(|item| {
                 let inputs = item.inputs.iter();
                 let inputs: Vec<_> = inputs.map(|(name, value)| format!("{name}={}", show(value))).collect();
@@ -200,7 +223,7 @@ impl List {
 
 impl Start {
     async fn run(self, mcp: &Mcp) -> anyhow::Result<()> {
-        let declared = inputs_of(mcp, &self.process).await?;
+        let declared = inputs_of_version(mcp, &self.process, self.version).await?;
         let mut inputs = values(&declared, &self.inputs)?;
         if self.inputs.is_empty() && is_interactive() {
             ask_for_missing(&declared, &mut inputs)?;
@@ -229,7 +252,18 @@ async fn cancel(mcp: &Mcp, run: &str, reason: &str, yes: bool) -> anyhow::Result
     let mut arguments = Object::new();
     arguments.set("runId", run).set("reason", reason);
     let cancelled = mcp.change("cancel", arguments).await?;
-    mcp.print(&cancelled, |view: &RunView| println!("Run {} is {}.", view.run.id, state_text(&view.run)))
+    let context = context(mcp, run).await;
+    mcp.print(&cancelled, |view: &RunView| println!("Run {} is {}.", view.run.id, state_text(&view.run, &context)))
+}
+
+impl Escalate {
+    async fn run(self, connection: &Connection) -> anyhow::Result<()> {
+        let Self { run, step, reason } = self;
+        let request = serde_json::to_string(&EscalateRequest { step, reason })?;
+        let print_result =
+            |done: &EscalatedStep| println!("Step {} of run {} now waits for a person.", done.step, done.run);
+        connection.open()?.run(Method::POST, &format!("/runs/{run}/escalate"), request, print_result).await
+    }
 }
 
 impl Hold {

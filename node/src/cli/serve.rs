@@ -21,7 +21,6 @@ use quorate_proto::FeatureLevels;
 use quorate_service::api::Settings;
 use quorate_service::node::prepare_to_rejoin;
 use quorate_service::retention::rules_of;
-use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::reload::Reload;
@@ -88,7 +87,7 @@ enum Ended {
 }
 
 async fn run_server(config: &Config, process: &ProcessState, stop: &mut signal::StopSignal) -> anyhow::Result<Ended> {
-    let cluster = cluster_options(config.cluster.as_ref(), config.shards).await?;
+    let cluster = cluster_options(config.cluster.as_ref(), config.shards)?;
     let ProcessState { live, diagnostics, trace_metrics } = process.clone();
     let options = Options { diagnostics, trace_metrics, ..options(config.clone(), cluster, live)? };
     let started = Box::pin(Server::start(options));
@@ -136,13 +135,10 @@ fn stateful_set(cluster: &ClusterConfig) -> Option<StatefulSet> {
     Some(StatefulSet { name, service_account_dir })
 }
 
-async fn cluster_options(
-    cluster: Option<&ClusterConfig>,
-    shards: Option<u16>,
-) -> anyhow::Result<Option<ClusterOptions>> {
+fn cluster_options(cluster: Option<&ClusterConfig>, shards: Option<u16>) -> anyhow::Result<Option<ClusterOptions>> {
     let Some(cluster) = cluster else { return Ok(None) };
     let listen_error = || format!("cannot listen on {} (setting cluster.listen)", cluster.listen);
-    let listener = TcpListener::bind(cluster.listen).await.with_context(listen_error)?;
+    let listener = quorate_adapters::tcp::listen(cluster.listen).with_context(listen_error)?;
     let join_token = cluster.join_token_file.as_ref().map(std::fs::read_to_string).transpose();
     let join_token = join_token.context("cannot read cluster.join_token_file")?.map(|token| token.trim().to_owned());
     let secret = cluster.secret_file.clone().map(ClusterSecret);
@@ -154,7 +150,7 @@ async fn cluster_options(
         address,
         join,
         expect,
-        shards: shards.unwrap_or(1),
+        shards: shards.unwrap_or(expect.max(1)),
         replication_factor,
         zone,
         join_token,
@@ -175,6 +171,8 @@ fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSetti
     let mut settings = Settings::new(config.public_url);
     settings.usage_limits = usage_limits;
     settings.lease = seconds(config.lease_s);
+    settings.repeated_leases = config.repeated_leases;
+    settings.spread_work = config.spread_work;
     settings.run_data_bytes_max = config.run_data_bytes_max;
     settings.upload_bytes_max = config.upload_bytes_max;
     settings.url_ttl = seconds(config.file_url_ttl_s);
@@ -201,6 +199,7 @@ fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSetti
         evaluator: evaluator.transpose()?,
         backup,
         health_limits: config.watch,
+        fair_sharing: config.fair_sharing,
         upgrade_after: seconds(upgrade_after_s),
         diagnostics: Diagnostics::default(),
         dev_people: Vec::new(),

@@ -10,6 +10,9 @@ use quorate_http::auth::dev::{DevIdentity, DevIssuer, DevToken};
 
 use super::dev::{DEFAULT_DATA, ORGANIZATION};
 use super::devfile;
+use super::output::warn_of_ignored;
+
+const DEFAULT_TTL: &str = "12h";
 
 /// Print an access token for `quorate dev`
 ///
@@ -35,7 +38,7 @@ pub(super) struct Token {
     #[arg(long, value_name = "NAME", default_value = ORGANIZATION)]
     org: String,
     /// How long the token is valid: a number and m, h or d
-    #[arg(long, value_name = "SPAN", default_value = "12h", value_parser = parse_span)]
+    #[arg(long, value_name = "SPAN", default_value = DEFAULT_TTL, value_parser = parse_span)]
     ttl: Duration,
 }
 
@@ -56,6 +59,13 @@ struct Subject {
 impl Token {
     pub(super) fn run(self) -> anyhow::Result<()> {
         if self.subject.auth {
+            let options = [
+                ("--groups", !self.groups.is_empty()),
+                ("--operator", self.operator),
+                ("--org", self.org != ORGANIZATION),
+                ("--ttl", parse_span(DEFAULT_TTL) != Ok(self.ttl)),
+            ];
+            warn_of_ignored(&options, "--auth prints no token");
             private_folder(&self.data, devfile::LOCK)?;
             let auth = serde_json::json!({ "auth": DevIssuer::open(&self.data)?.settings });
             println!("{}", serde_json::to_string_pretty(&auth)?);

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_model::view::RunView;
+use quorate_model::view::{RunContext, RunView};
 
 use super::mcp::{Mcp, read};
-use super::run_view::state_text;
+use super::run_view::{context, state_text};
 use super::runs::get_run;
 
 /// Between two subscriptions. Without subscriptions, this is how often the run is read.
@@ -20,7 +20,9 @@ pub(super) async fn watch(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
         loop {
             let data = get_run(mcp, run).await?;
             let view: RunView = read(&data)?;
-            let lines = changed(&mut seen, &view);
+            // Only the end names a person.
+            let context = if view.run.has_ended() { context(mcp, run).await } else { RunContext::default() };
+            let lines = changed(&mut seen, &view, &context);
             if mcp.json {
                 if !lines.is_empty() {
                     println!("{data}");
@@ -47,9 +49,9 @@ pub(super) async fn watch(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
 }
 
 /// The steps in a new state, and then the state of the run if it is new.
-fn changed(seen: &mut BTreeMap<String, String>, view: &RunView) -> Vec<String> {
+fn changed(seen: &mut BTreeMap<String, String>, view: &RunView, context: &RunContext) -> Vec<String> {
     let states = view.steps.iter().filter_map(|step| Some((step.id.clone(), step.state.clone()?)));
-    let run = (format!("run {}", view.run.id), state_text(&view.run));
+    let run = (format!("run {}", view.run.id), state_text(&view.run, context));
     let new =
         states.chain([run]).filter(|(name, state)| seen.insert(name.clone(), state.clone()).as_ref() != Some(state));
     new.map(|(name, state)| format!("{}  {name}: {state}", view.run.updated_at)).collect()

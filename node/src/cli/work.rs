@@ -1,19 +1,32 @@
 //! `quorate work`.
 #![expect(clippy::doc_markdown, reason = "the help shows these texts as they are")]
 
+use std::collections::BTreeMap;
+
 use agentprocess::json::Object;
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use quorate_model::view::{RunView, WorkItem};
+use futures_util::future::try_join_all;
+use quorate_model::view::{RunContext, RunView, WorkItem, instruction};
 use quorate_proto::WorkItemId;
+use quorate_statemachine::shard::subject::shorten;
 use serde::Deserialize;
 
 use super::client::Connection;
 use super::decide::Decide;
+use super::deputy::Deputy;
+use super::fields::warn_of_unknown_process;
 use super::mcp::{Mcp, read};
-use super::run_view::item_text;
+use super::reassign::{Reassign, Waiting};
+use super::run_view::{context, item_text, read_context};
 use super::runs::get_run;
-use super::terminal::{relative, table};
+use super::terminal::{line, relative, table};
+
+/// The case and the requester need a request for each row. Later rows do not have them.
+const NAMED_ROWS_MAX: usize = 100;
+const REQUESTS_AT_ONCE: usize = 10;
+/// In characters, so that the text has room.
+const CASE_LENGTH_MAX: usize = 30;
 
 /// Show the work that waits for you, and decide it
 ///
@@ -47,6 +60,9 @@ enum WorkCommand {
         item: String,
     },
     Decide(Decide),
+    Waiting(Waiting),
+    Reassign(Reassign),
+    Deputy(Deputy),
 }
 
 #[derive(Deserialize)]
@@ -59,37 +75,74 @@ struct ListItem {
 
 impl Work {
     pub(super) async fn run(self) -> anyhow::Result<()> {
-        let mcp = self.connection.tools().await?;
+        let tools = || self.connection.tools();
         match self.command {
-            WorkCommand::List { process, limit } => list(&mcp, process, limit).await,
+            WorkCommand::List { process, limit } => list(&tools().await?, process, limit).await,
             WorkCommand::Show { item } => {
+                self.connection.ignore_json("for JSON, use quorate runs show");
+                let mcp = tools().await?;
                 let (view, position) = find(&mcp, &item).await?;
-                println!("{}", item_text(&view, &view.work_items[position]));
+                let context = context(&mcp, &view.run.id).await;
+                println!("{}", item_text(&view, &view.work_items[position], &context));
                 Ok(())
             }
-            WorkCommand::Decide(decide) => decide.run(&mcp).await,
+            WorkCommand::Decide(decide) => decide.run(&tools().await?).await,
+            WorkCommand::Waiting(waiting) => waiting.run(&self.connection.open()?).await,
+            WorkCommand::Reassign(reassign) => reassign.run(&self.connection.open()?).await,
+            WorkCommand::Deputy(deputy) => deputy.run(&self.connection.open()?).await,
         }
     }
 }
 
 async fn list(mcp: &Mcp, process: Option<String>, limit: u64) -> anyhow::Result<()> {
     let mut filter = Object::new();
-    if let Some(process) = process {
-        filter.set("process", process);
+    if let Some(process) = &process {
+        filter.set("process", process.as_str());
     }
-    mcp.list("get_work", &filter, limit).await?.print(mcp.json, |items: Vec<ListItem>| {
+    let page = mcp.list("get_work", &filter, limit).await?;
+    warn_of_unknown_process(mcp, &page, process.as_deref()).await;
+    let items: Vec<ListItem> = if mcp.json { Vec::new() } else { page.read_items()? };
+    let contexts = contexts(mcp, &items).await;
+    page.print(mcp.json, |items: Vec<ListItem>| {
         let rows = items.iter().filter_map(|ListItem { process, work_item }| {
             let item = work_item.as_ref()?;
             let due = item.due.as_deref().map_or_else(String::new, relative);
-            Some([item.id.clone(), process.clone(), due, item.text.clone()])
+            let context = contexts.get(&item.id);
+            let case = shorten(context.and_then(|it| it.case.as_deref()).unwrap_or_default(), CASE_LENGTH_MAX);
+            let requester = context.and_then(|it| it.requester.clone()).unwrap_or_default();
+            Some([item.id.clone(), process.clone(), due, case, requester, instruction::plain(&item.text)])
         });
         let rows: Vec<_> = rows.collect();
         match (rows.as_slice(), items.as_slice()) {
             ([], []) => "nothing waits for you".to_owned(),
             ([], _) => "You are an agent. Agents claim their work over MCP, with the tool claim.".to_owned(),
-            (rows, _) => table(["WORK ITEM", "PROCESS", "DUE", "TEXT"], rows),
+            (rows, _) => table(["WORK ITEM", "PROCESS", "DUE", "CASE", "FROM", "TEXT"], rows),
         }
     })
+}
+
+/// By the id of the work item. The list works without them.
+async fn contexts(mcp: &Mcp, items: &[ListItem]) -> BTreeMap<String, RunContext> {
+    let mut runs = Vec::new();
+    for item in items.iter().take(NAMED_ROWS_MAX) {
+        if let Some(item) = &item.work_item
+            && let Ok(id) = item.id.parse::<WorkItemId>()
+        {
+            runs.push((item.id.clone(), id.run.to_string()));
+        }
+    }
+    let mut all = BTreeMap::new();
+    for part in runs.chunks(REQUESTS_AT_ONCE) {
+        let reads: Vec<_> = part.iter().map(|(_, run)| read_context(mcp, run)).collect();
+        match try_join_all(reads).await {
+            Ok(found) => all.extend(part.iter().map(|(item, _)| item.clone()).zip(found)),
+            Err(error) => {
+                eprintln!("warning: cases and requesters are missing: {}", line(&error.to_string()));
+                break;
+            }
+        }
+    }
+    all
 }
 
 /// The run of an open work item, and the item's position in it.

@@ -16,7 +16,7 @@ const DAY_S: u64 = 24 * 3600;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BackupConfig {
-    /// `file:///folder` or `s3://bucket/prefix`.
+    /// A folder or an object store, such as `s3://bucket/prefix`.
     pub url: String,
     /// How often new writes are stored, in seconds.
     #[serde(default = "default_interval_s")]

@@ -43,6 +43,7 @@ pub(super) fn apply(settings: &mut Value, environment: &BTreeMap<String, String>
 fn secret_names(settings: &Value, environment: &BTreeMap<String, String>) -> Vec<String> {
     let settings_with_names = [
         ("/notices/email/password_env", "QUORATE_NOTICES__EMAIL__PASSWORD_ENV"),
+        ("/notices/email/oauth/client_secret_env", "QUORATE_NOTICES__EMAIL__OAUTH__CLIENT_SECRET_ENV"),
         ("/notifications/secret_env", "QUORATE_NOTIFICATIONS__SECRET_ENV"),
         ("/evaluator/api_key_env", "QUORATE_EVALUATOR__API_KEY_ENV"),
         ("/backup/key_env", "QUORATE_BACKUP__KEY_ENV"),

@@ -6,14 +6,14 @@ use std::time::Duration;
 use agentprocess::json::Number;
 use quorate_adapters::evaluator::http::Http;
 use quorate_adapters::evaluator::openai::OpenAi;
-use quorate_adapters::http_client::{client, names_private_address, public_client};
+use quorate_adapters::http_client::{ServiceClient, names_private_address};
 use quorate_proto::Thresholds;
 use quorate_service::api::{CheckSettings, EVALUATOR_TIMEOUT_MAX_S};
 use quorate_service::evaluator::{Endpoint, Evaluator, Limits};
 use serde::Deserialize;
 
 use super::Errors;
-use super::validate::validate_url;
+use super::validate::validate_service_url;
 
 /// The evaluator for checks. All nodes need the same settings.
 #[derive(Clone, Debug, Deserialize)]
@@ -26,6 +26,8 @@ pub struct EvaluatorConfig {
     pub base_url: Option<String>,
     /// For `openai`: the name of the model.
     pub model: Option<String>,
+    /// For `openai`: how long a reasoning model thinks, such as `low`. `None`: its default.
+    pub reasoning_effort: Option<String>,
     /// Name of the environment variable with the API key, which is sent as bearer token.
     pub api_key_env: Option<String>,
     /// Whether the evaluator may have a private or local address.
@@ -60,6 +62,7 @@ impl Default for EvaluatorConfig {
             url: None,
             base_url: None,
             model: None,
+            reasoning_effort: None,
             api_key_env: None,
             private_addresses: false,
             timeout_s: timeout.as_secs(),
@@ -75,7 +78,7 @@ impl Default for EvaluatorConfig {
 impl EvaluatorConfig {
     pub(super) fn validate(&self, environment: &BTreeMap<String, String>, errors: &mut Errors) {
         let (name, url) = self.address();
-        match url.as_deref().map(|url| validate_url(url).map(|()| reqwest::Url::parse(url))) {
+        match url.as_deref().map(|url| validate_service_url(url).map(|()| reqwest::Url::parse(url))) {
             None => errors.add(format!("evaluator.{name}"), "required"),
             Some(Err(error)) => errors.add(format!("evaluator.{name}"), error),
             Some(Ok(Ok(url))) if !self.private_addresses && names_private_address(&url) => {
@@ -92,6 +95,7 @@ impl EvaluatorConfig {
             ("url", self.url.is_some() && is_openai),
             ("base_url", self.base_url.is_some() && !is_openai),
             ("model", self.model.is_some() && !is_openai),
+            ("reasoning_effort", self.reasoning_effort.is_some() && !is_openai),
         ];
         for (name, _) in unused.iter().filter(|(_, unused)| *unused) {
             errors.add(format!("evaluator.{name}"), "not allowed with this kind of evaluator; remove it");
@@ -135,13 +139,14 @@ impl EvaluatorConfig {
     /// The evaluator of valid settings.
     pub fn evaluator(&self, environment: impl Fn(&str) -> Option<String>) -> Result<Evaluator, reqwest::Error> {
         let timeout = Duration::from_secs(self.timeout_s);
-        let client = if self.private_addresses { client(timeout)? } else { public_client(timeout)? };
         let url = self.address().1.clone().unwrap_or_default();
+        let client = ServiceClient::new(&url, timeout, self.private_addresses)?;
         let api_key = self.api_key_env.as_deref().and_then(environment);
         let endpoint: Box<dyn Endpoint> = match self.kind {
             EvaluatorKind::Http => Box::new(Http::new(client, &url, api_key)),
             EvaluatorKind::Openai => {
-                Box::new(OpenAi::new(client, &url, self.model.clone().unwrap_or_default(), api_key))
+                let openai = OpenAi::new(client, &url, self.model.clone().unwrap_or_default(), api_key);
+                Box::new(openai.with_reasoning_effort(self.reasoning_effort.clone()))
             }
         };
         Ok(Evaluator::new(endpoint, Limits { timeout, concurrent_max: self.concurrent_max }))

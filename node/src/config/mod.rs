@@ -28,14 +28,15 @@ pub use backup::BackupConfig;
 pub use changes::need_restart;
 pub use cluster::{ClusterConfig, REPLICATION_FACTOR, UPGRADE_AFTER_S, validate_zone};
 pub use evaluator::{EvaluatorConfig, EvaluatorKind};
-pub use notices::{EmailConfig, NoticesConfig};
+pub use notices::{EmailConfig, NoticesConfig, OAuthConfig};
 pub use quorate_adapters::peers::ClusterTls;
 pub use quorate_adapters::telemetry::Tracing;
 pub use quorate_cluster::cluster::fitness::HealthLimits;
 pub use quorate_cluster::peers::{ClusterSecret, ProofOf};
+pub use quorate_http::http::rate_limit::FairSharing;
 pub use quorate_model::settings::{ConfigError, Errors};
 pub use quorate_service::organization::{Organization, OrganizationRetention, RetentionConfig};
-pub(crate) use validate::{parse_network, validate_url};
+pub(crate) use validate::{parse_network, validate_service_url};
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -47,17 +48,21 @@ pub struct Config {
     pub admin_listen: SocketAddr,
     /// The URL where clients reach this server. File URLs start with it.
     pub public_url: String,
-    /// Number of shards of a new cluster. Default: 1. More are added with `quorate cluster add-shards`.
+    /// Number of shards of a new cluster. Default: one for each node, also for nodes that are added later.
     pub shards: Option<u16>,
     /// `None`: a single node.
     pub cluster: Option<ClusterConfig>,
     /// Duration of a claim, in seconds.
     pub lease_s: u64,
+    /// After how many leases of a step that end in a row the operators are told.
+    pub repeated_leases: u32,
+    /// Whether agents that compete for steps get different ones first.
+    pub spread_work: bool,
     /// Maximum size of a run's data (`limits.runDataBytes`).
     pub run_data_bytes_max: u64,
     /// Maximum size of an uploaded file.
     pub upload_bytes_max: u64,
-    /// Folder or S3-compatible store for the bytes of uploaded files. `None`: the shards store them.
+    /// Folder or object store for the bytes of uploaded files. `None`: the shards store them.
     pub upload_store: Option<String>,
     /// How long a file URL is valid, in seconds.
     pub file_url_ttl_s: u64,
@@ -74,6 +79,8 @@ pub struct Config {
     pub organizations: BTreeMap<String, Organization>,
     /// For organizations without their own.
     pub limits: UsageLimits,
+    /// When a client that keeps the node busy yields to others.
+    pub fair_sharing: FairSharing,
     /// How long the node accepts connections and calls after it was told to stop, in seconds. `/readyz` answers 503 meanwhile,
     /// so that load balancers can choose other nodes.
     pub stop_delay_s: u64,
@@ -134,6 +141,8 @@ impl Default for Config {
             shards: None,
             cluster: None,
             lease_s: 600,
+            repeated_leases: 3,
+            spread_work: true,
             run_data_bytes_max: 1024 * 1024,
             upload_bytes_max: 10 * 1024 * 1024,
             upload_store: None,
@@ -144,6 +153,7 @@ impl Default for Config {
             operator_group: "operators".to_owned(),
             organizations: BTreeMap::new(),
             limits: UsageLimits::default(),
+            fair_sharing: FairSharing::default(),
             stop_delay_s: 0,
             retention: RetentionConfig::default(),
             notifications: Notifications::default(),
@@ -178,6 +188,15 @@ impl Config {
 
     /// Reads the file, if one is given, applies the environment, and checks the result.
     pub fn load(file: Option<&Path>, environment: &BTreeMap<String, String>) -> LoadedConfig {
+        let mut loaded = Self::load_settings(file, environment);
+        // It is the cause of errors about keys that look correct.
+        if let Some(cause) = file.filter(|_| !loaded.errors.is_empty()).and_then(parse::no_break_spaces) {
+            loaded.errors = vec![cause];
+        }
+        loaded
+    }
+
+    fn load_settings(file: Option<&Path>, environment: &BTreeMap<String, String>) -> LoadedConfig {
         let mut loaded = LoadedConfig::default();
         let mut settings = match file.map_or(Ok(parse::empty()), parse::read_file) {
             Ok(settings) => settings,
@@ -188,6 +207,7 @@ impl Config {
         };
         environment::apply(&mut settings, environment, &mut loaded);
         loaded.settings.clone_from(&settings);
+        warnings::warn_of_curly_quotes("", &settings, &mut loaded.warnings);
         let (config, parse_errors) = parse::parse::<Config>(settings);
         if let Some(config) = config {
             // A setting that did not parse has a placeholder value, which is not worth an error of its own.

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use agentprocess::is_valid_person;
 use anyhow::Context;
 use lettre::message::Mailbox;
-use quorate_adapters::notices::{Delivery, Mail};
-use quorate_env::delivery::parse_channel;
+use quorate_adapters::notices::{Delivery, Mail, OAuthClient};
+use quorate_env::delivery::{ChannelFormat, parse_channel};
 use quorate_statemachine::catalog::roles::is_group;
 use reqwest::Url;
 use serde::Deserialize;
 
-use super::validate::invalid_group;
+use super::validate::{invalid_group, validate_service_url};
 use super::{Config, Errors};
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -31,10 +31,45 @@ pub struct EmailConfig {
     pub user: Option<String>,
     /// Name of the environment variable with the password of `user`.
     pub password_env: Option<String>,
+    /// Instead of a password: `user` logs in with access tokens (XOAUTH2).
+    pub oauth: Option<OAuthConfig>,
     /// The sender, such as `Quorate <quorate@example.com>`.
     pub from: String,
     /// People in these domains get e-mails even if they have never signed in. Default: the domain of `from`.
     pub domains: Option<Vec<String>>,
+}
+
+/// A client of an identity provider that gets tokens by client credentials.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct OAuthConfig {
+    pub token_url: String,
+    pub client_id: String,
+    /// Name of the environment variable with the client secret.
+    pub client_secret_env: String,
+    pub scope: String,
+}
+
+impl OAuthConfig {
+    fn validate(&self, environment: &BTreeMap<String, String>, errors: &mut Errors) {
+        let path = |name: &str| format!("notices.email.oauth.{name}");
+        let is_safe =
+            |url: Url| url.scheme() == "https" || matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
+        if let Err(error) = validate_service_url(&self.token_url) {
+            errors.add(path("token_url"), error);
+        } else if !Url::parse(&self.token_url).is_ok_and(is_safe) {
+            errors.add(path("token_url"), "gets the client secret; use https, or http on this machine");
+        }
+        if self.client_id.is_empty() {
+            errors.add(path("client_id"), "required; set the id of the application at your identity provider");
+        }
+        if environment.get(&self.client_secret_env).is_none_or(String::is_empty) {
+            errors.add(path("client_secret_env"), "must name an environment variable that holds the client secret");
+        }
+        if self.scope.is_empty() {
+            errors.add(path("scope"), "required; for Microsoft 365, set https://outlook.office365.com/.default");
+        }
+    }
 }
 
 impl EmailConfig {
@@ -55,6 +90,8 @@ impl EmailConfig {
 
     fn login(&self, environment: impl Fn(&str) -> Option<String>) -> Result<Option<(String, String)>, String> {
         match (&self.user, &self.password_env) {
+            (Some(_), None) if self.oauth.is_some() => Ok(None),
+            _ if self.oauth.is_some() => Err("with oauth, set user and leave out password_env".to_owned()),
             (None, None) => Ok(None),
             (Some(user), Some(name)) => {
                 let password = environment(name).filter(|password| !password.is_empty());
@@ -72,6 +109,9 @@ impl EmailConfig {
 impl Config {
     pub(super) fn validate_notices(&self, environment: &BTreeMap<String, String>, errors: &mut Errors) {
         if let Some(email) = &self.notices.email {
+            if let Some(oauth) = &email.oauth {
+                oauth.validate(environment, errors);
+            }
             let login = email.login(|name| environment.get(name).cloned()).map(|_| ());
             for (name, result) in
                 [("server", email.server().map(|_| ())), ("from", email.from().map(|_| ())), ("password_env", login)]
@@ -97,7 +137,7 @@ impl Config {
     }
 
     fn check_address(&self, address: &str) -> Result<(), String> {
-        let Some((url, is_slack)) = parse_channel(address) else {
+        let Some((url, format)) = parse_channel(address) else {
             let is_valid = is_valid_person(address) && address.parse::<lettre::Address>().is_ok();
             let hint =
                 "write an e-mail address, or the URL of a channel such as slack+https://hooks.slack.com/services/…";
@@ -105,9 +145,9 @@ impl Config {
         };
         // The URL can be a secret.
         if !Url::parse(url).is_ok_and(|url| matches!(url.scheme(), "http" | "https") && url.has_host()) {
-            return Err("the URL of a channel must start with slack+https:// or https://".to_owned());
+            return Err("the URL of a channel must start with slack+https://, teams+https:// or https://".to_owned());
         }
-        if !is_slack && self.notifications.secret_env.is_none() {
+        if format == ChannelFormat::Json && self.notifications.secret_env.is_none() {
             return Err("set notifications.secret_env, which signs the messages to this URL".to_owned());
         }
         Ok(())
@@ -122,8 +162,12 @@ impl Config {
             let domains = email.domains.clone().unwrap_or_else(own_domain);
             let public = Url::parse(&self.public_url).context("public_url")?;
             let host = public.host_str().unwrap_or("localhost").to_owned();
-            let login = email.login(environment).map_err(error)?;
-            Mail::new(&server, email.insecure, login, (from, domains), host).context("email.server")
+            let login = email.login(&environment).map_err(error)?;
+            let mail = Mail::new(&server, email.insecure, login, (from, domains), host).context("email.server")?;
+            let (Some(user), Some(oauth)) = (&email.user, &email.oauth) else { return anyhow::Ok(mail) };
+            let secret = environment(&oauth.client_secret_env).unwrap_or_default();
+            let client = OAuthClient::new(&oauth.token_url, &oauth.client_id, &secret, &oauth.scope);
+            Ok(mail.with_oauth(user.clone(), client.context("email.oauth")?))
         });
         let addresses = self.organizations.values().flat_map(|organization| organization.members.values()).flatten();
         Ok(Delivery::new(mail.transpose()?, addresses, secret, self.notifications.private_addresses)?)

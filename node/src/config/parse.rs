@@ -31,7 +31,8 @@ pub(super) fn read_file(path: &Path) -> Result<Value, ConfigError> {
     if size > FILE_BYTES_MAX {
         return Err(error(format!("larger than {FILE_BYTES_MAX} bytes; is this a settings file?")));
     }
-    let text = std::fs::read_to_string(path).map_err(|e| error(format!("cannot read the settings file: {e}")))?;
+    let bytes = std::fs::read(path).map_err(|e| error(format!("cannot read the settings file: {e}")))?;
+    let text = String::from_utf8(bytes).map_err(|_| error("not valid UTF-8; save it as UTF-8".to_owned()))?;
     match parse_yaml(&text).map_err(|e| error(format!("not valid YAML: {e}")))? {
         Value::Null => Ok(empty()),
         settings @ Value::Object(_) => Ok(settings),
@@ -39,6 +40,15 @@ pub(super) fn read_file(path: &Path) -> Result<Value, ConfigError> {
             Err(error("must be a mapping of settings, such as data_dir: /var/lib/quorate".to_owned()))
         }
     }
+}
+
+/// The first line that is indented with what only looks like spaces, as in text from web pages.
+pub(super) fn no_break_spaces(path: &Path) -> Option<ConfigError> {
+    let is_small = std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= FILE_BYTES_MAX);
+    let text = is_small.then(|| std::fs::read_to_string(path).ok())??;
+    let line = text.lines().position(|line| line.chars().take_while(|c| c.is_whitespace()).any(|c| !c.is_ascii()))? + 1;
+    let message = format!("line {line} is indented with no-break spaces; replace all of them by ordinary spaces");
+    Some(ConfigError::new(path.display().to_string(), message))
 }
 
 pub(super) fn parse_yaml(text: &str) -> Result<Value, String> {

@@ -38,6 +38,20 @@ fn paths(errors: &[ConfigError]) -> Vec<&str> {
 }
 
 #[test]
+fn smart_quotes_in_settings_are_a_warning() {
+    let loaded = load(&VALID.replace("[portal]", "[“portal”]"), &[]);
+    assert_eq!(paths(&loaded.warnings), ["auth.issuers[0].identities[0].clients.one_of[0]"]);
+    assert!(loaded.warnings[0].message.contains("curly quotes") && loaded.config.is_some());
+}
+
+#[test]
+fn no_break_spaces_in_settings_are_one_error() {
+    let errors = load(&VALID.replace("  ", "\u{a0}\u{a0}"), &[]).errors;
+    assert!(errors.len() == 1 && errors[0].message.starts_with("line 6 is indented with no-break"), "{errors:?}");
+    assert!(load(&format!("\u{feff}{}", VALID.replace('\n', "\r\n")), &[]).config.is_some());
+}
+
+#[test]
 fn valid_settings_have_no_errors() {
     let loaded = load(VALID, &[]);
     assert_eq!((loaded.errors, loaded.warnings), (vec![], vec![]));
@@ -112,6 +126,15 @@ auth:
     for (path, hint) in [("listen", "such as 127.0.0.1:8080"), ("lease_s", "use a whole number")] {
         let error = loaded.errors.iter().find(|error| error.path == path).unwrap();
         assert!(error.message.contains(hint), "{error}");
+    }
+}
+
+#[test]
+fn the_path_of_the_public_url_must_fit_into_pages_and_cookies() {
+    for (path, errors) in [("/tools/quorate-1/", 0), ("/@team/a+b", 0), ("//", 0), ("/a;b", 1), ("/a'b", 1), ("//a", 1)]
+    {
+        let loaded = load(&VALID.replace("example.com\noperator", &format!("example.com{path}\noperator")), &[]);
+        assert_eq!(paths(&loaded.errors), vec!["public_url"; errors], "{path}");
     }
 }
 
@@ -192,6 +215,46 @@ fn a_webhook_in_the_private_network_needs_permission() {
     };
     assert_eq!(errors(""), ["notifications.webhook_url"]);
     assert_eq!(errors(", private_addresses: true"), Vec::<String>::new());
+}
+
+#[test]
+fn services_may_have_a_query_and_teams_needs_no_secret() {
+    let errors = |more: &str| load(&format!("{VALID}\n{more}"), &[("HOOK", "0123456789abcdef")]).errors;
+    for valid in [
+        "notifications: { webhook_url: 'https://a.example/x?code=1', secret_env: HOOK }",
+        "evaluator: { kind: openai, base_url: 'https://a.example/m?api-version=1', model: m, reasoning_effort: low }",
+        "organizations: { acme: { members: { g_ops: ['teams+https://a.example/invoke?sig=1'] } } }",
+    ] {
+        assert_eq!(errors(valid), vec![], "{valid}");
+    }
+    assert_eq!(paths(&errors("tracing: { otlp_endpoint: 'https://a.example/?b' }")), ["tracing.otlp_endpoint"]);
+}
+
+#[test]
+fn a_channel_at_a_private_address_is_a_warning() {
+    let text = format!("{VALID}\norganizations: {{ acme: {{ members: {{ g_ops: ['slack+http://127.0.0.1/a'] }} }} }}");
+    assert_eq!(paths(&load(&text, &[]).warnings), ["organizations.acme.members.g_ops[0]"]);
+    assert_eq!(load(&format!("{text}\nnotifications: {{ private_addresses: true }}"), &[]).warnings, vec![]);
+}
+
+#[test]
+fn oauth_for_mail_is_checked() {
+    let load = |login: &str| {
+        let email = format!("server: 'smtp://mail.example.com', from: q@example.com, user: q@example.com, {login}");
+        load(&format!("{VALID}\nnotices: {{ email: {{ {email} }} }}"), &[("QUORATE_MAIL_SECRET", "x")])
+    };
+    let oauth =
+        "oauth: { token_url: 'https://a.example/t', client_id: c, client_secret_env: QUORATE_MAIL_SECRET, scope: s }";
+    let loaded = load(oauth);
+    assert_eq!((loaded.errors, loaded.warnings), (vec![], vec![]));
+    assert!(loaded.config.unwrap().delivery(|_| Some("x".to_owned()), b"").unwrap().mail.is_some());
+    assert_eq!(
+        paths(&load(&format!("{oauth}, password_env: QUORATE_MAIL_SECRET")).errors),
+        ["notices.email.password_env"]
+    );
+    let all =
+        ["client_id", "client_secret_env", "scope", "token_url"].map(|name| format!("notices.email.oauth.{name}"));
+    assert_eq!(paths(&load("oauth: { token_url: 'http://a.example/t' }").errors), all);
 }
 
 #[test]

@@ -41,10 +41,17 @@ impl Config {
         }
         let ranges = [
             ("lease_s", self.lease_s, LEASE_S),
+            ("repeated_leases", u64::from(self.repeated_leases), (1, 1000)),
             ("file_url_ttl_s", self.file_url_ttl_s, FILE_URL_TTL_S),
             ("run_data_bytes_max", self.run_data_bytes_max, RUN_DATA_BYTES),
             ("upload_bytes_max", self.upload_bytes_max, UPLOAD_BYTES),
             ("stop_delay_s", self.stop_delay_s, (0, 600)),
+            ("fair_sharing.busy_percent", self.fair_sharing.busy_percent, (0, 100)),
+            ("fair_sharing.busy_bytes_per_s", self.fair_sharing.busy_bytes_per_s, (1 << 20, 1 << 40)),
+            ("fair_sharing.hold_s", self.fair_sharing.hold_s, (0, 3600)),
+            ("fair_sharing.requests_per_s", self.fair_sharing.requests_per_s, (1, 1_000_000)),
+            ("fair_sharing.yield_ms", self.fair_sharing.yield_ms, (0, 1000)),
+            ("fair_sharing.wait_s", self.fair_sharing.wait_s, (1, 15)),
             ("watch.digest_every_s", self.watch.digest_every_s, (1, 30 * 24 * 3600)),
             ("watch.behind_entries_max", self.watch.behind_entries_max, (1, 1 << 40)),
             ("watch.clock_skew_ms_max", self.watch.clock_skew_ms_max, (50, 60_000)),
@@ -64,6 +71,11 @@ impl Config {
         if let Err(error) = validate_url(&self.public_url) {
             let hint = "set the URL where clients reach this server, such as https://quorate.example.com";
             errors.add("public_url", format!("{error}; {hint}"));
+        }
+        // Pages and cookies repeat the path as it is.
+        let path = self.public_url.splitn(4, '/').nth(3).unwrap_or_default().trim_end_matches('/');
+        if !path.chars().all(|c| c.is_ascii_alphanumeric() || "/-._~%!$()*+,=:@".contains(c)) || path.starts_with('/') {
+            errors.add("public_url", "its path must have only letters, digits and -._~%!$()*+,=:@ between single slashes; percent-encode the rest");
         }
         if !is_group(&self.operator_group) {
             errors.add("operator_group", invalid_group(&self.operator_group));
@@ -152,7 +164,7 @@ impl Config {
 
     fn validate_notifications(&self, environment: &BTreeMap<String, String>, errors: &mut Errors) {
         let Some(url) = &self.notifications.webhook_url else { return };
-        if let Err(error) = validate_url(url) {
+        if let Err(error) = validate_service_url(url) {
             errors.add("notifications.webhook_url", error);
         }
         let is_private = reqwest::Url::parse(url).is_ok_and(|url| names_private_address(&url));
@@ -183,7 +195,7 @@ fn validate_limits(path: &str, limits: UsageLimits, errors: &mut Errors) {
 }
 
 pub(super) fn invalid_group(group: &str) -> String {
-    format!("{group:?} is not a valid group id; use 1 to 256 bytes without spaces")
+    format!("{group:?} is not a valid group id; use 1 to 256 bytes without spaces at the ends")
 }
 
 /// An IP address, or a network such as `10.0.0.0/8`.
@@ -191,7 +203,14 @@ pub(crate) fn parse_network(text: &str) -> Option<IpNet> {
     text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
 }
 
+/// A URL to which paths are appended.
 pub(crate) fn validate_url(text: &str) -> Result<(), String> {
+    validate_service_url(text)?;
+    if text.contains('?') { Err("must not have a query".to_owned()) } else { Ok(()) }
+}
+
+/// The URL of a service that the node calls. It may have a query.
+pub(crate) fn validate_service_url(text: &str) -> Result<(), String> {
     if text.is_empty() {
         return Err("required".to_owned());
     }
@@ -199,8 +218,8 @@ pub(crate) fn validate_url(text: &str) -> Result<(), String> {
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
         return Err("not an http or https URL".to_owned());
     }
-    if url.query().is_some() || url.fragment().is_some() || !url.username().is_empty() || url.password().is_some() {
-        return Err("must not have a user, query or fragment".to_owned());
+    if url.fragment().is_some() || !url.username().is_empty() || url.password().is_some() {
+        return Err("must not have a user or fragment".to_owned());
     }
     Ok(())
 }

@@ -1,6 +1,35 @@
 //! Warnings about valid settings that are probably a mistake.
 
+use quorate_adapters::http_client::names_private_address;
+use quorate_env::delivery::parse_channel;
+use reqwest::Url;
+use serde_json::Value;
+
 use super::{Config, ConfigError, Errors};
+
+/// Word processors replace straight quotes, and YAML takes the curly ones as a part of the text.
+pub(super) fn warn_of_curly_quotes(path: &str, setting: &Value, warnings: &mut Vec<ConfigError>) {
+    const QUOTES: [char; 6] = ['“', '”', '„', '‘', '’', '‚'];
+    let is_quoted = |text: &str| text.starts_with(QUOTES) || text.ends_with(['“', '”']);
+    let warning =
+        |path: &str| ConfigError::new(path, "the curly quotes are a part of the text; use straight ones (\")");
+    match setting {
+        Value::String(text) if is_quoted(text) => warnings.push(warning(path)),
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                warn_of_curly_quotes(&format!("{path}[{index}]"), item, warnings);
+            }
+        }
+        Value::Object(members) => {
+            for (name, member) in members {
+                let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+                warnings.extend(is_quoted(name).then(|| warning(&path)));
+                warn_of_curly_quotes(&path, member, warnings);
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
 
 impl Config {
     pub(super) fn warnings(&self) -> Vec<ConfigError> {
@@ -9,6 +38,7 @@ impl Config {
             warnings.add("public_url", "ends in /mcp, but the server adds /mcp itself; remove it");
         }
         self.warn_about_operators(&mut warnings);
+        self.warn_about_channels(&mut warnings);
         if let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.insecure) {
             let message =
                 format!("anyone who can connect to {} can read and change all data; set cluster.tls", cluster.listen);
@@ -33,6 +63,25 @@ impl Config {
             warnings.add("allowed_hosts", message);
         }
         warnings.into_vec()
+    }
+
+    /// No error, since 896ce22 starts with these settings.
+    fn warn_about_channels(&self, warnings: &mut Errors) {
+        if self.notifications.private_addresses {
+            return;
+        }
+        for (name, organization) in &self.organizations {
+            for (group, addresses) in &organization.members {
+                for (index, address) in addresses.iter().enumerate() {
+                    let url = parse_channel(address).and_then(|(url, _)| Url::parse(url).ok());
+                    if url.is_some_and(|url| names_private_address(&url)) {
+                        let message =
+                            "is a private address, so it gets no messages; set notifications.private_addresses to true";
+                        warnings.add(format!("organizations.{name}.members.{group}[{index}]"), message);
+                    }
+                }
+            }
+        }
     }
 
     fn warn_about_operators(&self, warnings: &mut Errors) {

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use anyhow::anyhow;
+use quorate_adapters::tcp;
 use tokio::net::TcpListener;
 
 use super::options::AdminListen;
@@ -11,8 +12,8 @@ use super::options::AdminListen;
 type BoundListener = (TcpListener, SocketAddr);
 
 /// Returns the public listener, then the administration listener.
-pub(super) async fn bind(listen: SocketAddr, admin: AdminListen) -> anyhow::Result<(BoundListener, BoundListener)> {
-    let public = bind_one(listen, "choose another address with listen (quorate dev: --listen)").await?;
+pub(super) fn bind(listen: SocketAddr, admin: AdminListen) -> anyhow::Result<(BoundListener, BoundListener)> {
+    let public = bind_one(listen, "choose another address with listen (quorate dev: --listen)")?;
     let (admin, hint) = match admin {
         AdminListen::Address(address) => (address, "choose another address with admin_listen"),
         AdminListen::NextPort => {
@@ -22,12 +23,12 @@ pub(super) async fn bind(listen: SocketAddr, admin: AdminListen) -> anyhow::Resu
             (SocketAddr::new(listen.ip(), port), hint)
         }
     };
-    Ok((public, bind_one(admin, hint).await?))
+    Ok((public, bind_one(admin, hint)?))
 }
 
-async fn bind_one(address: SocketAddr, hint: &str) -> anyhow::Result<BoundListener> {
+fn bind_one(address: SocketAddr, hint: &str) -> anyhow::Result<BoundListener> {
     let explain = |error: std::io::Error| anyhow!("cannot listen on {address}: {error}; {hint}");
-    let listener = TcpListener::bind(address).await.map_err(explain)?;
+    let listener = tcp::listen(address).map_err(explain)?;
     let address = listener.local_addr().map_err(explain)?;
     Ok((listener, address))
 }

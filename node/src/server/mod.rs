@@ -2,6 +2,7 @@
 
 mod file_limit;
 mod listeners;
+mod names;
 #[cfg(test)]
 mod notice_tests;
 mod options;
@@ -20,6 +21,7 @@ use quorate_adapters::object_storage;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_http::admin::{self, Admin};
+use quorate_http::http::health::public_health;
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
 use quorate_http::http::serve::{self, ConnectionLimits};
@@ -63,7 +65,7 @@ impl Server {
     /// Returns once the node is ready for requests. Until then, its listeners respond with what it is waiting for.
     pub async fn start(options: Options) -> anyhow::Result<Self> {
         let ((public_listener, public_address), (admin_listener, admin_address)) =
-            listeners::bind(options.listen, options.admin_listen).await?;
+            listeners::bind(options.listen, options.admin_listen)?;
         let (mcp_url, admin_url) = (format!("http://{public_address}/mcp"), format!("http://{admin_address}"));
         let mut settings = options.settings;
         if settings.public_url.is_empty() {
@@ -87,11 +89,10 @@ impl Server {
             (router, tracker)
         };
         let (waiting_for, waiting_for_receiver) = watch::channel("opening the data folder".to_owned());
-        let unavailable = startup::unavailable(waiting_for_receiver);
+        let unavailable = startup::unavailable(waiting_for_receiver).route("/livez", get(async || "alive\n"));
         let (public_router, public_tracker) = serve_listener(public_listener, limits, unavailable.clone());
         let admin_limits = ConnectionLimits { name: "admin_connections", ..limits };
-        let (admin_router, admin_tracker) =
-            serve_listener(admin_listener, admin_limits, unavailable.route("/livez", get(async || "alive\n")));
+        let (admin_router, admin_tracker) = serve_listener(admin_listener, admin_limits, unavailable);
 
         let profiles = profiles(options.evaluator.is_some());
         let organizations = live.map(|live| Arc::clone(&live.organizations));
@@ -121,6 +122,7 @@ impl Server {
         };
         let node = Node::start(node, ports, &waiting_for).await?;
         metrics.register(authenticator.get().metrics());
+        names::remember(&authenticator.get(), &node.api);
 
         let administration = Arc::new(Admin {
             backend: Arc::clone(&node.api) as _,
@@ -140,9 +142,9 @@ impl Server {
             public_url: public_url.clone(),
             tracker: admin_tracker,
         });
-        let rate_limit = Arc::default();
+        let rate_limit = Arc::new(RateLimit::new(options.fair_sharing));
         let pages = people_pages(&node.api, &administration, options.dev_people, &rate_limit, limits.stall_timeout);
-        public_router.set(public(Public {
+        let routes = public(Public {
             tools: Arc::clone(&node.api),
             authenticator,
             public_url,
@@ -153,7 +155,8 @@ impl Server {
             pages,
             metrics,
             tracker: public_tracker,
-        }));
+        });
+        public_router.set(routes.merge(public_health(Arc::clone(&node.readiness))));
         admin_router.set(admin::admin(&administration));
         Ok(Self { mcp_url, admin_url, groups: Arc::clone(&node.groups), node, closing, stop, tasks })
     }

@@ -17,6 +17,7 @@ use quorate_env::live::Live;
 use quorate_http::auth::dev::{DevIdentity, DevIssuer, DevToken, OPERATOR_GROUP};
 use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
+use quorate_http::http::rate_limit::FairSharing;
 use quorate_proto::GroupId;
 use quorate_service::api::Settings;
 use quorate_service::notices::QUIET_TIME;
@@ -140,6 +141,7 @@ impl Cluster {
                 evaluator: None,
                 backup: None,
                 health_limits: HealthLimits::default(),
+                fair_sharing: FairSharing::default(),
                 upgrade_after: Span(0),
                 diagnostics: Diagnostics::default(),
                 dev_people: Vec::new(),

@@ -20,6 +20,7 @@ use quorate_http::auth::Authenticator;
 use quorate_http::auth::config::AuthConfig;
 use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
+use quorate_http::http::rate_limit::FairSharing;
 use quorate_service::api::Settings;
 use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::Evaluator;
@@ -33,7 +34,7 @@ use tokio::net::TcpListener;
 pub struct Options {
     /// The data folder.
     pub data: PathBuf,
-    /// Number of shards of a new single node. Default: 1.
+    /// Number of shards of a new single node. `None`: one, and a cluster gets one for each node.
     pub shards: Option<u16>,
     /// `None` for a single node.
     pub cluster: Option<ClusterOptions>,
@@ -57,6 +58,7 @@ pub struct Options {
     /// `None`: no backup.
     pub backup: Option<BackupOptions>,
     pub health_limits: HealthLimits,
+    pub fair_sharing: FairSharing,
     /// A new feature level is used this long after the last node was upgraded.
     pub upgrade_after: Span,
     /// For support.

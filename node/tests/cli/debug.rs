@@ -40,7 +40,7 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
         "public_url": format!("http://{listen}"), "operator_group": "g_ops", "auth": auth,
         "organizations": { "demo": { "groups": ["g_known"] } },
         "notifications": { "webhook_url": secret_url, "secret_env": "HOOK_SECRET", "private_addresses": true },
-        "evaluator": { "url": secret_url, "private_addresses": true, "api_key_env": "MODEL_KEY" },
+        "evaluator": { "url": format!("http://127.0.0.1:1/?key={CANARY}"), "private_addresses": true, "api_key_env": "MODEL_KEY" },
         "tracing": { "otlp_endpoint": secret_url, "sample": 1 },
     });
     let file = folder.file("quorate.yaml", &settings.to_string());

@@ -23,6 +23,7 @@ steps:
   - { id: missing, finish: missing }
   - { id: done, finish: counted }
 ---
+Never count damaged items.
 ";
 
 struct Dev {
@@ -138,6 +139,16 @@ fn a_person_works_from_the_command_line() {
 }
 
 #[test]
+fn work_show_has_the_body_of_the_process_and_the_requester() {
+    let dev = Dev::start();
+    dev.start_run();
+    let shown = dev.ok(MIRA, &["work", "show", dev.item(FIN)["id"].as_str().unwrap()]);
+    for text in ["Never count damaged items.", "by mira@example.com", "You started this run."] {
+        assert!(shown.contains(text), "{text}: {shown}");
+    }
+}
+
+#[test]
 fn runs_are_found_and_cancelled() {
     let dev = Dev::start();
     let run = dev.start_run();
@@ -165,6 +176,26 @@ fn runs_are_found_and_cancelled() {
 }
 
 #[test]
+fn typed_values_and_options_are_read_as_meant() {
+    let dev = Dev::start();
+    let start = |expected: &'static str| ["runs", "start", "stock-count", "item=a", expected, "--json"];
+    assert!(dev.ok(MIRA, &start("expected=1.250,5")).contains(r#""expected":1250.5"#));
+    dev.fails(MIRA, &start("expected=48,000"), "has more than one meaning; write 48, or 48000");
+    let (_, _, err) = dev.run(MIRA, &["runs", "list", "--process", "stock-cont"]);
+    assert!(err.contains("did you mean stock-count?"), "{err}");
+
+    let item = dev.item(FIN);
+    let fail = ["work", "decide", item["id"].as_str().unwrap(), "failed", "--note", "No", "--link", "x", "--yes"];
+    dev.fails(FIN, &fail, "--link is possible only with completed");
+
+    let tokens = dev_json(std::path::Path::new(&dev.data));
+    let file = dev.folder.file("token", &format!("\u{feff}{}\r\n", token(&tokens, FIN)));
+    let list = ["work", "list", "--token-file", file.to_str().unwrap()];
+    assert!(dev.ok(OPS, &list).contains("stock-count"));
+    dev.fails(MIRA, &list, "remove --as");
+}
+
+#[test]
 fn shells_complete_commands() {
     for (shell, part) in
         [("bash", "complete -F _quorate"), ("zsh", "#compdef quorate"), ("fish", "complete -c quorate")]
@@ -174,4 +205,60 @@ fn shells_complete_commands() {
     }
     let (status, _, err) = run(&["work", "lst"]);
     assert!(status == 2 && err.contains("'list'"), "{err}");
+}
+
+#[test]
+fn operators_repair_runs_in_flight() {
+    let dev = Dev::start();
+    let run = dev.start_run();
+    let ok = |who: &str, command: &str| dev.ok(who, &command.split(' ').collect::<Vec<_>>());
+    let offer = ok(OPS, "process bind stock-count --version 1 --role lead=g_ops");
+    assert!(offer.contains("quorate work reassign --group g_finance --process stock-count --version 1"), "{offer}");
+    let reassign = "work reassign --group g_finance --to mira@example.com";
+    assert!(ok(OPS, &format!("{reassign} --dry-run")).contains("mira@example.com: 1. Nothing was changed."));
+    assert!(ok(OPS, &format!("{reassign} --reason Moved --yes")).contains("reassigned to mira@example.com: 1"));
+    assert_eq!(ok(OPS, "work waiting --group g_finance"), "nothing waits\n");
+    assert!(ok(MIRA, "work waiting --person mira@example.com").contains("stock-count 1"));
+    assert!(ok(MIRA, "work deputy set --to fin@example.com --since 2999-01-01").contains("no end"));
+    assert_eq!(ok(MIRA, "work deputy remove"), "no deputies\n");
+
+    ok(MIRA, &format!("runs request-stop {run} --reason Twice"));
+    assert!(ok(OPS, "runs stuck").contains("Twice"));
+    dev.fails(OPS, &["process", "retire", "stock-count", "--version", "1"], "is the latest");
+    for (process, version) in [("stock-cuont", "1"), ("stock-count", "9")] {
+        dev.fails(OPS, &["runs", "cancel-version", process, "--version", version, "--dry-run"], "not_found");
+    }
+    let cancel = "runs cancel-version stock-count --version 1";
+    assert!(ok(OPS, &format!("{cancel} --dry-run")).contains(&run));
+    assert_eq!(ok(OPS, &format!("{cancel} --reason Wrong --yes")), "Runs cancelled: 1\n");
+    assert_eq!(ok(OPS, "runs find --process stock-count --version 1 --state open"), "no runs\n");
+}
+
+#[test]
+fn work_list_has_the_case_and_versions_keep_their_types() {
+    let dev = Dev::start();
+    let newer = dev.folder.file("stock-count/PROCESS.md", &PROCESS.replace("item: string", "item: number"));
+    dev.ok(OPS, &["process", "import", newer.to_str().unwrap()]);
+    dev.ok(OPS, &["process", "publish", "stock-count"]);
+    let start = ["runs", "start", "stock-count", "item=4711", "expected=1", "--version", "1", "--json"];
+    let started = dev.ok(MIRA, &start);
+    assert!(started.contains(r#""item":"4711""#), "{started}");
+    let list = dev.ok(FIN, &["work", "list"]);
+    assert!(list.contains("4711  mira@example.com  Count the items."), "{list}");
+}
+
+#[test]
+fn options_without_an_effect_are_named() {
+    let folder = Folder::new();
+    let (file, data) = (folder.file("stock-count/PROCESS.md", PROCESS), folder.0.join("data"));
+    let (file, data) = (file.to_str().unwrap(), data.to_str().unwrap());
+    for (command, option) in [
+        (["process", "check", file, "--as", FIN], "--as"),
+        (["process", "try", file, "--data", data], "--data"),
+        (["process", "map", file, "--narrow", "--json"], "--json"),
+        (["token", "--auth", "--operator", "--data", data], "--operator"),
+    ] {
+        let (status, _, err) = run(&command);
+        assert!(status == 0 && err.contains(&format!("warning: {option} is ignored")), "{command:?}: {err}");
+    }
 }

@@ -70,6 +70,12 @@ async fn serve_takes_its_settings_from_a_file() {
         let answer = client.post(format!("http://{listen}/mcp")).header("host", host).send().await.unwrap();
         assert_eq!(answer.status().as_u16(), status, "{host}");
     }
+    // Load balancers name the IP address of the node.
+    for (path, text) in [("livez", "alive\n"), ("readyz", "ready\n")] {
+        let answer =
+            client.get(format!("http://{listen}/{path}")).header("host", "192.0.2.7:8080").send().await.unwrap();
+        assert_eq!((answer.status().as_u16(), answer.text().await.unwrap()), (200, text.to_owned()));
+    }
     let line = server.log().lines().find(|line| line.contains("serving")).unwrap().to_owned();
     assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["message"], "serving");
     // A second server with the same data folder is refused.

@@ -45,3 +45,31 @@ async fn no_call_fails_while_shards_are_added() {
     assert_eq!(cluster.status(0).await["groups"].as_array().unwrap().len(), 6);
     assert!(load.finish(&cluster, &[0, 1, 2]).await > 10);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cluster_without_the_setting_gets_a_shard_for_each_node() {
+    let mut cluster = Cluster::with_initial_nodes(3, 1);
+    cluster.share_secret();
+    (0..3).for_each(|index| cluster.set(index, "shards", &json!(null)));
+    cluster.start_first(1).await;
+    let mut runs = Vec::new();
+    for n in 0..10 {
+        runs.push(cluster.start_run(0, &format!("before-{n}")).await);
+    }
+    for index in [1, 2] {
+        cluster.start(index);
+        cluster.wait_until_ready(index).await;
+    }
+    let start = Instant::now();
+    loop {
+        let status = cluster.status(0).await;
+        if status["groups"].as_array().unwrap().len() == 4 && status["requestIdMove"].is_null() {
+            break;
+        }
+        assert!(start.elapsed() < TIMEOUT, "{status}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    for (n, run) in runs.iter().enumerate() {
+        assert_eq!(cluster.start_run(n % 3, &format!("before-{n}")).await, *run);
+    }
+}

@@ -7,6 +7,7 @@ mod support;
 mod answers;
 mod audit;
 mod client;
+mod figures;
 mod files;
 mod sample;
 mod services;

@@ -39,10 +39,16 @@ impl Drop for Folder {
 /// Encrypts backups.
 const BACKUP_KEY: &str = "a key for tests with 32 characters";
 
-/// The only environment variables of the binary, since others could change its settings. Those for S3 stay.
+/// The only environment variables of the binary, since others could change its settings.
 pub fn environment() -> Vec<(String, String)> {
-    let s3 = std::env::vars().filter(|(name, _)| name.starts_with("AWS_"));
-    s3.chain([("BACKUP_KEY".to_owned(), BACKUP_KEY.to_owned())]).collect()
+    store_variables().chain([("BACKUP_KEY".to_owned(), BACKUP_KEY.to_owned())]).collect()
+}
+
+/// The variables for the store in `TEST_BACKUP_URL`. Without one, a developer's own credentials reach no test.
+pub fn store_variables() -> impl Iterator<Item = (String, String)> {
+    let has_store = std::env::var_os("TEST_BACKUP_URL").is_some();
+    let prefixes = ["AWS_", "AZURE_", "AZURITE_"];
+    std::env::vars().filter(move |(name, _)| has_store && prefixes.iter().any(|prefix| name.starts_with(prefix)))
 }
 
 pub fn quorate(arguments: &[&str]) -> Command {

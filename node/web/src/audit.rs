@@ -14,7 +14,8 @@ use axum::http::{Method, Request, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{AuditItem, AuditItemPage};
+use quorate_model::admin::{Absence, AuditItem, AuditItemPage};
+use quorate_service::api::Names;
 use serde::Deserialize;
 
 use super::Web;
@@ -101,18 +102,28 @@ async fn show(
     let fields = fields.into_iter().chain(range.iter().map(|(name, time)| (*name, time.as_str())));
     let path = with_query("/admin/v1/audit/entries", fields);
     let page: AuditItemPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
-    let moment = |time: &str| visitor.clock.moment(Timestamp::parse(time).unwrap_or_default());
+    let (names, clock) = (web.tools.names(&visitor.caller.org).await, &visitor.clock);
     Ok(html(&Page {
         frame: visitor.frame("Audit", Section::Audit),
         older: page.next.as_deref().map(|next| filter.address("/audit", next)),
         export: filter.address("/audit/export", ""),
-        searched_to: page.searched_to.as_deref().map(moment),
-        rows: page.items.into_iter().map(|item| row(moment(&item.at), item)).collect(),
+        searched_to: page.searched_to.as_deref().map(|time| moment(time, clock)),
+        rows: page.items.into_iter().map(|item| row(item, clock, &names)).collect(),
         filter,
     }))
 }
 
-fn row(at: Moment, item: AuditItem) -> Row {
+fn moment(time: &str, clock: &Clock) -> Moment {
+    clock.exact(Timestamp::parse(time).unwrap_or_default())
+}
+
+fn absence_text(Absence { deputy, since, until }: &Absence, clock: &Clock, names: &Names) -> String {
+    let end =
+        until.as_ref().map_or_else(|| "with no end".to_owned(), |end| format!("until {}", moment(end, clock).text));
+    format!("deputy {} from {} {end}", names.of(deputy.name()), moment(since, clock).text)
+}
+
+fn row(item: AuditItem, clock: &Clock, names: &Names) -> Row {
     let process = item.process.clone().unwrap_or_default();
     let link = |folder, id: &str| format!("/{folder}/{}", utf8_percent_encode(id, ENCODED));
     let subject = match (item.run, item.node) {
@@ -124,15 +135,19 @@ fn row(at: Moment, item: AuditItem) -> Row {
     let details = [
         subject.as_ref().filter(|(_, text)| *text != process).and((!process.is_empty()).then_some(process)),
         item.step,
-        item.reason,
+        item.assigned_before.map(|before| format!("from {}", names.of(before.name()))),
+        item.assigned_to.map(|to| format!("to {}", names.of(to.name()))),
+        item.person.map(|person| format!("for {}", names.of(&person))),
+        item.absence.map(|absence| absence_text(&absence, clock, names)),
+        item.reason.filter(|reason| !reason.is_empty()).map(|reason| format!("“{reason}”")),
         number("version", item.version.map(Into::into)),
         number("key", item.key.map(Into::into)),
         number("shards now:", item.shards.map(Into::into)),
     ];
     let from = item.from.map_or_else(Vec::new, |from| [from.client, from.address].into_iter().flatten().collect());
     Row {
-        at,
-        by: item.by,
+        at: moment(&item.at, clock),
+        by: item.by_name.unwrap_or(item.by),
         act: act(&item.what),
         subject,
         details: details.into_iter().flatten().collect::<Vec<_>>().join(", "),
@@ -147,6 +162,7 @@ fn act(what: &str) -> String {
         "submitted" => "submitted work in",
         "approved" => "approved a step of",
         "rejected" => "rejected a step of",
+        "escalated" => "escalated a step of",
         "returned" => "gave back a step of",
         "failed" => "ended as failed",
         "event_sent" => "sent an event to",
@@ -161,6 +177,13 @@ fn act(what: &str) -> String {
         "deletion_paused" => "paused deletion",
         "deletion_resumed" => "resumed deletion",
         "erasure_requested" => "asked to erase",
+        "reassigned" => "reassigned work in",
+        "stop_requested" => "asked to stop",
+        "stop_declined" => "declined to stop",
+        "version_retired" => "retired a version of",
+        "version_restored" => "restored a version of",
+        "deputy_set" => "named a deputy",
+        "deputy_removed" => "removed a deputy",
         other => return other.replace('_', " "),
     };
     text.to_owned()

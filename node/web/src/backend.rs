@@ -1,6 +1,6 @@
 //! Calls of the tools and of the administration API from inside the server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use quorate_http::http::rate_limit::RateLimit;
 use quorate_model::admin::{ErrorBody, ErrorDetails};
 use quorate_model::view::{self, RunView};
 use quorate_proto::catalog::NoticeChoices;
-use quorate_proto::{Caller, GroupId, Inbox, InboxQuery, Refusal};
+use quorate_proto::{Caller, GroupId, Inbox, InboxQuery, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups, Unavailable};
 use quorate_service::api::envelope::Envelope;
-use quorate_service::api::{Api, FileBody, FileError, FileInfos, RunQueries, Session, Subscription};
+use quorate_service::api::{Api, FileBody, FileError, FileInfos, Names, RunQueries, Session, Subscription};
 use quorate_statemachine::shard::data::hex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -72,6 +72,11 @@ pub trait Tools: Send + Sync {
     /// The state of the catalog, for what everybody in an organization may see.
     fn catalog(&self) -> BoxFuture<'_, Result<GroupState, Unavailable>>;
     fn now(&self) -> Timestamp;
+    /// See [`Groups::feature_level`].
+    fn feature_level(&self) -> u32;
+    fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names>;
+    /// See [`Api::starters`].
+    fn starters<'a>(&'a self, org: &'a str, runs: Vec<RunId>) -> BoxFuture<'a, BTreeMap<RunId, String>>;
     /// See [`Api::remember_person`].
     fn remember_person<'a>(
         &'a self,
@@ -117,6 +122,18 @@ impl<G: Groups> Tools for Api<G> {
 
     fn now(&self) -> Timestamp {
         self.clock().now()
+    }
+
+    fn feature_level(&self) -> u32 {
+        self.groups().feature_level()
+    }
+
+    fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names> {
+        Box::pin(Names::read(&**self.groups(), org))
+    }
+
+    fn starters<'a>(&'a self, org: &'a str, runs: Vec<RunId>) -> BoxFuture<'a, BTreeMap<RunId, String>> {
+        Box::pin(Api::starters(self, org, runs))
     }
 
     fn remember_person<'a>(

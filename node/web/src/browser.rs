@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentprocess::time::Timestamp;
 use axum::Router;
 use quorate_env::live::Live;
 use quorate_http::auth::Authenticator;
@@ -70,10 +69,6 @@ fn input_value(tag: &str) -> Option<String> {
     match attribute(tag, "type").as_deref() {
         Some("radio" | "checkbox") => tag.ends_with(" checked").then_some(value),
         Some("file") => None,
-        Some("datetime-local") => {
-            let is_time = [":00Z", "Z"].iter().any(|rest| Timestamp::parse(&format!("{value}{rest}")).is_some());
-            Some(if is_time { value } else { String::new() })
-        }
         _ => Some(value.replace(['\r', '\n'], "")),
     }
 }

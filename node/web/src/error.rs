@@ -8,6 +8,7 @@ use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
 
 use super::frame::{Frame, Section, html};
+use super::sign_in::PATH_BYTES_MAX;
 
 #[derive(Debug)]
 pub(super) enum PageError {
@@ -99,5 +100,6 @@ pub(super) async fn no_page() -> PageError {
 
 /// The address of the sign-in page. The person continues at `path`.
 fn sign_in_address(path: &str) -> String {
+    let path = if path.len() <= PATH_BYTES_MAX { path } else { "/" };
     format!("/sign-in?to={}", utf8_percent_encode(path, NON_ALPHANUMERIC))
 }

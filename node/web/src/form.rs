@@ -1,20 +1,23 @@
 //! Forms for declared fields: the output of a step, or the inputs of a run.
 //!
-//! A form has no rules of its own: what it cannot read is sent as text, and the tool names the issue. A page needs
-//! [`fields`] to show a form, [`read`] to turn what was posted into arguments, and the macros of `fields.html`.
+//! What a form cannot read is sent so that the tool refuses it, together with all other issues. The form then says why, or
+//! asks what was meant. A page needs [`fields`] to show a form, [`read`] to turn what was posted into arguments, and the
+//! macros of `fields.html`.
 
+mod answer;
+mod people;
 mod posted;
-mod text;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
-use quorate_model::input::{Column, Declared, object};
+use quorate_model::input::{self, Declared, object};
 use quorate_model::sentence::title;
 
 use super::time::Clock;
 
+use answer::{Answer, Question, answer};
+pub(super) use people::warn_of_strangers;
 pub(super) use posted::Posted;
-use text::Reader;
 
 /// A declared field with its control.
 #[derive(Clone, Debug)]
@@ -28,6 +31,11 @@ pub(super) struct Field {
     pub(super) is_optional: bool,
     /// What is wrong with the posted value.
     pub(super) issues: Vec<String>,
+    pub(super) questions: Vec<Question>,
+    /// The name of a hidden control, and the address of which the person was warned.
+    pub(super) warned: Option<(String, String)>,
+    /// For a list with columns: the name and the text of the control for rows from a spreadsheet.
+    pub(super) paste: Option<(String, String)>,
     pub(super) control: Control,
 }
 
@@ -66,6 +74,14 @@ fn column_name(field: &str, column: usize) -> String {
     format!("column.{column}.{field}")
 }
 
+fn paste_name(field: &str) -> String {
+    format!("paste.{field}")
+}
+
+fn warned_name(field: &str) -> String {
+    format!("warned.{field}")
+}
+
 /// The controls for `declared`, the JSON of `inputs` or `output`, filled with what was posted. `issues` are those of the
 /// refusal. Those of these fields start with `prefix`, such as `output`.
 pub(super) fn fields(
@@ -76,28 +92,26 @@ pub(super) fn fields(
 ) -> Vec<Field> {
     let field = |(index, (name, source)): (usize, (&str, &Value))| {
         let (declared, id) = (Declared::parse(source), format!("f{index}"));
+        let answer = answer(name, &declared, posted, clock);
         let control = if declared.kind == FieldType::List {
-            rows(name, &declared, &id, posted)
+            rows(name, &declared, &id, &answer, posted.one("add") == Some(name))
         } else {
             let value = posted.one(&control_name(name)).unwrap_or_default().to_owned();
             let input = Input::new(&id, &control_name(name), &title(name), &declared, value);
             let is_yes_no = declared.kind == FieldType::Boolean && declared.choices.is_empty();
             if is_yes_no { Control::YesNo(input) } else { Control::One(input) }
         };
-        let help = match (declared.kind, &control) {
-            (FieldType::Datetime, _) => format!("{} Time zone: {}", declared.help, clock.zone_name()),
-            (FieldType::Object, _) => format!("{} One line for each part, such as “town: Leipzig”", declared.help),
-            (FieldType::List, _) if !declared.is_optional => {
-                format!("{} Leave it empty if there are none", declared.help)
-            }
-            _ => declared.help.clone(),
-        };
+        let refused = issues_of(&format!("{prefix}.{}", truncate_for_issue(name)), issues);
         Field {
-            issues: issues_of(&format!("{prefix}.{}", truncate_for_issue(name)), issues),
+            // The form knows more about a text than the tool does.
+            issues: if refused.is_empty() || answer.issues.is_empty() { refused } else { answer.issues },
             label: title(name),
-            help: help.trim().to_owned(),
+            help: help(&declared, answer.has_columns, clock),
             name: name.to_owned(),
             is_optional: declared.is_optional,
+            questions: answer.questions,
+            warned: posted.one(&warned_name(name)).map(|address| (warned_name(name), address.to_owned())),
+            paste: answer.has_columns.then_some((paste_name(name), answer.unread)),
             id,
             control,
         }
@@ -105,47 +119,50 @@ pub(super) fn fields(
     declared.iter().enumerate().map(field).collect()
 }
 
+/// The author's description, and what the control expects.
+fn help(declared: &Declared, has_columns: bool, clock: &Clock) -> String {
+    let is_list = declared.kind == FieldType::List;
+    let kind = if is_list { declared.item().kind } else { declared.kind };
+    let has_times = kind == FieldType::Datetime || declared.columns.iter().any(|it| it.kind == FieldType::Datetime);
+    let has_lines = kind == FieldType::Object && !has_columns;
+    let zone = format!("Time zone: {}", clock.zone_name());
+    let parts = [
+        (!declared.help.is_empty(), declared.help.trim().trim_end_matches('.')),
+        (has_times, zone.as_str()),
+        (has_lines, "One line for each part, such as “town: Leipzig”"),
+        (has_lines && is_list, "Or paste a table from a spreadsheet, with the names of its columns in the first row"),
+        (is_list && !declared.is_optional, "Leave it empty if there are none"),
+    ];
+    parts.into_iter().filter_map(|(is_shown, text)| is_shown.then_some(text)).collect::<Vec<_>>().join(". ")
+}
+
 /// The arguments that were posted. An empty control counts as not answered.
 pub(super) fn read(declared: &Object, posted: &Posted, clock: &Clock) -> Object {
-    let reader = Reader { clock };
     let value = |(name, source): (&str, &Value)| {
-        let declared = Declared::parse(source);
-        if declared.kind != FieldType::List {
-            return Some((name.to_owned(), reader.value(declared.kind, posted.one(&control_name(name))?)?));
-        }
-        let kind = declared.item().kind;
-        let mut items: Vec<Value> =
-            posted.all(&control_name(name)).iter().filter_map(|text| reader.value(kind, text)).collect();
-        items.extend(posted_rows(name, &declared.columns, posted).iter().filter_map(|row| {
-            let columns = declared.columns.iter().zip(row);
-            let members =
-                columns.filter_map(|(column, text)| Some((column.name.clone(), reader.value(column.kind, text)?)));
-            object(members).filter(|object| !object.is_empty()).map(Value::from)
-        }));
-        (!items.is_empty() || !declared.is_optional).then(|| (name.to_owned(), items.into()))
+        Some((name.to_owned(), answer(name, &Declared::parse(source), posted, clock).value?))
     };
     object(declared.iter().filter_map(value)).unwrap_or_default()
 }
 
 /// What the form sends if it shows these values and nobody changes them.
 pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> Posted {
-    let (reader, mut posted) = (Reader { clock }, Posted::default());
+    let (zone, mut posted) = (clock.zone(), Posted::default());
     for (name, source) in declared.iter() {
         let (declared, Some(value)) = (Declared::parse(source), values.get(name)) else { continue };
         let items = if declared.kind == FieldType::List { value.as_array() } else { None };
         let Some(items) = items else {
-            posted.add(control_name(name), reader.text(declared.kind, value));
+            posted.add(control_name(name), input::text(&declared, value, zone));
             continue;
         };
         let has_columns = !declared.columns.is_empty() && items.iter().all(|item| declared.fits_columns(item));
         for item in items {
             if !has_columns {
-                posted.add(control_name(name), reader.text(declared.item().kind, item));
+                posted.add(control_name(name), input::text(&declared.item(), item, zone));
                 continue;
             }
             for (index, column) in declared.columns.iter().enumerate() {
                 let value = item.as_object().and_then(|item| item.get(&column.name));
-                let text = value.map(|value| reader.text(column.kind, value)).unwrap_or_default();
+                let text = value.map(|value| input::text(&column.declared(), value, zone)).unwrap_or_default();
                 posted.add(column_name(name, index), text);
             }
         }
@@ -153,26 +170,8 @@ pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> Poste
     posted
 }
 
-/// The rows of a list with columns. A row that lacks a column gets an empty text.
-fn posted_rows(name: &str, columns: &[Column], posted: &Posted) -> Vec<Vec<String>> {
-    let texts: Vec<&[String]> = (0..columns.len()).map(|index| posted.all(&column_name(name, index))).collect();
-    let length = texts.iter().map(|column| column.len()).max().unwrap_or(0);
-    let row = |row| texts.iter().map(|column| column.get(row).cloned().unwrap_or_default()).collect();
-    (0..length).map(row).collect()
-}
-
-fn rows(name: &str, declared: &Declared, id: &str, posted: &Posted) -> Control {
-    let plain = posted.all(&control_name(name));
-    let has_columns = !declared.columns.is_empty() && plain.is_empty();
-    let mut given: Vec<Vec<String>> = if has_columns {
-        posted_rows(name, &declared.columns, posted)
-    } else {
-        plain.iter().map(|text| vec![text.clone()]).collect()
-    };
-    if let Some((row, _)) = posted.removed_row().filter(|(row, field)| *field == name && *row < given.len()) {
-        given.remove(row);
-    }
-    given.retain(|row| row.iter().any(|text| !text.is_empty()));
+fn rows(name: &str, declared: &Declared, id: &str, answer: &Answer, adds_row: bool) -> Control {
+    let has_columns = answer.has_columns;
     let item = declared.item();
     let input = |row: &str, column: usize, value: String| {
         if !has_columns {
@@ -190,8 +189,8 @@ fn rows(name: &str, declared: &Declared, id: &str, posted: &Posted) -> Control {
         let number = (index + 1).to_string();
         row.into_iter().enumerate().map(|(column, text)| input(&number, column, text)).collect()
     };
-    let mut rows: Vec<_> = given.into_iter().enumerate().map(row).collect();
-    if rows.is_empty() || posted.one("add") == Some(name) {
+    let mut rows: Vec<_> = answer.rows.iter().cloned().enumerate().map(row).collect();
+    if rows.is_empty() || adds_row {
         rows.push(blank(&(rows.len() + 1).to_string()));
     }
     // The script of the page replaces `#` by a number.
@@ -200,11 +199,15 @@ fn rows(name: &str, declared: &Declared, id: &str, posted: &Posted) -> Control {
 
 impl Input {
     fn new(id: &str, name: &str, label: &str, declared: &Declared, value: String) -> Self {
-        let choices = if declared.kind == FieldType::Boolean && declared.choices.is_empty() {
+        let mut choices: Vec<(String, String)> = if declared.kind == FieldType::Boolean && declared.choices.is_empty() {
             vec![("true".to_owned(), "Yes".to_owned()), ("false".to_owned(), "No".to_owned())]
         } else {
             declared.choices.iter().map(|choice| (choice.clone(), choice.clone())).collect()
         };
+        // A pasted value may be spelled differently, or be none of the choices. It is shown, so that it is not lost.
+        if !choices.is_empty() && !value.is_empty() && !choices.iter().any(|(choice, _)| *choice == value) {
+            choices.push((value.clone(), value.clone()));
+        }
         let (id, name, label) = (id.to_owned(), name.to_owned(), label.to_owned());
         Self { id, name, label, kind: declared.kind, value, choices }
     }
@@ -219,18 +222,11 @@ impl Input {
         self.kind == FieldType::Person
     }
 
-    /// For templates: the `type` of an `<input>`.
-    pub(super) fn html_type(&self) -> &'static str {
-        match self.kind {
-            FieldType::Date => "date",
-            FieldType::Datetime => "datetime-local",
-            FieldType::Number
-            | FieldType::Person
-            | FieldType::String
-            | FieldType::Boolean
-            | FieldType::List
-            | FieldType::Object => "text",
-        }
+    /// For templates: the `type` that the script gives an `<input>`. Without the script it is text, because browsers send
+    /// nothing for a picker that is half filled.
+    pub(super) fn picker(&self) -> Option<&'static str> {
+        let pickers = [(FieldType::Date, "date"), (FieldType::Datetime, "datetime-local")];
+        pickers.into_iter().find_map(|(kind, picker)| (kind == self.kind).then_some(picker))
     }
 
     /// For templates: the keyboard of a phone.

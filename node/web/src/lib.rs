@@ -16,11 +16,13 @@ mod frame;
 mod inbox;
 mod me;
 mod next_item;
+mod path_prefix;
 mod processes;
 mod runs;
 mod same_origin;
 mod session;
 mod sign_in;
+mod table;
 #[cfg(test)]
 mod test_support;
 #[cfg(test)]
@@ -33,11 +35,12 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::Request;
 use axum::http::header::{self, HeaderName, HeaderValue};
-use axum::middleware::{from_fn, map_request, map_response};
+use axum::middleware::{from_fn, map_request, map_response, map_response_with_state};
 use axum::response::Response;
 use quorate_http::http::transfer::require_pace;
 
 pub use backend::{DevPerson, Tools, Web};
+pub use processes::EXAMPLES;
 
 /// Only what this server sends may run or show.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -46,6 +49,7 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; scr
 /// All pages.
 pub fn pages(web: Web) -> Router {
     let stall_timeout = web.stall_timeout;
+    let prefix: Arc<str> = path_prefix::of(&web.public_url).into();
     let slow = move |request: Request| std::future::ready(request.map(|body| require_pace(body, stall_timeout)));
     Router::new()
         .merge(inbox::routes())
@@ -60,6 +64,7 @@ pub fn pages(web: Web) -> Router {
         .with_state(Arc::new(web))
         .layer(map_request(slow))
         .layer(from_fn(same_origin::check))
+        .layer(map_response_with_state(prefix, path_prefix::add))
         .merge(assets::routes())
         .layer(map_response(secure))
 }

@@ -26,6 +26,8 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[template(path = "me.html")]
 struct Me {
     frame: Frame,
+    /// As others see the person.
+    name: String,
     address: Option<String>,
     groups: Vec<String>,
     mail: Mail,
@@ -58,6 +60,7 @@ async fn show(
     let choices = known.map(|known| known.choices).unwrap_or_default();
     Ok(html(&Me {
         frame: visitor.frame("You", Section::None),
+        name: web.tools.names(&caller.org).await.of(&caller.id),
         address: caller.person.clone(),
         groups: caller.groups.iter().cloned().collect(),
         mail: match choices.mail {

@@ -10,6 +10,7 @@ use quorate_service::api::Session;
 
 use super::Web;
 use super::error::PageError;
+use super::path_prefix;
 
 /// A session ends this long after the identity provider has confirmed the person.
 const TTL: Span = Span(3_600_000);
@@ -17,14 +18,19 @@ const TTL: Span = Span(3_600_000);
 const TIME_LEFT_MIN: Span = Span(45 * 60_000);
 /// For the people of `quorate dev`.
 const DEV_TTL: Span = Span(8 * 3_600_000);
-/// Browsers keep cookies of up to 4096 bytes with their names, so a long session has several.
+/// Browsers keep cookies of up to 4096 bytes with their names. A session whose groups cannot be in the catalog has several.
 const PART_BYTES: usize = 3800;
 const PARTS_MAX: usize = 4;
 
 /// The value of a cookie.
 pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    cookies.flat_map(|value| value.split(';')).find_map(|cookie| cookie.trim().strip_prefix(name)?.strip_prefix('='))
+    cookies(headers).find_map(|(found, value)| (found == name).then_some(value))
+}
+
+/// Names and values. Browsers send the oldest of a path first.
+pub(super) fn cookies(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
+    let lines = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='))
 }
 
 pub(super) fn with_cookies(mut response: Response, cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
@@ -35,9 +41,14 @@ pub(super) fn with_cookies(mut response: Response, cookies: impl IntoIterator<It
 }
 
 impl Web {
-    /// Browsers accept `__Host-` only over HTTPS and from this host itself.
+    /// Browsers accept `__Host-` only over HTTPS, from this host itself, and for all its paths. Below a path prefix, other
+    /// applications of the host must not get the cookie.
     pub(super) fn cookie_name(&self, name: &str) -> String {
-        if self.public_url.starts_with("https://") { format!("__Host-{name}") } else { name.to_owned() }
+        match (self.public_url.starts_with("https://"), path_prefix::of(&self.public_url)) {
+            (true, "") => format!("__Host-{name}"),
+            (true, _) => format!("__Secure-{name}"),
+            (false, _) => name.to_owned(),
+        }
     }
 
     /// The value of `Set-Cookie`. Another site's forms do not send the cookie, but links do.
@@ -48,7 +59,8 @@ impl Web {
     /// The browser sends the cookie only to this path.
     pub(super) fn set_cookie_at(&self, path: &str, name: &str, value: &str, seconds: u64) -> HeaderValue {
         let secure = if self.public_url.starts_with("https://") { "; Secure" } else { "" };
-        let cookie = format!("{name}={value}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
+        let prefix = path_prefix::of(&self.public_url);
+        let cookie = format!("{name}={value}; Path={prefix}{path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
         HeaderValue::try_from(cookie).unwrap_or_else(|_| HeaderValue::from_static(""))
     }
 
@@ -58,11 +70,11 @@ impl Web {
         caller: Caller,
         issuer: Option<String>,
     ) -> Result<Vec<HeaderValue>, PageError> {
-        self.remember(&caller);
         let ttl = if issuer.is_some() { TTL } else { DEV_TTL };
         let groups = caller.groups.len();
         let session = Session { caller, expires: self.tools.now().plus(ttl), issuer };
         let text = self.tools.sign_session(&session).await?;
+        self.remember(&session.caller);
         if text.len() > PARTS_MAX * PART_BYTES {
             let message = format!(
                 "You are in {groups} groups, which is more than a browser can keep. Ask your administrator to leave groups \

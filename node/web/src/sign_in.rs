@@ -7,7 +7,7 @@ use agentprocess::time::{Span, Timestamp};
 use askama::Template;
 use axum::Router;
 use axum::extract::{ConnectInfo, Form, Query, State};
-use axum::http::header::{self, HeaderMap};
+use axum::http::header::{self, HeaderMap, HeaderValue};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -19,19 +19,23 @@ use serde::{Deserialize, Serialize};
 use super::backend::{DevPerson, Web};
 use super::error::PageError;
 use super::frame::{Frame, Section, html};
-use super::session::{cookie, with_cookies};
+use super::session::{cookie, cookies, with_cookies};
 
 /// The identity provider sends people back to this path.
 const CALLBACK: &str = "/sign-in/callback";
 /// Time to sign in at the identity provider.
 const ATTEMPT_TTL: Span = Span(10 * 60_000);
-/// The cookie of a sign-in that is not complete.
+/// Each sign-in that is not complete has a cookie whose name begins with this, since several tabs can sign in at once.
 const ATTEMPT_COOKIE: &str = "quorate-sign-in";
+/// Older attempts are dropped beyond this size. nginx refuses a request with more than 8 KB of cookies.
+const ATTEMPTS_BYTES_MAX: usize = 3000;
+/// For the location and the cookies of one response. nginx accepts 4 KB with all other headers.
+const HEADER_BYTES_MAX: usize = 3000;
 /// The cookie with the ID token, which the identity provider wants back at sign-out. Only `/sign-out` gets it.
 const ID_COOKIE: &str = "quorate-id";
-const ID_BYTES_MAX: usize = 3800;
+const ID_BYTES_MAX: usize = 2200;
 /// Longer paths do not fit into the cookie.
-const PATH_BYTES_MAX: usize = 1024;
+pub(super) const PATH_BYTES_MAX: usize = 1024;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
@@ -104,7 +108,7 @@ async fn show(
     let only = issuers.first().filter(|_| issuers.len() == 1 && web.dev_people.is_empty());
     let known = earlier.or_else(|| only.map(|(issuer, _)| (*issuer).to_owned())).filter(|_| is_sent_here);
     if let Some(issuer) = question.with.or(known) {
-        return start(&web, &issuer, path).await;
+        return start(&web, &headers, &issuer, path).await;
     }
     let encode = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
     let href = |issuer: &str| format!("/sign-in?with={}&to={}", encode(issuer), encode(path));
@@ -117,13 +121,39 @@ async fn show(
     }))
 }
 
-async fn start(web: &Web, issuer: &str, path: &str) -> Result<Response, PageError> {
+async fn start(web: &Web, headers: &HeaderMap, issuer: &str, path: &str) -> Result<Response, PageError> {
     let started = web.authenticator.get().start_sign_in(issuer, &web.callback()).await;
     let (attempt, url) = started.map_err(|error| web.refused(&error))?;
     let pending = Pending { attempt, path: path.to_owned(), expires: web.tools.now().plus(ATTEMPT_TTL) };
     let text = web.tools.sign_attempt(&codec::encode(&pending)).await?;
-    let cookie = web.set_cookie(&web.cookie_name(ATTEMPT_COOKIE), &text, ATTEMPT_TTL.0 / 1000);
-    Ok(with_cookies(Redirect::to(url.as_str()).into_response(), [cookie]))
+    let [own, shared] = web.attempt_cookies(&pending.attempt.state);
+    let mut cookies = vec![web.set_cookie(&own, &text, ATTEMPT_TTL.0 / 1000)];
+    let dropped = old_attempts(headers, &shared).into_iter().map(|name| web.set_cookie(name, "", 0));
+    add_if_room(&mut cookies, url.as_str(), dropped.chain([web.set_cookie(&shared, &text, ATTEMPT_TTL.0 / 1000)]));
+    Ok(with_cookies(Redirect::to(url.as_str()).into_response(), cookies))
+}
+
+/// The names of the cookies that exceed [`ATTEMPTS_BYTES_MAX`].
+fn old_attempts<'a>(headers: &'a HeaderMap, shared: &str) -> Vec<&'a str> {
+    let attempts: Vec<_> = cookies(headers).filter(|(name, _)| name.starts_with(shared) && *name != shared).collect();
+    let (mut bytes, mut old) = (0, Vec::new());
+    for (name, value) in attempts.into_iter().rev() {
+        bytes += name.len() + value.len();
+        if bytes > ATTEMPTS_BYTES_MAX {
+            old.push(name);
+        }
+    }
+    old
+}
+
+/// Adds cookies that a redirect can do without, as long as its headers pass a proxy.
+fn add_if_room(cookies: &mut Vec<HeaderValue>, location: &str, optional: impl IntoIterator<Item = HeaderValue>) {
+    let line = |cookie: &HeaderValue| "set-cookie: \r\n".len() + cookie.len();
+    for cookie in optional {
+        if location.len() + cookies.iter().map(line).sum::<usize>() + line(&cookie) <= HEADER_BYTES_MAX {
+            cookies.push(cookie);
+        }
+    }
 }
 
 /// The identity provider has sent the person back.
@@ -134,15 +164,15 @@ async fn finish(
     Query(answer): Query<Answer>,
 ) -> Result<Response, PageError> {
     web.rate_limit.wait_for_address(address.map(|address| address.0.0)).await;
-    let name = web.cookie_name(ATTEMPT_COOKIE);
-    let pending = match cookie(&headers, &name) {
+    let names = web.attempt_cookies(&answer.state);
+    let pending = match names.iter().find_map(|name| cookie(&headers, name)) {
         Some(text) => web.tools.attempt(text).await?.and_then(|bytes| codec::decode::<Pending>(&bytes).ok()),
         None => None,
     };
     let is_current = |pending: &Pending| pending.attempt.state == answer.state && web.tools.now() < pending.expires;
     let Some(Pending { attempt, path, .. }) = pending.filter(is_current) else {
         let message = format!(
-            "This sign-in is too old, or another one was started after it. Open {} and sign in again.",
+            "This sign-in is too old, or was started in another browser. Open {} and sign in again.",
             web.public_url
         );
         return Err(PageError::refused("signed_out", message));
@@ -150,9 +180,14 @@ async fn finish(
     let signed_in = web.authenticator.get().finish_sign_in(&attempt, &answer, &web.callback()).await;
     let SignedIn { caller, id_token } = signed_in.map_err(|error| web.refused(&error))?;
     let mut cookies = web.start_session(caller, Some(attempt.issuer)).await?;
-    cookies.push(web.set_cookie(&name, "", 0));
-    let id_token = if id_token.len() <= ID_BYTES_MAX { &*id_token } else { "" };
-    cookies.push(web.set_cookie_at("/sign-out", ID_COOKIE, id_token, 24 * 3600));
+    cookies.extend(names.iter().map(|name| web.set_cookie(name, "", 0)));
+    let id_cookie = |token: &str| web.set_cookie_at("/sign-out", ID_COOKIE, token, 24 * 3600);
+    let required = cookies.len();
+    add_if_room(&mut cookies, &path, (id_token.len() <= ID_BYTES_MAX).then(|| id_cookie(&id_token)));
+    if cookies.len() == required {
+        // The browser may still have the token of an earlier session.
+        cookies.push(id_cookie(""));
+    }
     Ok(with_cookies(Redirect::to(&path).into_response(), cookies))
 }
 
@@ -201,6 +236,13 @@ async fn sign_out(State(web): State<Arc<Web>>, headers: HeaderMap) -> Result<Res
 }
 
 impl Web {
+    /// The names of an attempt's own cookie, and of a copy of the latest attempt, which is all that nodes of 896ce22 read.
+    fn attempt_cookies(&self, state: &str) -> [String; 2] {
+        let shared = self.cookie_name(ATTEMPT_COOKIE);
+        let id: String = state.chars().filter(char::is_ascii_alphanumeric).take(8).collect();
+        [format!("{shared}-{id}"), shared]
+    }
+
     /// The redirect address that operators register at the identity provider.
     fn callback(&self) -> String {
         format!("{}{CALLBACK}", self.public_url)
@@ -219,6 +261,7 @@ impl Web {
                     "The identity provider knows you, but this server gives you no access. Ask its operators.";
                 ("forbidden", message.to_owned())
             }
+            AuthError::GroupOverage => ("forbidden", format!("You cannot sign in: {error}.")),
             AuthError::Unavailable => {
                 let message = "The identity provider does not confirm who you are. Try again in a moment.";
                 ("unavailable", message.to_owned())

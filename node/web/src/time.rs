@@ -1,7 +1,7 @@
 //! Times as people read them, such as “today, 17:04”, in their own time zone.
 
 use agentprocess::time::Timestamp;
-use jiff::civil::{Date, DateTime};
+use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp as Instant, ZonedDateTime};
 use quorate_model::sentence::quantity;
@@ -33,27 +33,26 @@ impl Clock {
         Moment { datetime: at.to_string(), text }
     }
 
+    /// For what has happened, which is also read on paper and years later: “1 March 2027, 10:00 UTC+1”.
+    pub(super) fn exact(&self, at: Timestamp) -> Moment {
+        let local = zoned(at, self.now.time_zone().clone());
+        let offset = local.strftime("%:z").to_string();
+        let offset = offset.trim_end_matches(":00").replace("+00", "").replace("+0", "+").replace("-0", "-");
+        Moment { datetime: at.to_string(), text: format!("{} UTC{offset}", local.strftime("%-d %B %Y, %H:%M")) }
+    }
+
+    /// Writes the times in run data.
+    pub(super) fn writer(&self) -> impl Fn(Timestamp) -> String {
+        move |at| self.exact(at).text
+    }
+
     /// Such as `Europe/Berlin`.
     pub(super) fn zone_name(&self) -> &str {
         self.now.time_zone().iana_name().unwrap_or("UTC")
     }
 
-    /// The value of a `datetime-local` control for an RFC 3339 time, in the person's time zone.
-    pub(super) fn local(&self, time: &str) -> Option<String> {
-        let local = zoned(Timestamp::parse(time)?, self.now.time_zone().clone());
-        let seconds = if local.second() == 0 && local.subsec_nanosecond() == 0 { "" } else { ":%S%.f" };
-        Some(local.strftime(&format!("%Y-%m-%dT%H:%M{seconds}")).to_string())
-    }
-
-    /// The reverse: adds the offset of the person's time zone on that day. `None` if the text is not a time.
-    pub(super) fn with_offset(&self, text: &str) -> Option<String> {
-        if Timestamp::parse(text).is_some() {
-            return Some(text.to_owned());
-        }
-        let parse = |format| DateTime::strptime(format, text).ok();
-        let local = parse("%Y-%m-%dT%H:%M").or_else(|| parse("%Y-%m-%dT%H:%M:%S%.f"))?;
-        let local = local.to_zoned_datetime(self.now.time_zone().clone()).ok()?;
-        Some(local.strftime("%Y-%m-%dT%H:%M:%S%.f%:z").to_string())
+    pub(super) fn zone(&self) -> &TimeZone {
+        self.now.time_zone()
     }
 
     /// Whether this time has come.
@@ -145,6 +144,19 @@ mod tests {
     }
 
     #[test]
+    fn an_exact_time_has_its_year_and_zone() {
+        let at = Timestamp::parse("2026-12-23T12:00:00Z").unwrap();
+        for (zone, time) in [
+            ("UTC", "12:00 UTC"),
+            ("Europe/Berlin", "13:00 UTC+1"),
+            ("Asia/Kolkata", "17:30 UTC+5:30"),
+            ("Pacific/Honolulu", "02:00 UTC-10"),
+        ] {
+            assert_eq!(Clock::new(Some(zone), at).exact(at).text, format!("23 December 2026, {time}"));
+        }
+    }
+
+    #[test]
     fn a_distance_is_the_nearest_number() {
         let clock = Clock::new(None, Timestamp(0));
         for (seconds, text) in [
@@ -157,22 +169,5 @@ mod tests {
         ] {
             assert_eq!(clock.distance(Timestamp(seconds * 1000)), text);
         }
-    }
-
-    #[test]
-    fn a_typed_time_gets_the_offset_of_its_day() {
-        let clock = Clock::new(Some("Europe/Berlin"), Timestamp(0));
-        for (typed, sent) in [
-            ("2027-03-18T08:30", Some("2027-03-18T08:30:00+01:00")),
-            ("2027-07-18T08:30:05.5", Some("2027-07-18T08:30:05.5+02:00")),
-            ("2027-07-18T08:30:00-08:00", Some("2027-07-18T08:30:00-08:00")),
-            ("2027-02-30T08:30", None),
-            ("2027-03-18", None),
-            ("tomorrow", None),
-        ] {
-            assert_eq!(clock.with_offset(typed).as_deref(), sent, "{typed}");
-        }
-        assert_eq!(clock.local("2027-07-18T15:30:00Z").as_deref(), Some("2027-07-18T17:30"));
-        assert_eq!(clock.local("2027-07-18T15:30:00.250Z").as_deref(), Some("2027-07-18T17:30:00.25"));
     }
 }

@@ -7,6 +7,7 @@ use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{Method, header};
 use quorate_http::http::bearer::UNKNOWN_LENGTH;
+use quorate_http::http::rate_limit::Turn;
 use quorate_proto::{Caller, Inbox};
 
 use super::Web;
@@ -22,6 +23,7 @@ pub(super) struct Visitor {
     pub(super) clock: Clock,
     /// The most urgent items, for the navigation. `None` if they are not known, and in the inbox, which reads them itself.
     inbox: Option<Inbox>,
+    _turn: Turn,
 }
 
 impl FromRequestParts<Arc<Web>> for Visitor {
@@ -38,15 +40,15 @@ impl FromRequestParts<Arc<Web>> for Visitor {
             return Err(signed_out(parts));
         };
         let mut caller = session.caller;
-        if let Err(exceeded) = web.rate_limit.wait((&caller.org, &caller.id), body_bytes(parts)).await {
+        let turn = web.rate_limit.wait((&caller.org, &caller.id), body_bytes(parts)).await.map_err(|exceeded| {
             web.metrics.count_limit_refusal(exceeded.name());
-            return Err(PageError::refused("too_many_requests", "You sent too many requests at once. Wait a moment."));
-        }
+            PageError::refused("too_many_requests", "You sent too many requests at once. Wait a moment.")
+        })?;
         caller.client.address = address.map(|address| address.to_string());
         let clock = Clock::new(cookie(&parts.headers, "zone"), web.tools.now());
         let is_inbox = parts.uri.path() == "/" || parts.uri.path().starts_with("/inbox/");
         let inbox = if is_inbox { None } else { web.urgent_items(&caller).await };
-        Ok(Self { caller: Arc::new(caller), clock, inbox })
+        Ok(Self { caller: Arc::new(caller), clock, inbox, _turn: turn })
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::graph::{EdgeIndex, Graph, NodeIndex, NodeKind};
 use super::route::{Exit, Routes};
 use super::text::{duration, escape, field, fit, performer, readable, width, wrap};
-use super::{MapOptions, MarkState, StepMark};
+use super::{MapOptions, MarkState, Notes, StepMark};
 use crate::model::{Check, EvidenceKind, Process, Step, StepKind, Work};
 
 /// Further fields and files are only counted.
@@ -39,8 +39,8 @@ pub(super) struct State {
 }
 
 impl Cards {
-    pub(super) fn new(graph: &Graph<'_>, routes: &Routes, options: &MapOptions<'_>) -> Self {
-        let is_small = options.narrow || options.run.is_some();
+    pub(super) fn new(graph: &Graph<'_>, routes: &Routes, options: &MapOptions<'_>, notes: &Notes) -> Self {
+        let is_small = options.narrow || options.run.is_some() || !notes.is_empty();
         let width = if is_small { 208 } else { 232 };
         let card = |node: NodeIndex| match (graph.nodes[node].kind, graph.step(node)) {
             (NodeKind::Fork | NodeKind::Join, _) => Card { height: 22, ..Card::default() },
@@ -51,6 +51,9 @@ impl Cards {
                     writer.work(graph.process, step, &state, options, is_small);
                 } else {
                     writer.pill(step, &state);
+                }
+                if let Some(lines) = notes.get(&step.id) {
+                    writer.notes(lines);
                 }
                 let ports = writer.routes(graph, routes, node, step);
                 Card { height: writer.y, content: writer.svg, ports, state }
@@ -152,6 +155,14 @@ impl Writer {
             }
         }
         self.y += 10;
+    }
+
+    fn notes(&mut self, lines: &[String]) {
+        for line in lines {
+            self.text("note", 12, self.y + 8, &fit(line, 12, self.width - 24), "");
+            self.y += 16;
+        }
+        self.y += 4;
     }
 
     /// What a submission must contain.

@@ -33,7 +33,15 @@ use crate::model::Process;
 /// process are escaped. The same arguments always give the same bytes. A process that is too large for a map gives a picture
 /// that says so.
 pub fn svg(process: &Process, options: &MapOptions<'_>) -> String {
-    Map::new(process, options).map_or_else(|| draw::too_large(process, options), |map| draw::draw(&map, options))
+    svg_with_notes(process, options, &Notes::new())
+}
+
+/// Short lines of text for the cards of steps, by step id.
+pub type Notes = BTreeMap<String, Vec<String>>;
+
+/// Like [`svg`], but the cards show notes instead of the instructions and fields of their steps. Long lines are cut.
+pub fn svg_with_notes(process: &Process, options: &MapOptions<'_>, notes: &Notes) -> String {
+    Map::new(process, options, notes).map_or_else(|| draw::too_large(process, options), |map| draw::draw(&map, options))
 }
 
 /// All that is known about a map before it is written.
@@ -47,11 +55,11 @@ struct Map<'a> {
 
 impl<'a> Map<'a> {
     /// Returns `None` if the process is too large.
-    fn new(process: &'a Process, options: &MapOptions<'_>) -> Option<Self> {
+    fn new(process: &'a Process, options: &MapOptions<'_>, notes: &Notes) -> Option<Self> {
         let graph = graph::Graph::new(process)?;
         let grid = place::Grid::new(&graph, options.narrow);
         let routes = route::Routes::new(&graph, &grid);
-        let cards = card::Cards::new(&graph, &routes, options);
+        let cards = card::Cards::new(&graph, &routes, options, notes);
         let picture = size::Picture::new(&graph, &grid, &routes, &cards, options.narrow);
         Some(Self { graph, grid, routes, cards, picture })
     }

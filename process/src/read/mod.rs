@@ -1,5 +1,6 @@
 //! Reads a `PROCESS.md` file.
 
+mod spaces;
 mod split;
 
 use std::fmt::Write as _;
@@ -46,6 +47,17 @@ impl Document {
             return Err(single_issue("file", format!("larger than {FILE_BYTES_MAX} bytes")).into_vec());
         }
         let parts = split::split(file).map_err(|issue| vec![issue])?;
+        Self::read_parts(folder, &parts, cel).map_err(|issues| {
+            let read = |frontmatter| Self::read_parts(folder, &split::Parts { frontmatter, body: "" }, cel).err();
+            spaces::as_cause(&parts.frontmatter, &issues, read).map_or(issues, |cause| vec![cause])
+        })
+    }
+
+    fn read_parts(
+        folder: Option<&str>,
+        parts: &split::Parts<'_>,
+        cel: Option<CelSyntax>,
+    ) -> Result<(Self, Workflows), Vec<Issue>> {
         let (frontmatter, mut issues) =
             yaml::load(&parts.frontmatter, split::FRONTMATTER_LINE).map_err(Issues::into_vec)?;
         let with_lines = |issues: Issues| {
@@ -61,6 +73,7 @@ impl Document {
         }
         match process {
             Some(process) if issues.is_empty() => {
+                yaml::warn_of_surprises(&parts.frontmatter, &mut warnings);
                 let hash = hash(&frontmatter, parts.body);
                 let document = Self { process, body: parts.body.to_owned(), hash, warnings: with_lines(warnings) };
                 Ok((document, workflow::workflows_in(&frontmatter)))

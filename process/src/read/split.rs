@@ -5,6 +5,16 @@ use crate::model::Issue;
 /// The line of the file on which the frontmatter starts, after the opening `---` line.
 pub(super) const FRONTMATTER_LINE: usize = 2;
 
+/// How other kinds of files start, and what to do with them.
+const OTHER_FILES: [(&[u8], &str); 6] = [
+    (b"PK\x03\x04", "this is an archive or an office document; unpack PROCESS.md, or save it as plain text in UTF-8"),
+    (b"\x1f\x8b", "this is an archive; unpack PROCESS.md"),
+    (b"%PDF-", "this is a PDF; save the process as plain text in UTF-8"),
+    (b"{\\rtf", "this is rich text; save it as plain text in UTF-8"),
+    (b"\xff\xfe", "this is UTF-16; save it as UTF-8"),
+    (b"\xfe\xff", "this is UTF-16; save it as UTF-8"),
+];
+
 pub(super) struct Parts<'a> {
     /// The text between the two `---` lines. All line breaks are converted to `\n`.
     pub frontmatter: String,
@@ -14,14 +24,23 @@ pub(super) struct Parts<'a> {
 
 pub(super) fn split(file: &[u8]) -> Result<Parts<'_>, Issue> {
     let issue = |path: &str, message: &str| Issue { path: path.to_owned(), message: message.to_owned(), line: None };
-    let text = std::str::from_utf8(file).map_err(|_| issue("file", "not valid UTF-8; save it as UTF-8"))?;
+    if let Some((_, message)) = OTHER_FILES.iter().find(|(start, _)| file.starts_with(start)) {
+        return Err(issue("file", message));
+    }
+    let text = std::str::from_utf8(file).map_err(|error| {
+        let line = file[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+        issue("file", &format!("not valid UTF-8 in line {line}; save it as UTF-8"))
+    })?;
     if text.contains('\0') {
         return Err(issue("file", "holds a NUL character; remove it"));
     }
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let (first, mut rest) = split_line(text);
     if !is_delimiter(first) {
-        return Err(issue("frontmatter", "the file must start with --- on a line of its own"));
+        return Err(issue(
+            "frontmatter",
+            &format!("the file must start with --- on a line of its own{}", start_hint(text)),
+        ));
     }
     let inner = rest;
     while !rest.is_empty() {
@@ -35,6 +54,20 @@ pub(super) fn split(file: &[u8]) -> Result<Parts<'_>, Issue> {
         rest = after;
     }
     Err(issue("frontmatter", "no closing --- on a line of its own"))
+}
+
+/// What to do about the start of a text that was pasted from a chat or a word processor.
+fn start_hint(text: &str) -> &'static str {
+    let start = text.trim_start();
+    if start.starts_with("```") || start.starts_with("~~~") {
+        "; remove the code fence before and after the text"
+    } else if start.starts_with(['—', '–']) {
+        "; replace the dash by three hyphens"
+    } else if start.starts_with("---") && start.len() < text.len() {
+        "; remove the blank lines and spaces before it"
+    } else {
+        ""
+    }
 }
 
 /// Returns the first line and the text after its newline.

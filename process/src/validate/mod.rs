@@ -14,6 +14,7 @@ pub(crate) mod expect;
 mod fields;
 mod graph;
 mod keys;
+mod mentions;
 mod paths;
 mod raw_step;
 mod routes;
@@ -71,6 +72,7 @@ fn parse_process(root: &Object, issues: &mut Issues, warnings: &mut Issues) -> O
         Process { name: name?.to_owned(), description: description?.to_owned(), inputs, systems, steps: steps? };
     if issues.is_empty() {
         warnings::add_warnings(&process, &raw_steps, warnings);
+        mentions::warn_about_names(&process, warnings);
     }
     Some(process)
 }

@@ -1,6 +1,6 @@
 //! Finds the lines of issues in the frontmatter.
 //!
-//! This reads the text again, so that values need no positions and valid files cost nothing.
+//! This reads the text again, so that values need no positions.
 
 use std::fmt::Write as _;
 
@@ -41,7 +41,8 @@ enum NextNode {
     Value,
 }
 
-struct LineFinder<'i> {
+#[derive(Default)]
+pub(super) struct LineFinder<'i> {
     /// Sorted by path.
     issues: Vec<&'i mut Issue>,
     /// The length of the path that gave each issue its line.
@@ -52,7 +53,12 @@ struct LineFinder<'i> {
 }
 
 impl LineFinder<'_> {
-    fn handle(&mut self, event: &Event<'_>, line: usize) {
+    /// The path of the latest node.
+    pub(super) fn path(&self) -> &str {
+        &self.path
+    }
+
+    pub(super) fn handle(&mut self, event: &Event<'_>, line: usize) {
         match event {
             Event::Scalar(text, ..) => self.enter(Some(text.as_ref()), line),
             Event::Alias(_) => self.enter(None, line),

@@ -41,7 +41,10 @@ fn syntax_error(error: &ScanError, first_line: usize) -> Issues {
     if error.info().contains("recursion limit") {
         return nested_too_deeply();
     }
-    error_in_line(error.marker().line() + first_line - 1, format!("YAML: {}", error.info()))
+    let is_colon = error.info().starts_with("mapping values are not allowed");
+    let hint =
+        if is_colon { "; if a text has a colon, put it in quotes, and otherwise check the indentation" } else { "" };
+    error_in_line(error.marker().line() + first_line - 1, format!("YAML: {}{hint}", error.info()))
 }
 
 fn nested_too_deeply() -> Issues {

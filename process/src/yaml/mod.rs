@@ -7,9 +7,11 @@
 mod lines;
 mod load;
 mod scalar;
+mod surprises;
 
 pub(crate) use lines::add_lines;
 pub(crate) use load::{load, load_file};
+pub(crate) use surprises::warn_of_surprises;
 
 /// Maximum nesting depth of lists and mappings. It is lower than the limit for JSON, because servers return
 /// declarations as part of larger JSON values.

@@ -8,6 +8,7 @@ mod hash;
 mod parallel;
 mod released_names;
 mod robustness;
+mod saved;
 mod split;
 mod steps;
 mod top;

@@ -52,12 +52,14 @@ impl Call {
         Box::leak(Box::new(Self { caller: caller.to_owned(), tool, arguments }))
     }
 
-    /// Adds a new request id, unless the arguments have one.
+    /// Adds a new request id, unless the arguments have one. Some start with the id of their run.
     pub fn write(caller: &str, tool: &'static str, mut arguments: Value) -> &'static Self {
         static LAST: Shared<u64> = Shared::new(0);
         LAST.set(LAST.get() + 1);
         if arguments["requestId"].is_null() {
-            arguments["requestId"] = json!(format!("request-{}", LAST.get()));
+            let run = arguments["runId"].as_str().filter(|_| LAST.get().is_multiple_of(2));
+            let prefix = run.map(|run| format!("{run}:")).unwrap_or_default();
+            arguments["requestId"] = json!(format!("{prefix}request-{}", LAST.get()));
         }
         Self::read(caller, tool, arguments)
     }

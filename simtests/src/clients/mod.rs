@@ -5,6 +5,7 @@ pub mod call;
 pub mod owner;
 mod person;
 pub mod processes;
+mod repairs;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,6 +58,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
     let mut clients = vec![
         repeat(1200, owner::manage),
         repeat(6000, owner::manage_deletion),
+        repeat(3000, repairs::repair),
         repeat(1200, start_run),
         repeat(1200, start_run),
         repeat(400, read),

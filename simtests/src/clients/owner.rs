@@ -26,7 +26,7 @@ pub async fn manage() -> Option<()> {
     }
     let (node, run, name) = (dice().any(&world().nodes())?, recent_run()?, dice().of(&NAMES));
     let (org, by, process, id) = (ORG.to_owned(), OPERATOR.to_owned(), name.to_owned(), run_id(&run)?);
-    match dice().between(1, 16) {
+    match dice().between(1, 18) {
         1..=3 => publish(name).await.ok(),
         4..=5 => {
             Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "not needed" })).send().await.map(drop)
@@ -45,6 +45,10 @@ pub async fn manage() -> Option<()> {
             .ok()?
             .ok(),
         10 => {
+            let named = node.ask(|node| async move {
+                node.api.name_person(&caller("person-1"), Some("First Person".to_owned())).await
+            });
+            named.await.ok()?.ok()?;
             node.ask(|node| async move { node.api.remember_person(&caller("person-1"), None).await }).await.ok()?.ok()
         }
         11 => {
@@ -58,8 +62,20 @@ pub async fn manage() -> Option<()> {
             change_catalog(CatalogCommand::MapRoles { org, process, version: 1, roles, by }).await.ok()?;
             node.ask(|node| async move { node.api.spread_roles(ORG, name, 1).await }).await.ok()?.ok()
         }
+        17..=18 => escalate().await,
         _ => Call::write(OPERATOR, "send_event", json!({ "runId": run, "name": EVENT })).send().await.map(drop),
     }
+}
+
+/// Gives a step of the agents to people, while they may claim it.
+async fn escalate() -> Option<()> {
+    let items = Call::read("agent-1", "get_work", json!({ "limit": 3 })).send().await?["items"].as_array()?;
+    let (item, node) = (dice().any(items)?, dice().any(&world().nodes())?);
+    let (run, step) = (run_id(&item["runId"])?, item["stepId"].as_str()?.to_owned());
+    let escalated = node.ask(|node| async move {
+        node.api.escalate_step(&caller(OPERATOR), change_id(), run, step, "it fails".to_owned()).await
+    });
+    escalated.await.ok()?.ok()
 }
 
 /// Erases a run, pauses deletion, or resumes it with the true time.
@@ -83,7 +99,10 @@ pub async fn manage_deletion() -> Option<()> {
 
 /// Publishes a new version.
 pub async fn publish(name: &str) -> Result<(), String> {
-    let source = generate(name);
+    publish_source(name, generate(name)).await
+}
+
+pub async fn publish_source(name: &str, source: String) -> Result<(), String> {
     let (document, _) = Document::read_with_workflows(None, source.as_bytes(), |_| Ok(())).expect("a valid process");
     let document = &*Box::leak(Box::new(document));
     world().history.with(|history| history.documents.insert(document.hash.clone(), document));
@@ -109,7 +128,7 @@ pub async fn publish(name: &str) -> Result<(), String> {
     .await
 }
 
-fn change_id() -> ChangeId {
+pub(super) fn change_id() -> ChangeId {
     ChangeId { request: dice().bytes(), body: [0; 16] }
 }
 

@@ -1,9 +1,12 @@
-//! A person who decides work items. Two people race for the same items, and others try without the right.
+//! A person who decides work items. Two people race for the same items, others try without the right, and some items are
+//! reassigned meanwhile.
 
 use serde_json::json;
+use tokio::task::spawn_local;
 
 use super::agent::result_of;
 use super::call::Call;
+use super::repairs::reassign;
 use crate::dice::dice;
 use crate::invariants::people_decide;
 use crate::world::sleep_ms;
@@ -18,6 +21,9 @@ pub async fn decide(id: &str) -> Option<()> {
     arguments["decision"] = decision;
     for field in ["runId", "workItemId", "snapshot"] {
         arguments[field] = item["decide"]["arguments"][field].clone();
+    }
+    if dice().percent(30) {
+        spawn_local(reassign(item["id"].as_str()?.parse().ok()?));
     }
     sleep_ms(dice().between(1, 500)).await;
     if dice().percent(10) {

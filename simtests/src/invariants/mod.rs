@@ -26,6 +26,8 @@ mod acceptance;
 pub mod acknowledged;
 pub mod backup;
 pub mod digests;
+mod figures;
+pub mod homes;
 pub mod immutability;
 mod indexes;
 mod linearizable;
@@ -61,6 +63,7 @@ pub async fn check_all() {
     // First, because a broken safety rule explains more than the stall that may follow it.
     check_history();
     liveness::check().await;
+    homes::wait_until_settled().await;
     subscriptions::check().await;
     timers::check_none_is_lost().await;
     notices::check().await;
@@ -71,7 +74,9 @@ pub async fn check_all() {
     let states = digests::check().await;
     acknowledged::check(&states, world().now());
     indexes::check(&states);
+    homes::check(&states);
     retention::check(&states);
+    figures::check(&states);
     check_history();
 }
 

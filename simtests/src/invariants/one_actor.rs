@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_statemachine::shard::event::Event;
 
+use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::record::Run;
 
@@ -17,6 +18,10 @@ pub fn check(run: &Run) {
                 continue;
             }
             Event::LeaseEnded { step } => {
+                claims.remove(step);
+                continue;
+            }
+            Event::Escalated { step, .. } if row.by == OPERATOR => {
                 claims.remove(step);
                 continue;
             }

@@ -1,33 +1,50 @@
-//! Guarantee 4: only an assigned person completes a task, an approval or an escalation, and only with a current snapshot.
+//! Guarantee 4: only an assigned person completes a task, an approval or an escalation, and only with a current snapshot. After a
+//! reassignment, that is the new assignee. Only an operator, the assignee alone, or the server for a deputy reassigns an item.
 
 use std::collections::BTreeMap;
 
+use quorate_proto::{Assigned, CallerKind};
+use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::shard::event::Event;
 
-use crate::clients::OPERATOR;
 use crate::clients::call::Call;
+use crate::clients::{DECIDERS, OPERATOR, caller};
 use crate::record::Run;
 
 pub fn check(run: &Run) {
-    // How the ids of the people start who may decide each step.
+    let (id, group) = (run.id, |name: &str| Assigned::Group(name.to_owned()));
+    // Who may decide each step.
     let mut deciders = BTreeMap::new();
     for (row, event) in run.events() {
         if let Event::ItemOpened { step, .. } = event {
-            deciders.entry(*step).or_insert("person");
+            deciders.insert(*step, group(DECIDERS));
         } else if let Event::Escalated { step, .. } = event {
-            deciders.insert(*step, OPERATOR);
+            deciders.insert(*step, group("operators"));
         } else if let Event::CheckEscalated(escalation) = event {
-            deciders.insert(escalation.step, OPERATOR);
+            deciders.insert(escalation.step, group("operators"));
+        } else if let Event::Reassigned { step, to, .. } = event {
+            let before = deciders.insert(*step, to.clone());
+            let may = |before: Assigned| {
+                let is_personal = !matches!(before, Assigned::Group(_));
+                row.by == OPERATOR || is_personal && (row.by == SERVER || includes(&before, &row.by))
+            };
+            require!(before.is_some_and(may), "{} reassigned step {step} of {id}", row.by);
         } else if let Event::Completed { step, .. } | Event::Returned { step, .. } | Event::Claimed { step, .. } = event
         {
-            require!(
-                deciders.remove(step).is_none_or(|who| row.by.starts_with(who)),
-                "{} decided step {step} of {}",
-                row.by,
-                run.id
-            );
+            let may = deciders.remove(step).is_none_or(|who| includes(&who, &row.by));
+            require!(may, "{} decided step {step} of {id}", row.by);
         }
     }
+}
+
+fn includes(assigned: &Assigned, id: &str) -> bool {
+    let caller = caller(id);
+    caller.kind == CallerKind::Human
+        && match assigned {
+            Assigned::Group(group) => caller.groups.contains(group),
+            Assigned::Person(address) => caller.person.as_ref() == Some(address),
+            Assigned::Identity(other) => id == other,
+        }
 }
 
 /// For a decision with a snapshot that the run never had.

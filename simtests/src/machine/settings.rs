@@ -41,7 +41,8 @@ impl Machine {
         let members =
             [DECIDERS, &settings.operators].map(|group| (group.to_owned(), vec![format!("{group}@example.com")]));
         NodeOptions {
-            shards: Some(setup.shards),
+            // Without the setting, a cluster gets a shard for each node.
+            shards: (setup.founders == 0 || setup.shards != 2).then_some(setup.shards),
             cluster: (setup.founders > 0).then(|| self.member_options(process)),
             organizations: Live::fixed(
                 [(ORG.to_owned(), Organization { members: members.into(), ..Organization::default() })].into(),
@@ -63,8 +64,8 @@ impl Machine {
                 start_empty: false,
             }),
             health_limits: HealthLimits {
-                digest_every_s: 8,
-                scrub_every_s: 5,
+                digest_every_s: if setup.is_large { HealthLimits::default().digest_every_s } else { 8 },
+                scrub_every_s: if setup.is_large { HealthLimits::default().scrub_every_s } else { 5 },
                 election_timeout_ms: setup.election_timeout_ms,
                 ..HealthLimits::default()
             },

@@ -32,6 +32,8 @@ type Listener = (NodeHandle, std::sync::Weak<Arc<dyn PeerService>>);
 #[derive(Default)]
 pub struct Links {
     pub faults: Shared<BTreeMap<Way, LinkFaults>>,
+    /// The number of frames that have arrived.
+    pub frames: Shared<u64>,
     listeners: Shared<BTreeMap<u16, Listener>>,
     /// Each with the time of its last answered ping.
     streams: Shared<Vec<(Way, AbortHandle, Duration)>>,
@@ -65,6 +67,7 @@ async fn arrive(way: Way, at: Instant) {
     while faults(way).cut > 0 {
         sleep_ms(200).await;
     }
+    world().links.frames.with(|frames| *frames += 1);
     report::add_to_digest(&[way.0.to_le_bytes(), way.1.to_le_bytes()].concat());
 }
 

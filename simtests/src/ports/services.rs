@@ -96,7 +96,7 @@ impl NotificationSender for Outside {
             if dice().percent(50) {
                 WebhookError::NoResponse(why)
             } else {
-                WebhookError::Refused(http::StatusCode::BAD_REQUEST)
+                WebhookError::Refused(http::StatusCode::BAD_REQUEST.into())
             }
         };
         Box::pin(async move { Service::Webhook.call(receive).await.map_err(error) })

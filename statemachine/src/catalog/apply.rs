@@ -5,10 +5,11 @@ use quorate_proto::catalog::{CatalogCommand, CatalogReply, NodeCommand};
 use quorate_proto::{ClientInfo, Outcome, Refusal, Reply, codec};
 
 use super::command::process::ProcessCommand;
-use super::command::{keys, nodes, once, people, retention};
+use super::command::{homes, keys, nodes, once, people, retention};
 use super::keys::Key;
-use super::read;
+use super::names::NameRow;
 use super::rows::AuditAction;
+use super::{deputies, read};
 use crate::store::{Fatal, Store};
 
 /// The result of a catalog command.
@@ -60,8 +61,17 @@ pub(super) fn execute(
         CatalogCommand::Retire { org, process, retired, by } => {
             ProcessCommand { store, at, org, process, by, client }.retire(*retired)?
         }
+        CatalogCommand::RetireVersion { org, process, version, retired, by } => {
+            ProcessCommand { store, at, org, process, by, client }.retire_version(*version, *retired)?
+        }
+        CatalogCommand::SetDeputy { org, by, person, absence } => {
+            deputies::set(ProcessCommand { store, at, org, process: "", by, client }, person, absence.as_ref())?
+        }
         CatalogCommand::RememberPerson { org, id, address, groups, choices } => {
             people::remember(store, at, (org, id), (address.as_ref(), groups), choices.as_ref())?
+        }
+        CatalogCommand::NamePerson { org, id, name, address } => {
+            super::names::remember(store, (org, id), NameRow { name: name.clone(), address: address.clone() })?
         }
         CatalogCommand::ReportRetention { node, rules } => Ok(retention::report(store, *node, rules)),
         CatalogCommand::CheckClock { previous, now, jumped_from } => {
@@ -77,6 +87,7 @@ pub(super) fn execute(
             Ok(retention::record_erasure(ProcessCommand { store, at, org, process, by, client }, *run, reason)?)
         }
         CatalogCommand::ResetClock { .. } => Ok(retention::correct_audit_times(store, at)?),
+        CatalogCommand::MoveHomes { before, after } => homes::apply(store, *before, *after)?,
         CatalogCommand::Node(command) => nodes::apply(store, at, command)?,
         CatalogCommand::Once { id, command, client } => once::apply(store, at, *id, client, command)?,
         CatalogCommand::NodeByOperator { org, by, command } => {

@@ -13,6 +13,7 @@
 //! | `p` | shard | the nodes that should have a replica (`BTreeSet<u64>`) |
 //! | `g` | shard | the initial voters of a shard that was added later (`BTreeSet<u64>`) |
 //! | `m` | | the number of shards, if some were added (`u16`) |
+//! | `o` | | [`HomeMove`](quorate_proto::homes::HomeMove) of request ids; since feature level 2 |
 //! | `d` | org, process | [`DraftRow`](super::rows::DraftRow) |
 //! | `h` | org, process | [`HeadRow`](super::rows::HeadRow) |
 //! | `a` | org, process | nothing; exists if the process can be started |
@@ -20,9 +21,13 @@
 //! | `s` | org, process, number | the file as imported |
 //! | `j` | org, sequence | [`AuditRow`](super::rows::AuditRow) |
 //! | `u` | org, identity id | [`PersonRow`](super::rows::PersonRow) |
+//! | `N` | org, identity id | [`NameRow`](super::names::NameRow); since feature level 2 |
+//! | `A` | org, e-mail address in lower case | the identity id of a name with this address; since feature level 2 |
 //! | `r` | sequence | [`ExecutedRow`](super::rows::ExecutedRow) of a recent command |
 //! | `t` | number | the retention [`Rules`](quorate_proto::retention::Rules) of a node; since feature level 2 |
 //! | `x` | | [`DeletionRow`](super::rows::DeletionRow); since feature level 2, and after each restore |
+//! | `R` | org, process, number | nothing; exists if this version is retired; since feature level 2 |
+//! | `D` | org, whether by address, address in lower case or identity id | [`AbsenceRow`](super::rows::AbsenceRow); since feature level 2 |
 //!
 //! Texts are encoded so that keys sort in the order of the texts, and no text is a prefix of another.
 
@@ -43,6 +48,7 @@ pub enum Key<'a> {
     Placement(u16),
     InitialVoters(u16),
     Shards,
+    HomeMove,
     Draft(&'a str, &'a str),
     Head(&'a str, &'a str),
     Active(&'a str, &'a str),
@@ -53,6 +59,10 @@ pub enum Key<'a> {
     Person(&'a str, &'a str),
     RetentionRules(u64),
     Deletion,
+    Name(&'a str, &'a str),
+    Address(&'a str, &'a str),
+    RetiredVersion(&'a str, &'a str, u32),
+    Absence(&'a str, bool, &'a str),
 }
 
 impl Key<'_> {
@@ -69,6 +79,7 @@ impl Key<'_> {
             Self::Placement(shard) => Writer::new(b'p').u16(shard),
             Self::InitialVoters(shard) => Writer::new(b'g').u16(shard),
             Self::Shards => Writer::new(b'm'),
+            Self::HomeMove => Writer::new(b'o'),
             Self::Draft(org, process) => Writer::new(b'd').text(org).text(process),
             Self::Head(org, process) => Writer::new(b'h').text(org).text(process),
             Self::Active(org, process) => Writer::new(b'a').text(org).text(process),
@@ -79,6 +90,10 @@ impl Key<'_> {
             Self::Person(org, id) => Writer::new(b'u').text(org).text(id),
             Self::RetentionRules(number) => Writer::new(b't').u64(number),
             Self::Deletion => Writer::new(b'x'),
+            Self::Name(org, id) => Writer::new(b'N').text(org).text(id),
+            Self::Address(org, address) => Writer::new(b'A').text(org).text(address),
+            Self::RetiredVersion(org, process, number) => Writer::new(b'R').text(org).text(process).u32(number),
+            Self::Absence(org, is_address, person) => Writer::new(b'D').text(org).byte(is_address.into()).text(person),
         };
         key.done()
     }
@@ -114,6 +129,11 @@ pub(super) fn versions(org: &str, process: &str, before: u32) -> Range<Vec<u8>> 
 /// The people of an organization.
 pub(super) fn people(org: &str) -> Range<Vec<u8>> {
     range(Writer::new(b'u').text(org), None)
+}
+
+/// The absent people of an organization.
+pub(super) fn absences(org: &str) -> Range<Vec<u8>> {
+    range(Writer::new(b'D').text(org), None)
 }
 
 /// The process name in a key of [`processes`]. `None` if the key is invalid.

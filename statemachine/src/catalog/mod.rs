@@ -4,7 +4,9 @@
 
 mod apply;
 mod command;
+pub mod deputies;
 pub mod keys;
+pub mod names;
 pub mod read;
 pub mod restore;
 pub mod roles;

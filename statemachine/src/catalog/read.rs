@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
+use quorate_proto::homes::HomeMove;
 use quorate_proto::retention::Rules;
 use quorate_proto::{AuditKey, codec};
 use serde::de::DeserializeOwned;
@@ -75,6 +76,11 @@ pub fn deletion(store: &dyn Read) -> Result<DeletionRow, Fatal> {
     Ok(row(store, &Key::Deletion)?.unwrap_or_default())
 }
 
+/// Where the homes of request ids are.
+pub fn home_move(store: &dyn Read) -> Result<HomeMove, Fatal> {
+    Ok(row(store, &Key::HomeMove)?.unwrap_or_default())
+}
+
 /// The replication factor. `None` until the initial nodes are added.
 pub fn replication_factor(store: &dyn Read) -> Result<Option<u16>, Fatal> {
     row(store, &Key::ReplicationFactor)
@@ -113,11 +119,20 @@ pub fn latest(store: &dyn Read, org: &str, process: &str) -> Result<Option<Versi
     }
 }
 
-/// One version. Also returns versions of a retired process: check `retired`.
+/// One version. Also returns retired versions: check `retired`.
 pub fn version(store: &dyn Read, org: &str, process: &str, number: u32) -> Result<Option<VersionRow>, Fatal> {
     let Some(head) = head(store, org, process)? else { return Ok(None) };
     let version: Option<VersionRow> = row(store, &Key::Version(org, process, number))?;
-    Ok(version.map(|version| VersionRow { number, retired: head.retired, ..version }))
+    let retired = is_retired(store, (org, process), head, number)?;
+    Ok(version.map(|version| VersionRow { number, retired, ..version }))
+}
+
+/// The latest version is retired only with its process.
+fn is_retired(store: &dyn Read, (org, process): (&str, &str), head: HeadRow, number: u32) -> Result<bool, Fatal> {
+    if head.retired || number == head.latest {
+        return Ok(head.retired);
+    }
+    Ok(store.get(&Key::RetiredVersion(org, process, number).encode())?.is_some())
 }
 
 /// At most `limit` versions of a process with numbers below `before`, newest first.
@@ -132,7 +147,8 @@ pub fn versions(
     let rows = store.scan(keys::versions(org, process, before.unwrap_or(u32::MAX)), true, limit)?;
     let all = rows.into_iter().map(|(key, version)| {
         let number = u32::from_be_bytes(suffix(&key)?);
-        Ok(VersionRow { number, retired: head.retired, ..codec::decode(&version)? })
+        let retired = is_retired(store, (org, process), head, number)?;
+        Ok(VersionRow { number, retired, ..codec::decode(&version)? })
     });
     all.collect()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::codec;
+use quorate_proto::homes::HomeMove;
 
 use super::keys::{self, Key};
 use super::read;
@@ -29,6 +30,13 @@ pub fn forget_nodes(store: &mut dyn Store, node: u64) -> Result<(), Fatal> {
     let paused = DeletionRow { pause: Some(Pause::Restore), ..read::deletion(store)? };
     store.put(Key::Deletion.encode(), codec::encode(&paused));
     Ok(())
+}
+
+/// Records that all request ids are in their homes of this layout.
+pub fn settle_homes(store: &mut dyn Store, layout: u16) {
+    if layout > 0 {
+        store.put(Key::HomeMove.encode(), codec::encode(&HomeMove::settled(layout)));
+    }
 }
 
 /// The number of shards of a cluster that had `initial` shards at first.

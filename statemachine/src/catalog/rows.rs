@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::Process;
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{CatalogReply, ChangeId, ImportDraft, Node, NodeCommand, NoticeChoices};
-use quorate_proto::{ClientInfo, Refusal, RunId};
+use quorate_proto::{Absence, Assigned, ClientInfo, Refusal, RunId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +70,7 @@ pub struct VersionRow {
     pub published_at: Timestamp,
     /// Identity id of the publisher.
     pub by: String,
-    /// Whether the process is retired now. Stored in the [`HeadRow`].
+    /// Whether the process or this version is retired now. Stored in the [`HeadRow`], and in a row of its own.
     #[serde(skip)]
     pub retired: bool,
 }
@@ -85,6 +85,14 @@ pub struct PersonRow {
     pub choices: NoticeChoices,
     /// When the person has signed in last.
     pub seen_at: Timestamp,
+}
+
+/// A person with a deputy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AbsenceRow {
+    pub org: String,
+    pub person: Assigned,
+    pub absence: Absence,
 }
 
 /// The result of a recent [`CatalogCommand::Once`](quorate_proto::catalog::CatalogCommand::Once).
@@ -147,4 +155,12 @@ pub enum AuditAction {
     DeletionResumed,
     /// Asked to erase a run.
     ErasureRequested { run: RunId, reason: String },
+    /// Retired one version.
+    VersionRetired { version: u32 },
+    /// Brought the retired version back.
+    VersionRestored { version: u32 },
+    /// Named the deputy of a person.
+    DeputySet { person: Assigned, absence: Absence },
+    /// Removed the deputy of a person.
+    DeputyRemoved { person: Assigned },
 }

@@ -2,7 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::{InstallVersion, ShardCommand, Write};
-use quorate_proto::{Code, Outcome, Refusal, Reply, RequestIdStatus, codec};
+use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RequestIdStatus, codec};
 
 use super::command::{self, Call};
 use super::definitions::Definitions;
@@ -12,7 +12,7 @@ use super::refused_work::{end_evaluation, record_event, record_issues};
 use super::request::{self, IdCheck};
 use super::rows::{Definition, InstalledVersion, RequestRow};
 use super::tick::{fire_timers, fire_timers_of};
-use super::{chunks, file_retention, read, reminders, retention};
+use super::{chunks, file_retention, read, reassign, reindex, reminders, retention};
 use crate::store::{Fatal, Store};
 
 /// Applies a command that the leader proposed at `proposed_at`.
@@ -48,16 +48,22 @@ pub fn apply(
             let more_timers = fire_timers(store, definitions, at)?;
             let more_reminders = reminders::fire(store, definitions, at)?;
             let more_chunks = chunks::delete_expired(store, at)?;
-            Ok(Ok(Reply::Ticked { more: more_timers || more_reminders || more_chunks }))
+            let more_runs = reindex::advance(store)?;
+            Ok(Ok(Reply::Ticked { more: more_timers || more_reminders || more_chunks || more_runs }))
         }
         ShardCommand::StoreChunk { file, index, bytes } => chunks::store_chunk(store, (*file, *index), bytes, at),
         ShardCommand::Request { org, request, command } => request::apply(store, (org, request), command).map(Ok),
         ShardCommand::DeleteRuns { runs, ended_for } => done(retention::delete_runs(store, at, runs, *ended_for)),
-        ShardCommand::ReleaseRequests { requests } => done(retention::release_requests(store, requests)),
+        ShardCommand::ReleaseRequests { requests } => retention::release_requests(store, requests),
+        ShardCommand::Homes(command) => super::homes::apply(store, command),
         ShardCommand::EraseRuns { runs } => done(retention::erase_runs(store, runs)),
         ShardCommand::DeleteFiles { files } => done(file_retention::delete_files(store, at, files)),
         ShardCommand::ForgetFiles { files, until } => done(file_retention::forget_files(store, files, *until)),
         ShardCommand::ResetClock { .. } => Ok(Ok(Reply::Done)),
+        ShardCommand::CountRuns(batch) => super::figures::apply(store, batch),
+        ShardCommand::HandOver { org, person, deputy } => {
+            done(reassign::hand_over(store, definitions, at, org, (person, deputy)))
+        }
         ShardCommand::RecordMessages { messages, delivered } => {
             reminders::store_messages(store, messages, delivered);
             Ok(Ok(Reply::Done))
@@ -88,6 +94,9 @@ pub fn raise_feature_level(store: &mut dyn Store, level: u32) -> Result<(), Fata
     };
     if level > before {
         store.put(Key::FeatureLevel.encode(), codec::encode(&level));
+    }
+    if before < FeatureLevels::SEARCH_TERMS && level >= FeatureLevels::SEARCH_TERMS {
+        reindex::start(store)?;
     }
     if let Some(cache) = store.cache() {
         cache.feature_level = Some(level.max(before));

@@ -1,7 +1,7 @@
 //! Shows the journal to auditors: all changes of a run for its record, and the acts of people for the audit log.
 //!
-//! The audit log of a shard has a row for each run that was started, and for each write of a person. The row only names the
-//! place in the journal.
+//! The audit log of a shard has a row for each run that was started, for each write of a person, and for each work item
+//! that a deputy got. The row only names the place in the journal.
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
@@ -152,6 +152,10 @@ fn entry(head: &Head, process: &Process, row: &JournalRow) -> Object {
     let version = if let Some(Event::Started(started)) = row.events.first() { Some(&started.hash) } else { None };
     let snapshot = row.write.as_ref().and_then(|write| write.snapshot.as_ref());
     set_if_some(&mut fields, "hash", version.or(snapshot).map(String::as_str));
+    if let Some(Event::Reassigned { from, to, reason, .. }) = row.events.first() {
+        fields.set("assignedBefore", assigned_to(from)).set("assignedTo", assigned_to(to));
+        fields.set("reason", reason.as_str());
+    }
     if let Some(write) = &row.write {
         set_client(&mut fields, &write.client);
     }
@@ -166,7 +170,11 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         Event::Ended { outcome: None, .. } => Some(("cancelled", None)),
         Event::HoldSet { .. } => Some(("hold_set", None)),
         Event::HoldReleased { .. } => Some(("hold_released", None)),
+        Event::Reassigned { step, .. } => Some(("reassigned", Some(*step))),
+        Event::StopRequested { .. } => Some(("stop_requested", None)),
+        Event::StopDeclined { .. } => Some(("stop_declined", None)),
         Event::CheckEscalated(escalation) => Some(("submitted", Some(escalation.step))),
+        Event::Escalated { step, .. } => Some(("escalated", Some(*step))),
         Event::Returned { step, .. } => Some(("returned", Some(*step))),
         Event::Completed { step, record, .. } => record_name(record).map(|name| (name, Some(*step))),
         Event::Reached { .. }
@@ -175,7 +183,6 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         | Event::Renewed { .. }
         | Event::LeaseEnded { .. }
         | Event::Refused { .. }
-        | Event::Escalated { .. }
         | Event::EvaluationStarted { .. }
         | Event::EvaluationEnded { .. }
         | Event::CheckFailed { .. }
@@ -253,6 +260,9 @@ fn show(head: &Head, process: &Process, journal: &Journal, event: &Event, at: Ti
         Event::Ended { outcome: None, .. } => of_run("cancelled"),
         Event::HoldSet { .. } => of_run("hold_set"),
         Event::HoldReleased { .. } => of_run("hold_released"),
+        Event::Reassigned { step, .. } => of_step("reassigned", step),
+        Event::StopRequested { .. } => of_run("stop_requested"),
+        Event::StopDeclined { .. } => of_run("stop_declined"),
     };
     add_details(&mut fields, (head, process, journal), event, at)?;
     Ok(fields)
@@ -315,7 +325,14 @@ fn add_details(
             set_if_some(fields, "outcome", outcome.as_deref());
             set_if_some(fields, "note", note.as_deref());
         }
-        Event::HoldSet { reason } | Event::HoldReleased { reason } => {
+        Event::HoldSet { reason }
+        | Event::HoldReleased { reason }
+        | Event::StopRequested { reason }
+        | Event::StopDeclined { reason } => {
+            fields.set("reason", reason.as_str());
+        }
+        Event::Reassigned { from, to, reason, .. } => {
+            fields.set("assignedBefore", assigned_to(from)).set("assignedTo", assigned_to(to));
             fields.set("reason", reason.as_str());
         }
         Event::LeaseEnded { .. }

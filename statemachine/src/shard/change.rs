@@ -19,7 +19,7 @@ use super::keys::Key;
 use super::ranges::timer_at;
 use super::reminders::{Receivers, item_details, notification};
 use super::rows::{Definition, InstalledVersion};
-use super::{data, index, read, reminders, search_index, stuck, usage};
+use super::{data, index, read, reminders, requester, search_index, stuck, usage};
 use crate::store::{Fatal, Overlay, Read, Store};
 
 /// The actor of events that no caller caused (BY-FORM).
@@ -27,7 +27,7 @@ pub const SERVER: &str = "server";
 
 /// A run, and the events that the current log entry adds to it.
 pub struct Change<'a> {
-    store: &'a dyn Read,
+    pub(super) store: &'a dyn Read,
     /// The run before the change; `None` for a new run.
     before: Option<Head>,
     /// The run after the events so far.
@@ -107,8 +107,12 @@ impl<'a> Change<'a> {
 
     /// Tells people about a step, except in a test run.
     pub fn tell(&mut self, kind: &str, step: StepIndex, receivers: Receivers) {
+        self.tell_with(kind, step, receivers, item_details(&self.head, step));
+    }
+
+    /// The same with other details than the step's work item.
+    pub fn tell_with(&mut self, kind: &str, step: StepIndex, receivers: Receivers, details: Object) {
         if !self.head.test {
-            let details = item_details(&self.head, step);
             self.notices.push(notification(&self.head, self.process(), (kind, self.at), step, receivers, details));
         }
     }
@@ -146,6 +150,10 @@ impl<'a> Change<'a> {
         }
         let mut writes = WriteBatch::default();
         reminders::update(&mut writes, self.before.as_ref(), &self.head);
+        if self.before.as_ref().is_some_and(|before| before.ended.is_none()) {
+            let store = self.store;
+            requester::after_end(store, &mut self, by, &mut writes)?;
+        }
         let Some((revision, mut row)) = self.journal.pending else {
             return Err(Fatal(format!("run {}: a change without a journal row", self.head.run)));
         };
@@ -166,13 +174,15 @@ impl<'a> Change<'a> {
             stuck::count_failures(self.store, (before, &self.head), &row.events, &mut writes)?;
         } else if let Some(Event::Started(started)) = row.events.first() {
             let place = RunsKey { started: self.head.started_at, run: self.head.run };
-            for key in search_index::word_rows(&self.head.org, place, &started.inputs) {
+            let level = read::feature_level(self.store)?;
+            for key in search_index::input_rows(&self.head.org, place, &started.inputs, level) {
                 writes.put(&key, Vec::new());
             }
         }
         for file in row.events.iter().filter_map(submitted_work).flat_map(cited_files) {
             writes.put(&Key::FileUse { file, run: self.head.run }, Vec::new());
         }
+        super::figures::mark(self.store, &self.head, &row.events, &mut writes)?;
         reminders::add_rows(self.store, &mut writes, self.notifications, self.notices)?;
         Ok(writes)
     }

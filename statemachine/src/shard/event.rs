@@ -58,7 +58,7 @@ pub enum Event {
     LeaseEnded { step: u32 },
     /// Submitted work was not accepted. Only its issues are kept (HANDOFF-UNCHANGED).
     Refused { step: u32, issues: Vec<String> },
-    /// The holder escalated the step to a group of people.
+    /// The holder or an operator escalated the step to a group of people.
     Escalated { step: u32, by: String, note: String, group: String },
     /// Submitted work waits for its evaluation (CHK-LEASE). `call` is the fingerprint of the call.
     EvaluationStarted { step: u32, call: [u8; 32], until: Timestamp },
@@ -102,6 +102,12 @@ pub enum Event {
     HoldSet { reason: String },
     /// An operator released the legal hold.
     HoldReleased { reason: String },
+    /// The open work item of a step got another assignee (ITEM-REASSIGN). Since feature level 2, like the events below.
+    Reassigned { step: u32, from: Assigned, to: Assigned, reason: String },
+    /// The person who started the run asked the operators to cancel it.
+    StopRequested { reason: String },
+    /// An operator declined that request.
+    StopDeclined { reason: String },
 }
 
 /// Work that a person decides about, because its check was unsure or had no answer (CHK-UNSURE).

@@ -67,8 +67,7 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             Some(at)
         }
         Event::Escalated { step, group, .. } => {
-            end_claim(head, *step, StepState::Waiting)?;
-            open_item(head, *step, at, (Assigned::Group(group.clone()), Some(pointer), None))?;
+            escalate(head, *step, (pointer, at), group)?;
             Some(at)
         }
         Event::Returned { step, .. } => {
@@ -111,6 +110,8 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             head.legal_hold = matches!(event, Event::HoldSet { .. });
             None
         }
+        Event::Reassigned { step, to, .. } => reassign(head, *step, to).map(|()| Some(at))?,
+        Event::StopRequested { .. } | Event::StopDeclined { .. } => None,
     };
     if let Some(at) = visible_at {
         head.updated_at = head.updated_at.max(at);
@@ -208,6 +209,17 @@ fn refuse_work(step: &mut StepHead, issues: Pointer, check: Option<Pointer>) {
     };
     *places.0 = Some(issues);
     *places.1 = check.or(*places.1);
+}
+
+/// Gives a step to a group of people. An operator can escalate a step that nobody has claimed.
+fn escalate(head: &mut Head, step: u32, (pointer, at): (Pointer, Timestamp), group: &str) -> Result<(), Fatal> {
+    let escalated = step_mut(head, step)?;
+    if escalated.state == Some(StepState::Ready) {
+        escalated.state = Some(StepState::Waiting);
+    } else {
+        end_claim(head, step, StepState::Waiting)?;
+    }
+    open_item(head, step, at, (Assigned::Group(group.to_owned()), Some(pointer), None))
 }
 
 /// Gives a step to the people who decide about unsure work.
@@ -317,6 +329,14 @@ fn open_item(
     head.items += 1;
     let number = head.items;
     step_mut(head, step)?.item = Some(ItemHead { number, opened, assigned: group_or_person, escalation, assignee });
+    Ok(())
+}
+
+fn reassign(head: &mut Head, step: u32, to: &Assigned) -> Result<(), Fatal> {
+    let run = head.run;
+    let item = step_mut(head, step)?.item.as_mut();
+    let item = item.ok_or_else(|| Fatal(format!("run {run}: step {step} has no work item to reassign")))?;
+    item.assigned = to.clone();
     Ok(())
 }
 

@@ -4,6 +4,8 @@ use agentprocess::time::Timestamp;
 use quorate_proto::{RunId, RunState};
 use serde::{Deserialize, Serialize};
 
+pub use quorate_proto::Assigned;
+
 /// The place of an event in a run's journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Pointer {
@@ -217,18 +219,6 @@ pub struct ItemHead {
     pub escalation: Option<Pointer>,
     /// Who gets a task that was escalated by its check, if it is returned (CHK-TASK).
     pub assignee: Option<Assigned>,
-}
-
-/// Who may decide a work item.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Assigned {
-    /// The members of a group at the time of the decision (GROUP-LIVE).
-    Group(String),
-    /// The person with this e-mail address, ignoring ASCII case (PERSON-VALUE).
-    Person(String),
-    /// The person with this identity id, whose e-mail address was not known. Never compared with an address: the id may
-    /// look like that of somebody else.
-    Identity(String),
 }
 
 /// The journal places of the parts of `handoff` (§3.3).

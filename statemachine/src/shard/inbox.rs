@@ -16,6 +16,7 @@ use super::head::{Assigned, Pointer};
 use super::journal::Journal;
 use super::keys::Key;
 use super::ranges::inbox_range;
+use super::search_terms::{fold, folded_inputs};
 use super::subject::{shorten, subject};
 use super::{data, read, work};
 use crate::store::{Fatal, Read, Row};
@@ -36,7 +37,7 @@ pub fn inbox(store: &dyn Read, definitions: &Definitions, query: &InboxQuery) ->
         inbox.new += u64::from(place.since > query.seen);
         inbox.latest = inbox.latest.max(place.since);
     }
-    let (words, metered) = (query.search.to_lowercase(), MeteredRead { store, bytes: Cell::new(0) });
+    let (words, metered) = (fold(&query.search), MeteredRead { store, bytes: Cell::new(0) });
     let words: Vec<_> = words.split_whitespace().collect();
     for (_, place) in places {
         if inbox.items.len() == query.limit || metered.bytes.get() > BYTES_MAX {
@@ -79,7 +80,7 @@ fn item(
     let open = state.item.as_ref().ok_or_else(no_item)?;
     let journal = Journal::new(store, place.run);
     let inputs = data::inputs(&journal)?;
-    if !words.iter().all(|word| contains(process, step, &inputs, word)) {
+    if !words.is_empty() && !has_all(process, step, &inputs, words) {
         return Ok(None);
     }
     Ok(Some(InboxItem {
@@ -97,15 +98,10 @@ fn item(
     }))
 }
 
-/// `word` must be in lower case.
-fn contains(process: &Process, step: &Step, inputs: &Object, word: &str) -> bool {
-    let has_word = |text: &str| text.to_lowercase().contains(word);
-    has_word(&process.name)
-        || has_word(&step.id)
-        || inputs.iter().any(|(_, value)| match value.as_str() {
-            Some(text) => has_word(text),
-            None => has_word(&value.to_string()),
-        })
+/// `words` must be folded.
+fn has_all(process: &Process, step: &Step, inputs: &Object, words: &[&str]) -> bool {
+    let text = format!("{}\n{}\n{}", fold(&process.name), fold(&step.id), folded_inputs(inputs));
+    words.iter().all(|word| text.contains(word))
 }
 
 fn escalation(journal: &Journal, place: Pointer) -> Result<InboxEscalation, Fatal> {

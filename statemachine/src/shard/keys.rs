@@ -11,6 +11,8 @@
 //! | 11 | `Definition` organization, process, number | [`super::rows::Definition`] |
 //! | 12 | `Workflow` organization, process, number, step id | the step's workflow (JSON object); since feature level 2 |
 //! | 13 | `Source` organization, process, number | the `PROCESS.md` of a version with workflows; since feature level 2 |
+//! | 14 | `LeaseLimit` | the setting `repeated_leases` of the last claim, unless it was always the default (`u32`); since feature level 2 |
+//! | 1f | `Reindex` | the key of the next run that [`super::reindex`] reads; since feature level 2 |
 //! | 20 | `Head` run | [`super::head::Head`] |
 //! | 21 | `Journal` run, revision | [`super::event::JournalRow`] |
 //! | 22 | `Held` run, event name, place in the journal | length of the held event's data (`u64`) |
@@ -23,7 +25,7 @@
 //! | 41 | `Audit` organization, instant, number | run and revision of an entry of the audit log (`(RunId, u64)`) |
 //! | 42 | `Ended` organization, process, end, run | nothing; ended runs without a legal hold |
 //! | 43 | `LegalHold` run | nothing |
-//! | 44 | `Stuck` organization, cause, since, run, position | nothing, or how often agents failed ([`super::stuck::Failures`]) |
+//! | 44 | `Stuck` organization, cause, since, run, position | nothing, how often agents failed ([`super::stuck::Failures`]), or the place of a request to stop the run |
 //! | 50 | `Timer` instant, run, position, kind | nothing |
 //! | 51 | `Reminder` instant, run, item | nothing; the next reminder of an open work item |
 //! | 52 | `OperatorReminders` run, item | [`super::rows::OperatorReminders`] |
@@ -31,6 +33,8 @@
 //! | 61 | `Fence` organization, id | attempts up to this number never take effect here (`u64`) |
 //! | 62 | `FenceAge` home shard, number | organization and id of the fence with this number (`(String, String)`) |
 //! | 63 | `Fences` home shard | [`super::rows::Fences`] |
+//! | 64 | `Homes` | [`super::homes::HomesRow`]; since feature level 2 |
+//! | 65 | `FreedRequest` organization, id | the id's present home must free it, up to this [`Attempt`]; since feature level 2 |
 //! | 70 | `File` file | [`super::rows::FileRow`] |
 //! | 71 | `FileChunk` file, index | the bytes |
 //! | 72 | `IncompleteFile` file | [`super::rows::IncompleteFile`] |
@@ -41,9 +45,13 @@
 //! | 81 | `Notice` sequence | [`quorate_proto::shard::Notification`] for people |
 //! | 82 | `LastMessage` organization, address | [`quorate_proto::shard::LastMessage`]; the last message to a receiver of notices |
 //! | 90 | `Usage` organization | [`quorate_proto::Usage`]; counts other rows ([`super::usage`]) |
+//! | A0 | `FigureCursor` organization | [`super::figures::FigureCursor`]; this and the next three since feature level 2 |
+//! | A1 | `Uncounted` organization, run | the revision up to which a changed run is counted (`u64`) |
+//! | A2 | `Tally` organization, process, number, day | [`quorate_proto::figures::Tally`] |
+//! | A3 | `Exception` organization, process, start (latest first), run | nothing; runs with a rejection, an escalation or the like |
 //!
 //! Rows 30 to 50 are computed from the head of their run alone ([`super::index`]), except the audit log, the run lists of words and
-//! people ([`super::search_index`]), and counted failures ([`super::stuck`]). Rows 80 and 81 share their sequence. Rows 62 and 63
+//! people ([`super::search_index`]), counted failures ([`super::stuck`]) and requests to stop. Rows 80 and 81 share their sequence. Rows 62 and 63
 //! limit the number of rows 61 ([`super::request`]).
 
 use agentprocess::time::Timestamp;
@@ -57,7 +65,7 @@ use crate::key_bytes::{Reader, Writer};
 
 /// Whether rows with this tag are a queue: most are deleted soon, and reads start with the oldest.
 pub fn is_queue(tag: u8) -> bool {
-    matches!(tag, 0x30..=0x32 | 0x44 | 0x50..=0x52 | 0x73 | 0x80..=0x81)
+    matches!(tag, 0x30..=0x32 | 0x44 | 0x50..=0x52 | 0x73 | 0x80..=0x81 | 0xA1)
 }
 
 /// Encoded keys sort in the same order as these values.
@@ -72,6 +80,8 @@ pub enum Key {
     Definition { org: String, process: String, version: u32 },
     Workflow { org: String, process: String, version: u32, step: String },
     Source { org: String, process: String, version: u32 },
+    LeaseLimit,
+    Reindex,
     Head { run: RunId },
     Journal { run: RunId, revision: u64 },
     Held { run: RunId, name: String, place: Pointer },
@@ -92,6 +102,8 @@ pub enum Key {
     Fence { org: String, id: String },
     FenceAge { attempt: Attempt },
     Fences { home: u16 },
+    Homes,
+    FreedRequest { org: String, id: String },
     File { file: FileId },
     FileChunk { file: FileId, index: u32 },
     IncompleteFile { file: FileId },
@@ -102,6 +114,10 @@ pub enum Key {
     Notice { sequence: u64 },
     LastMessage(NoticeReceiver),
     Usage { org: String },
+    FigureCursor { org: String },
+    Uncounted { org: String, run: RunId },
+    Tally { org: String, process: String, version: u32, day: Timestamp },
+    Exception { org: String, process: String, place: RunsKey },
 }
 
 /// Each run list contains the runs that have one property in common.
@@ -117,7 +133,7 @@ pub enum Facet {
     Outcome(String),
     /// Runs on which this person has acted ([`super::search_index`]).
     Person(String),
-    /// Runs with this word in their inputs ([`super::search_index`]).
+    /// Runs with this word or term in their inputs ([`super::search_index`]).
     Word(String),
 }
 
@@ -135,6 +151,8 @@ impl Key {
                 Writer::new(0x12).text(org).text(process).u32(*version).text(step)
             }
             Self::Source { org, process, version } => Writer::new(0x13).text(org).text(process).u32(*version),
+            Self::LeaseLimit => Writer::new(0x14),
+            Self::Reindex => Writer::new(0x1f),
             Self::Head { run } => Writer::new(0x20).run(*run),
             Self::Journal { run, revision } => Writer::new(0x21).run(*run).u64(*revision),
             Self::Held { run, name, place } => held(*run, name).u64(place.revision).u32(place.index),
@@ -157,6 +175,8 @@ impl Key {
             Self::Fence { org, id } => Writer::new(0x61).text(org).text(id),
             Self::FenceAge { attempt } => fence_age(attempt.home).u64(attempt.number),
             Self::Fences { home } => Writer::new(0x63).u16(*home),
+            Self::Homes => Writer::new(0x64),
+            Self::FreedRequest { org, id } => Writer::new(0x65).text(org).text(id),
             Self::File { file } => Writer::new(0x70).file(*file),
             Self::FileChunk { file, index } => Writer::new(0x71).file(*file).u32(*index),
             Self::IncompleteFile { file } => Writer::new(0x72).file(*file),
@@ -167,6 +187,14 @@ impl Key {
             Self::Notice { sequence } => Writer::new(0x81).u64(*sequence),
             Self::LastMessage(NoticeReceiver { org, address }) => Writer::new(0x82).text(org).text(address),
             Self::Usage { org } => Writer::new(0x90).text(org),
+            Self::FigureCursor { org } => Writer::new(0xA0).text(org),
+            Self::Uncounted { org, run } => Writer::new(0xA1).text(org).run(*run),
+            Self::Tally { org, process, version, day } => {
+                Writer::new(0xA2).text(org).text(process).u32(*version).instant(*day)
+            }
+            Self::Exception { org, process, place } => {
+                Writer::new(0xA3).text(org).text(process).instant_reversed(place.started).run(place.run)
+            }
         };
         key.done()
     }
@@ -184,6 +212,8 @@ impl Key {
             0x11 => Self::Definition { org: r.text()?, process: r.text()?, version: r.u32()? },
             0x12 => Self::Workflow { org: r.text()?, process: r.text()?, version: r.u32()?, step: r.text()? },
             0x13 => Self::Source { org: r.text()?, process: r.text()?, version: r.u32()? },
+            0x14 => Self::LeaseLimit,
+            0x1f => Self::Reindex,
             0x20 => Self::Head { run: r.run()? },
             0x21 => Self::Journal { run: r.run()?, revision: r.u64()? },
             0x22 => {
@@ -225,6 +255,8 @@ impl Key {
             0x61 => Self::Fence { org: r.text()?, id: r.text()? },
             0x62 => Self::FenceAge { attempt: Attempt { home: r.u16()?, number: r.u64()? } },
             0x63 => Self::Fences { home: r.u16()? },
+            0x64 => Self::Homes,
+            0x65 => Self::FreedRequest { org: r.text()?, id: r.text()? },
             0x70 => Self::File { file: r.file()? },
             0x71 => Self::FileChunk { file: r.file()?, index: r.u32()? },
             0x72 => Self::IncompleteFile { file: r.file()? },
@@ -235,6 +267,14 @@ impl Key {
             0x81 => Self::Notice { sequence: r.u64()? },
             0x82 => Self::LastMessage(NoticeReceiver { org: r.text()?, address: r.text()? }),
             0x90 => Self::Usage { org: r.text()? },
+            0xA0 => Self::FigureCursor { org: r.text()? },
+            0xA1 => Self::Uncounted { org: r.text()?, run: r.run()? },
+            0xA2 => Self::Tally { org: r.text()?, process: r.text()?, version: r.u32()?, day: r.instant()? },
+            0xA3 => Self::Exception {
+                org: r.text()?,
+                process: r.text()?,
+                place: RunsKey { started: r.instant_reversed()?, run: r.run()? },
+            },
             _ => return None,
         };
         r.end(key)

@@ -1,17 +1,14 @@
-//! `list_runs`: newest start first. Reads the run list that fits the filter best.
+//! `list_runs`: newest start first. A run must be in the run list of each part of the filter.
 
 use agentprocess::json::Object;
 use quorate_proto::{Page, RunFilter, RunId, RunListItem, RunsKey};
 
 use super::head::Head;
 use super::journal::Journal;
-use super::keys::{Facet, Key};
-use super::ranges::runs_range;
+use super::keys::Facet;
+use super::run_lists::{RunList, RunLists};
 use super::{data, read};
 use crate::store::{Fatal, Read};
-
-/// How many index rows one read scans at most, so that a filter with few matches does not scan the whole shard at once.
-const ROWS_PER_PAGE_MAX: usize = 1000;
 
 /// Only inputs up to this size, in bytes, are part of their row. The node that merges the pages of all shards reads
 /// larger inputs afterwards, for the rows that it shows.
@@ -30,45 +27,19 @@ pub fn runs_page(
     after: Option<&RunsKey>,
     limit: usize,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
-    let digests: Vec<_> = filter.inputs.iter().flat_map(|i| i.iter().map(|(k, v)| data::input_digest(k, v))).collect();
-    let range = runs_range(org, &facet(filter, digests.first()), after);
-    let rows = store.scan(range, false, ROWS_PER_PAGE_MAX.max(limit) + 1)?;
-    let exhausted = rows.len() <= ROWS_PER_PAGE_MAX.max(limit);
-    let mut page = Page { rows: Vec::new(), more: None };
-    for (key, _) in rows {
-        let Some(Key::RunList { place, .. }) = Key::decode(&key) else {
-            return Err(Fatal("a run list row without a run list key".to_owned()));
-        };
-        if page.rows.len() == limit {
-            return Ok(page);
-        }
-        page.more = Some(place);
-        let head = read::any_head(store, place.run)?;
-        let head = head.ok_or_else(|| Fatal(format!("run {} is listed but gone", place.run)))?;
-        if matches(&head, filter, &digests) {
-            page.rows.push((place, item(store, &head)?));
-        }
-    }
-    if exhausted {
-        page.more = None;
-    }
-    Ok(page)
+    let inputs = filter.inputs.iter().flat_map(|i| i.iter().map(|(k, v)| Facet::Input(data::input_digest(k, v))));
+    let others = match (filter.process.clone(), filter.state) {
+        (Some(process), Some(state)) => Some(Facet::ProcessState(process, state)),
+        (Some(process), None) => Some(Facet::Process(process)),
+        (None, state) => state.map(Facet::State),
+    };
+    let conditions = inputs.chain(others).map(|facet| vec![RunList::stored(facet)]).collect();
+    let row = |place: RunsKey| item(store, &listed_head(store, place.run)?).map(Some);
+    RunLists::new(store, org).page(conditions, (after.copied(), None), limit, row)
 }
 
-fn facet(filter: &RunFilter, digest: Option<&[u8; 16]>) -> Facet {
-    match (digest, &filter.process, filter.state) {
-        (Some(digest), _, _) => Facet::Input(*digest),
-        (None, Some(process), Some(state)) => Facet::ProcessState(process.clone(), state),
-        (None, Some(process), None) => Facet::Process(process.clone()),
-        (None, None, Some(state)) => Facet::State(state),
-        (None, None, None) => Facet::All,
-    }
-}
-
-fn matches(head: &Head, filter: &RunFilter, digests: &[[u8; 16]]) -> bool {
-    filter.process.as_ref().is_none_or(|process| *process == head.process)
-        && filter.state.is_none_or(|state| state == head.state())
-        && digests.iter().all(|digest| head.input_digests.contains(digest))
+pub(super) fn listed_head(store: &dyn Read, run: RunId) -> Result<Head, Fatal> {
+    read::any_head(store, run)?.ok_or_else(|| Fatal(format!("run {run} is listed but gone")))
 }
 
 pub(super) fn item(store: &dyn Read, head: &Head) -> Result<RunListItem, Fatal> {

@@ -6,6 +6,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::{AuditKey, FileId, RunId, RunsKey, StuckCause, WorkKey};
 
 use super::head::Assigned;
+use super::index::NEVER;
 use super::keys::{Facet, Key};
 use crate::key_bytes::{Writer, after_prefix, range};
 
@@ -42,6 +43,16 @@ pub fn item_range(org: &str, assigned: &Assigned, process: Option<&str>, after: 
 /// Open work items of an assignee, the most urgent first. A person's name must be in lower case.
 pub fn inbox_range(org: &str, assigned: &Assigned) -> Range<Vec<u8>> {
     range(inbox(org, assigned), None)
+}
+
+/// Open work items of all assignees after one, by urgency.
+pub fn all_inboxes(org: &str, after: Option<&Assigned>) -> Range<Vec<u8>> {
+    range(Writer::new(0x32).text(org), after.map(|assigned| inbox(org, assigned)))
+}
+
+/// Open work items of an assignee that have no due time, after `after`, the oldest first.
+pub fn undated_range(org: &str, assigned: &Assigned, after: Option<&WorkKey>) -> Range<Vec<u8>> {
+    work_range(inbox(org, assigned).instant(NEVER), after)
 }
 
 /// One run list after `after`, newest run first.

@@ -78,6 +78,15 @@ pub fn run_summary(store: &dyn Read, org: &str, run: RunId) -> Result<Option<Run
     Ok(found.map(|h| RunSummary { process: h.process, version: h.version, revision: h.revision, ended: h.ended }))
 }
 
+/// The identity id of the starter of each of these runs that the shard has.
+pub fn starters(store: &dyn Read, org: &str, runs: &[RunId]) -> Result<Vec<(RunId, String)>, Fatal> {
+    let mut starters = Vec::new();
+    for run in runs {
+        starters.extend(head(store, org, *run)?.map(|head| (*run, head.started_by)));
+    }
+    Ok(starters)
+}
+
 /// Whether a timer is due at `at`: of this run, or of any run in the shard.
 pub fn is_timer_due(store: &dyn Read, run: Option<RunId>, at: Timestamp) -> Result<bool, Fatal> {
     match run {
@@ -87,17 +96,21 @@ pub fn is_timer_due(store: &dyn Read, run: Option<RunId>, at: Timestamp) -> Resu
     }
 }
 
-/// When the shard next needs a `Tick`: for a timer or a reminder, or to delete the chunks of an incomplete file.
+/// When the shard next needs a `Tick`: for a timer or a reminder, to delete the chunks of an incomplete file, or to index old runs.
 pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     let first = [all_timers(), all_reminders(), all_file_expiries()].map(|range| store.scan(range, false, 1));
     let first = first.into_iter().collect::<Result<Vec<_>, Fatal>>()?;
     let at = |(key, _): (Vec<u8>, _)| tick_at(&key).ok_or_else(|| Fatal("a timer row without a timer key".to_owned()));
     let times = first.into_iter().flatten().map(at).collect::<Result<Vec<_>, Fatal>>()?;
-    Ok(times.into_iter().min())
+    let at_once = if super::reindex::is_running(store)? { Some(clock(store)?) } else { None };
+    Ok(times.into_iter().chain(at_once).min())
 }
 
 /// When the earliest `Tick` is needed because of these writes.
 pub fn first_tick_in(writes: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Option<Timestamp> {
+    if writes.get(&Key::Reindex.encode()).is_some_and(Option::is_some) {
+        return Some(Timestamp(0));
+    }
     let first = |range| writes.range::<Vec<u8>, _>(range).find(|(_, value)| value.is_some());
     let keys = [first(all_timers()), first(all_reminders()), first(all_file_expiries())];
     keys.into_iter().flatten().filter_map(|(key, _)| tick_at(key)).min()

@@ -46,6 +46,15 @@ pub fn run_ended() -> Refusal {
     conflict("run_ended", "The run has ended or was cancelled: nothing in it can change. Read it with get_run.")
 }
 
+/// For a reassignment of a work item that does not exist, or does not exist any more.
+pub fn item_not_open() -> Refusal {
+    conflict("not_open", "This work item is not open. Somebody may have decided it.")
+}
+
+pub fn not_own_item() -> Refusal {
+    forbidden("Only an operator reassigns the work of a group or of another person.")
+}
+
 pub fn request_id_reused() -> Refusal {
     conflict("request_id_reused", "This requestId was used for another call. Send this call with a new requestId.")
 }

@@ -10,8 +10,8 @@ use quorate_proto::{Attempt, Reply, RequestCommand, RequestIdStatus, RequestRepl
 
 use super::keys::Key;
 use super::ranges::fence_ages;
-use super::read;
 use super::rows::{Fences, RequestRow};
+use super::{homes, read};
 use crate::store::{Fatal, Read, Store};
 
 /// How many fences a shard keeps for attempts of one home shard. If there are more, it deletes the oldest, and treats
@@ -31,6 +31,11 @@ pub(super) enum IdCheck {
 /// Applies a command of a coordinator.
 pub(super) fn apply(store: &mut dyn Store, (org, id): (&str, &str), command: &RequestCommand) -> Result<Reply, Fatal> {
     let row = read::request(store, org, id)?;
+    if !matches!(command, RequestCommand::Fence(_))
+        && let Some(moved) = homes::redirect(store, (org, id), row.as_ref())?
+    {
+        return Ok(Reply::Request(moved));
+    }
     Ok(Reply::Request(match command {
         RequestCommand::Reserve { home, target, fingerprint } => match row {
             // An earlier try of the call took effect here, at home.
@@ -61,7 +66,8 @@ pub(super) fn apply(store: &mut dyn Store, (org, id): (&str, &str), command: &Re
             if row.is_some_and(reserved) {
                 store.delete(request_key(org, id).encode());
                 // An earlier try of the call may still arrive here.
-                fence(store, (org, id), *attempt)?;
+                let attempt = homes::own_attempt(store, *attempt)?.unwrap_or(*attempt);
+                fence(store, (org, id), attempt)?;
             }
             return Ok(Reply::Done);
         }
@@ -72,7 +78,18 @@ pub(super) fn apply(store: &mut dyn Store, (org, id): (&str, &str), command: &Re
 pub(super) fn check_id(store: &dyn Read, id_status: RequestIdStatus, write: &Write) -> Result<IdCheck, Fatal> {
     let (org, id) = (&write.caller.org, &write.request);
     let answer = |reply| IdCheck::Answer(Reply::Request(reply));
-    Ok(match (read::request(store, org, id)?, id_status) {
+    let mut row = read::request(store, org, id)?;
+    let is_at_home = matches!(id_status, RequestIdStatus::AtHome(_));
+    if (is_at_home || row.is_some())
+        && let Some(moved) = homes::redirect(store, (org, id), row.as_ref())?
+    {
+        if is_at_home {
+            return Ok(answer(moved));
+        }
+        // A reservation that has left this shard is outdated: the new home has reserved the id for this write.
+        row = None;
+    }
+    Ok(match (row, id_status) {
         (Some(RequestRow::Recorded { fingerprint, reply }), _) if fingerprint == write.fingerprint => {
             IdCheck::Answer(reply)
         }
@@ -118,6 +135,7 @@ pub(super) fn forget(
     shard: u16,
 ) -> Result<(), Fatal> {
     store.delete(request_key(org, id).encode());
+    homes::forget(store, (org, id))?;
     let attempt = match reserved {
         Some(attempt) => attempt,
         // All copies have lower numbers than the next one.
@@ -138,13 +156,35 @@ pub(super) fn refuse_attempts_up_to(store: &mut dyn Store, attempt: Attempt) -> 
 
 fn is_stale(store: &dyn Read, (org, id): (&str, &str), attempt: Attempt) -> Result<bool, Fatal> {
     let Fences { floor, count } = fences(store, attempt.home)?;
-    Ok(attempt.number < floor || (count > 0 && attempt.number <= read::counter(store, &fence_key(org, id))?))
+    Ok(attempt.number < floor
+        || (count > 0
+            && attempt.number <= read::counter(store, &fence_key(org, id))?
+            && !has_fence_of_other_home(store, (org, id), attempt.home)?))
+}
+
+/// After a move, an id has attempts of two homes. Their numbers cannot be compared.
+fn has_fence_of_other_home(store: &dyn Read, (org, id): (&str, &str), home: u16) -> Result<bool, Fatal> {
+    let Some(number) = read::row::<u64>(store, &fence_key(org, id))? else { return Ok(false) };
+    let fenced = codec::encode(&(org, id));
+    for (key, _) in store.scan(Key::Fences { home: 0 }.encode()..Key::Homes.encode(), false, usize::MAX)? {
+        if let Some(Key::Fences { home: other }) = Key::decode(&key)
+            && other != home
+            && store.get(&Key::FenceAge { attempt: Attempt { home: other, number } }.encode())?.as_ref()
+                == Some(&fenced)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Makes all attempts for an id up to `attempt` stale. Each id has at most one fence.
-fn fence(store: &mut dyn Store, (org, id): (&str, &str), attempt: Attempt) -> Result<(), Fatal> {
+pub(super) fn fence(store: &mut dyn Store, (org, id): (&str, &str), attempt: Attempt) -> Result<(), Fatal> {
     if is_stale(store, (org, id), attempt)? {
         return Ok(());
+    }
+    if has_fence_of_other_home(store, (org, id), attempt.home)? {
+        return refuse_attempts_up_to(store, attempt);
     }
     let (home, key) = (attempt.home, fence_key(org, id));
     let mut summary = fences(store, home)?;

@@ -12,10 +12,10 @@ use std::collections::BTreeSet;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::{Notification, ReservedRequest};
-use quorate_proto::{Attempt, FileId, RunId, codec};
+use quorate_proto::{Attempt, Code, FileId, Outcome, Refusal, Reply, Reservation, RunId, codec};
 
 use super::audit::{cited_files, submitted_work};
-use super::event::JournalRow;
+use super::event::{Event, JournalRow};
 use super::head::Head;
 use super::journal::Journal;
 use super::keys::Key;
@@ -23,7 +23,7 @@ use super::ranges::{
     self, all_held, all_legal_holds, audit_range_at, ended_after, ended_until, file_uses, notices_range, outbox_range,
 };
 use super::rows::{DeletedRun, RequestRow};
-use super::{index, read, request, search_index, usage};
+use super::{homes, index, read, request, search_index, usage};
 use crate::store::{Fatal, Read, Store};
 
 /// One entry deletes about this many journal rows, so that it does not block the shard.
@@ -36,7 +36,10 @@ const COUNTED_RUNS_MAX: usize = 10_000;
 pub(super) fn delete_runs(store: &mut dyn Store, at: Timestamp, runs: &[RunId], ended_for: Span) -> Result<(), Fatal> {
     let mut left = ROWS_PER_ENTRY;
     for run in runs {
-        if let Some(head) = read::any_head(store, *run)?.filter(|head| can_delete(head, at, ended_for)) {
+        if let Some(head) = read::any_head(store, *run)?.filter(|head| can_delete(head, at, ended_for))
+            && !super::figures::is_marked(store, &head)?
+        {
+            super::figures::delete_rows(store, &head)?;
             hide(store, &head)?;
         }
         if left == 0 {
@@ -86,7 +89,7 @@ fn delete_index_rows(store: &mut dyn Store, run: RunId, org: &str, row: &Journal
     for file in row.events.iter().filter_map(submitted_work).flat_map(cited_files) {
         store.delete(Key::FileUse { file, run }.encode());
     }
-    if row.write.is_some() {
+    if row.write.is_some() || matches!(row.events.first(), Some(Event::Reassigned { .. })) {
         for (key, value) in store.scan(audit_range_at(org, row.at), false, usize::MAX)? {
             let (logged, _): (RunId, u64) = codec::decode(&value)?;
             if logged == run {
@@ -97,17 +100,30 @@ fn delete_index_rows(store: &mut dyn Store, run: RunId, org: &str, row: &Journal
     Ok(())
 }
 
-/// Frees request ids that this home shard had reserved for calls of deleted runs.
-pub(super) fn release_requests(store: &mut dyn Store, requests: &[ReservedRequest]) -> Result<(), Fatal> {
-    for ReservedRequest { org, request, attempt } in requests {
-        let row = read::request(store, org, request)?;
-        let is_same = |reserved: Attempt| reserved == *attempt || reserved.number == Attempt::MIGRATED;
-        if matches!(row, Some(RequestRow::Reserved { reservation, .. }) if is_same(reservation.attempt)) {
-            store.delete(Key::Request { org: org.clone(), id: request.clone() }.encode());
-            request::refuse_attempts_up_to(store, *attempt)?;
+/// Frees request ids that this home shard had reserved for calls of deleted runs. Refuses if one of them has left the shard.
+pub(super) fn release_requests(store: &mut dyn Store, requests: &[ReservedRequest]) -> Result<Outcome, Fatal> {
+    for ReservedRequest { org, request, .. } in requests {
+        if homes::other_home(store, (org, request))?.is_some() {
+            return Ok(Err(Refusal::new(Code::Retry, "Request ids are moving to other shards.")));
         }
     }
-    Ok(())
+    for ReservedRequest { org, request, attempt } in requests {
+        let row = read::request(store, org, request)?;
+        if matches!(row, Some(RequestRow::Reserved { reservation, .. }) if is_released(reservation, *attempt)) {
+            store.delete(Key::Request { org: org.clone(), id: request.clone() }.encode());
+            let attempt = homes::own_attempt(store, *attempt)?.unwrap_or(*attempt);
+            request::refuse_attempts_up_to(store, attempt)?;
+        }
+    }
+    Ok(Ok(Reply::Done))
+}
+
+fn is_released(reservation: Reservation, attempt: Attempt) -> bool {
+    let reserved = reservation.attempt;
+    // A former home takes an attempt when it hands over a record, and a later one when it deletes the record.
+    let is_deleted_record =
+        homes::is_record(reservation) && reserved.home == attempt.home && reserved.number < attempt.number;
+    reserved == attempt || reserved.number == Attempt::MIGRATED || is_deleted_record
 }
 
 /// Deletes the journals of hidden runs whose request ids are free. Repeat it until the runs are gone.

@@ -1,7 +1,6 @@
 //! The search of runs, newest start first.
 //!
-//! Each condition of a search names some run lists, and a run must be in one of them. The search reads the list with the fewest runs,
-//! and looks up each of these runs in the lists of the other conditions.
+//! Each condition of a search names some run lists, and a run must be in one of them.
 
 use std::collections::BTreeSet;
 
@@ -13,15 +12,15 @@ use quorate_proto::{Page, RunId, RunListItem, RunSearch, RunsKey, ShardedId, Wor
 use super::definitions::Definitions;
 use super::head::{Head, StepState};
 use super::item::{assigned_to, mode, overdue};
-use super::keys::{Facet, Key};
-use super::ranges::{runs_range, word_range};
+use super::keys::Facet;
+use super::ranges::word_range;
+use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
+use super::search_terms::{Wanted, folded_inputs, input_terms};
 use super::subject::subject;
-use super::{list, read};
+use super::{list, read, reindex, requester};
 use crate::store::{Fatal, Read};
 
-/// How many rows of each list one read scans at most.
-const ROWS_PER_LIST_MAX: usize = 1000;
 /// If more words start with the last word of a search, the search reads the inputs of runs instead. Then many runs match, so it finds
 /// them soon.
 const ROWS_PER_PREFIX_MAX: usize = 5000;
@@ -29,61 +28,53 @@ const ROWS_PER_PREFIX_MAX: usize = 5000;
 /// Comes after all runs that started at the same time.
 const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
 
-/// The first runs of some lists.
-struct Candidates {
-    runs: BTreeSet<RunsKey>,
-    /// More runs can follow after this one.
-    more: Option<RunsKey>,
-}
-
 /// At most `limit` runs after `after`.
 pub fn search_page(
     store: &dyn Read,
     definitions: &Definitions,
     org: &str,
     search: &RunSearch,
+    page: (Option<&RunsKey>, usize),
+    at: Timestamp,
+) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    version_page(store, definitions, org, (search, None), page, at)
+}
+
+/// The same for one version, if it is given. Runs of earlier releases are in no list by version, so this reads the heads of the runs
+/// that match otherwise.
+pub fn version_page(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    (search, version): (&RunSearch, Option<u32>),
     (after, limit): (Option<&RunsKey>, usize),
     at: Timestamp,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
     let newest = search.before.map(|started| RunsKey { started, run: LAST_RUN });
     let after = after.copied().max(newest);
-    let (mut conditions, prefix) = conditions(search);
-    let with_prefix = prefix.as_ref().map_or(Ok(None), |prefix| runs_with_prefix(store, org, prefix))?;
-    if conditions.is_empty() && with_prefix.is_none() {
-        conditions.push(vec![Facet::All]);
+    let has_terms = reindex::is_complete(store)?;
+    let Wanted { terms, mut prefix, substrings } =
+        if has_terms { Wanted::new(&search.text) } else { by_words(&search.text) };
+    let mut conditions: Vec<Condition> =
+        conditions(search, terms).into_iter().map(|any| any.into_iter().map(RunList::stored).collect()).collect();
+    if let Some(runs) = prefix.as_ref().map_or(Ok(None), |prefix| runs_with_prefix(store, org, prefix))? {
+        conditions.push(vec![RunList::of(runs)]);
+        prefix = None;
     }
-    let mut lists =
-        conditions.iter().map(|lists| read_lists(store, org, lists, after)).collect::<Result<Vec<_>, _>>()?;
-    lists.extend(with_prefix.as_ref().map(|runs| Candidates {
-        runs: runs.iter().filter(|run| after.is_none_or(|after| **run > after)).copied().collect(),
-        more: None,
-    }));
-    let mut page = Page { rows: Vec::new(), more: None };
-    let Some(shortest) = lists.into_iter().min_by_key(|list| list.runs.len()) else { return Ok(page) };
-    for place in shortest.runs {
-        if search.since.is_some_and(|since| place.started < since) {
-            page.more = None;
-            return Ok(page);
-        }
-        if page.rows.len() == limit {
-            return Ok(page);
-        }
-        page.more = Some(place);
-        let matches_text = match (&prefix, &with_prefix) {
-            (Some(_), Some(runs)) => runs.contains(&place),
-            (Some(prefix), None) => {
-                input_words(&list::run_inputs(store, place.run)?).iter().any(|word| word.starts_with(prefix))
+    RunLists::new(store, org).page(conditions, (after, search.since), limit, |place| {
+        if let Some(prefix) = &prefix {
+            let inputs = list::run_inputs(store, place.run)?;
+            let words = if has_terms { input_terms(&inputs) } else { input_words(&inputs) };
+            if !words.iter().any(|word| word.starts_with(prefix)) {
+                return Ok(None);
             }
-            (None, _) => true,
-        };
-        if matches_text && is_in_all(store, org, &conditions, place)? {
-            let head = read::any_head(store, place.run)?;
-            let head = head.ok_or_else(|| Fatal(format!("run {} is listed but gone", place.run)))?;
-            page.rows.push((place, item(store, definitions, &head, at)?));
         }
-    }
-    page.more = shortest.more;
-    Ok(page)
+        if !has_all(store, place.run, &substrings)? {
+            return Ok(None);
+        }
+        let head = list::listed_head(store, place.run)?;
+        version.is_none_or(|version| version == head.version).then(|| item(store, definitions, &head, at)).transpose()
+    })
 }
 
 /// A page with one run. It is empty if the organization has no such run.
@@ -101,8 +92,23 @@ pub fn run(
     Ok(Page { rows: found.into_iter().collect::<Result<_, Fatal>>()?, more: None })
 }
 
-/// The lists of each condition, and the last word of the text, which may be incomplete.
-fn conditions(search: &RunSearch) -> (Vec<Vec<Facet>>, Option<String>) {
+/// What a text means while some runs have only the words of feature level 1.
+fn by_words(text: &str) -> Wanted {
+    let mut terms: Vec<_> = words(text).collect();
+    let prefix = terms.pop();
+    Wanted { terms, prefix, substrings: Vec::new() }
+}
+
+fn has_all(store: &dyn Read, run: RunId, substrings: &[String]) -> Result<bool, Fatal> {
+    if substrings.is_empty() {
+        return Ok(true);
+    }
+    let text = folded_inputs(&list::run_inputs(store, run)?);
+    Ok(substrings.iter().all(|part| text.contains(part)))
+}
+
+/// The lists of each condition.
+fn conditions(search: &RunSearch, terms: Vec<String>) -> Vec<Vec<Facet>> {
     let mut conditions = Vec::new();
     match (&search.process, search.states.as_slice()) {
         (None, []) => {}
@@ -114,10 +120,8 @@ fn conditions(search: &RunSearch) -> (Vec<Vec<Facet>>, Option<String>) {
     }
     conditions.extend(search.outcome.iter().map(|outcome| vec![Facet::Outcome(outcome.clone())]));
     conditions.extend(search.person.iter().map(|person| vec![Facet::Person(person.to_ascii_lowercase())]));
-    let mut words: Vec<_> = words(&search.text).collect();
-    let prefix = words.pop();
-    conditions.extend(words.into_iter().map(|word| vec![Facet::Word(word)]));
-    (conditions, prefix)
+    conditions.extend(terms.into_iter().map(|term| vec![Facet::Word(term)]));
+    conditions
 }
 
 /// `None` if there are too many.
@@ -126,44 +130,7 @@ fn runs_with_prefix(store: &dyn Read, org: &str, prefix: &str) -> Result<Option<
     if rows.len() > ROWS_PER_PREFIX_MAX {
         return Ok(None);
     }
-    rows.iter().map(|(key, _)| place(key)).collect::<Result<_, _>>().map(Some)
-}
-
-fn read_lists(store: &dyn Read, org: &str, lists: &[Facet], after: Option<RunsKey>) -> Result<Candidates, Fatal> {
-    let mut found = Candidates { runs: BTreeSet::new(), more: None };
-    for facet in lists {
-        let rows = store.scan(runs_range(org, facet, after.as_ref()), false, ROWS_PER_LIST_MAX)?;
-        let runs = rows.iter().map(|(key, _)| place(key)).collect::<Result<Vec<_>, _>>()?;
-        let end = runs.last().copied().filter(|_| runs.len() == ROWS_PER_LIST_MAX);
-        found.more = found.more.into_iter().chain(end).min();
-        found.runs.extend(runs);
-    }
-    // The list that was cut first may have more runs before the remaining runs of the others.
-    if let Some(end) = found.more {
-        found.runs.retain(|run| *run <= end);
-    }
-    Ok(found)
-}
-
-fn place(key: &[u8]) -> Result<RunsKey, Fatal> {
-    match Key::decode(key) {
-        Some(Key::RunList { place, .. }) => Ok(place),
-        Some(_) | None => Err(Fatal("a run list row without a run list key".to_owned())),
-    }
-}
-
-fn is_in_all(store: &dyn Read, org: &str, conditions: &[Vec<Facet>], place: RunsKey) -> Result<bool, Fatal> {
-    for lists in conditions {
-        let mut is_in_one = false;
-        for facet in lists {
-            let key = Key::RunList { org: org.to_owned(), facet: facet.clone(), place };
-            is_in_one = is_in_one || store.get(&key.encode())?.is_some();
-        }
-        if !is_in_one {
-            return Ok(false);
-        }
-    }
-    Ok(true)
+    rows.iter().map(|(key, _)| place_of(key)).collect::<Result<_, _>>().map(Some)
 }
 
 /// A row of `list_runs`, and who is to act.
@@ -176,6 +143,9 @@ pub(super) fn item(
     let RunListItem { mut item, input_bytes } = list::item(store, head)?;
     item.set("mode", mode(head)).set("startedBy", head.started_by.as_str()).set("legalHold", head.legal_hold);
     item.set("startedByAgent", head.initiator.is_none());
+    if let Some(request) = requester::stop_request(store, head)? {
+        item.set("stopRequest", request);
+    }
     let definition = definitions.of(store, head)?;
     let inputs = match item.get("inputs") {
         Some(Value::Object(inputs)) => inputs.clone(),

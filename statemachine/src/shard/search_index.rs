@@ -6,14 +6,15 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::{RunId, RunsKey};
+use quorate_proto::{FeatureLevels, RunId, RunsKey};
 
 use super::change::WriteBatch;
-use super::data;
 use super::head::Head;
 use super::journal::Journal;
 use super::keys::{Facet, Key};
 use super::ranges::participants;
+use super::search_terms::input_terms;
+use super::{data, read};
 use crate::store::{Fatal, Read, Store};
 
 /// So that a long text does not hide the inputs after it.
@@ -23,23 +24,25 @@ pub const WORDS_PER_RUN_MAX: usize = 32;
 const WORD_BYTES_MAX: usize = 32;
 pub const PEOPLE_PER_RUN_MAX: usize = 32;
 
-/// The words of a text, in lower case.
+/// The words of a text, in lower case. The search uses them until all runs of a shard have [terms](super::search_terms).
 ///
 /// All replicas must find the same words, whatever their release. So this uses no Unicode table that changes.
 pub fn words(text: &str) -> impl Iterator<Item = String> {
-    text.split(is_separator).filter(|word| !word.is_empty()).map(|word| {
-        let mut letters = String::new();
-        for letter in word.chars().map(lower_case) {
-            if letters.len() + letter.len_utf8() > WORD_BYTES_MAX {
-                break;
-            }
-            letters.push(letter);
-        }
-        letters
-    })
+    text.split(is_separator).filter(|word| !word.is_empty()).map(|word| cut_word(word.chars().map(lower_case)))
 }
 
-fn is_separator(letter: char) -> bool {
+pub(super) fn cut_word(letters: impl Iterator<Item = char>) -> String {
+    let mut word = String::new();
+    for letter in letters {
+        if word.len() + letter.len_utf8() > WORD_BYTES_MAX {
+            break;
+        }
+        word.push(letter);
+    }
+    word
+}
+
+pub(super) fn is_separator(letter: char) -> bool {
     match letter {
         '\0'..='\x7f' => !letter.is_ascii_alphanumeric(),
         // Punctuation of Latin, general and Chinese texts.
@@ -49,7 +52,7 @@ fn is_separator(letter: char) -> bool {
 }
 
 /// Only Latin, Greek and Cyrillic letters: Unicode never changes these pairs.
-fn lower_case(letter: char) -> char {
+pub(super) fn lower_case(letter: char) -> char {
     if letter < '\u{530}' { letter.to_lowercase().next().unwrap_or(letter) } else { letter }
 }
 
@@ -78,13 +81,27 @@ fn add_words(value: &Value, found: &mut BTreeSet<String>) {
     }
 }
 
-/// The rows for the words of a run's inputs.
+/// The rows for the words of a run's inputs at feature level 1.
 pub fn word_rows(org: &str, place: RunsKey, inputs: &Object) -> impl Iterator<Item = Key> {
-    input_words(inputs).into_iter().map(move |word| Key::RunList {
-        org: org.to_owned(),
-        facet: Facet::Word(word),
-        place,
-    })
+    rows(org, place, input_words(inputs))
+}
+
+/// The rows for the inputs of a run that starts at this feature level.
+pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, level: u32) -> impl Iterator<Item = Key> {
+    let mut words = input_words(inputs);
+    if level >= FeatureLevels::SEARCH_TERMS {
+        words.extend(input_terms(inputs));
+    }
+    rows(org, place, words)
+}
+
+/// The rows that a run of feature level 1 lacks.
+pub(super) fn term_rows(org: &str, place: RunsKey, inputs: &Object) -> impl Iterator<Item = Key> {
+    rows(org, place, &input_terms(inputs) - &input_words(inputs))
+}
+
+fn rows(org: &str, place: RunsKey, words: BTreeSet<String>) -> impl Iterator<Item = Key> {
+    words.into_iter().map(move |word| Key::RunList { org: org.to_owned(), facet: Facet::Word(word), place })
 }
 
 /// Adds the rows for a person who acts on a run. `person` is the e-mail address, or the identity id if the address is not known.
@@ -111,7 +128,8 @@ pub(super) fn delete_rows(store: &mut dyn Store, head: &Head) -> Result<(), Fata
     let (run, org) = (head.run, head.org.as_str());
     let place = RunsKey { started: head.started_at, run };
     let inputs = data::inputs(&Journal::new(store, run))?;
-    for key in word_rows(org, place, &inputs) {
+    let level = read::feature_level(store)?;
+    for key in input_rows(org, place, &inputs, level) {
         store.delete(key.encode());
     }
     for person in people(store, run)? {

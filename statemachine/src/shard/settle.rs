@@ -7,6 +7,7 @@ use super::advance::{awaited_events, complete, follow, position, waiting_for};
 use super::change::{Change, SERVER};
 use super::event::{Delivery, Event, HeldEvent, Record};
 use super::reminders::Receivers;
+use super::repeated_leases;
 use super::timer::{TimerKind, first_due};
 use crate::store::Fatal;
 
@@ -48,7 +49,10 @@ fn deliver_held_event(change: &mut Change) -> Result<bool, Fatal> {
 
 fn fire(change: &mut Change, step: StepIndex, kind: TimerKind) -> Result<(), Fatal> {
     match kind {
-        TimerKind::Lease => change.emit(Event::LeaseEnded { step: position(step)? }),
+        TimerKind::Lease => {
+            repeated_leases::tell_operators(change, step)?;
+            change.emit(Event::LeaseEnded { step: position(step)? })
+        }
         TimerKind::Wait => {
             let (StepKind::Wait { next: target, .. }
             | StepKind::WaitUntil { next: target, .. }

@@ -1,32 +1,36 @@
-//! Steps that do not go on without help: overdue and escalated steps, steps that agents fail to complete or do not claim, and
-//! work of groups without members.
+//! Steps that do not go on without help: overdue and escalated steps, steps that agents fail to complete or do not claim, work
+//! of groups without members, old work without a due time, and runs that their requester wants to stop. Also the work of any assignee.
 //!
 //! The first three have index rows. Those of overdue and escalated steps are computed from the head of their run
-//! ([`super::index`]). The row of a step that agents fail to complete counts the failures since the step became ready.
+//! ([`super::index`]). The row of a step that agents fail to complete counts the failures since the step became ready or was returned.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use agentprocess::Assignee;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use quorate_proto::{Page, StuckCause, StuckList, WorkKey, WorkListItem, codec};
+use quorate_proto::{Page, StuckCause, StuckList, WorkFilter, WorkKey, WorkListItem, codec};
 use serde::{Deserialize, Serialize};
 
 use super::change::WriteBatch;
 use super::definitions::Definitions;
 use super::event::Event;
 use super::head::{Assigned, Head, StepHead};
+use super::index::index_form;
 use super::item::{escalation, handoff};
 use super::journal::Journal;
 use super::keys::Key;
-use super::ranges::{all_group_items, item_range, ready_range, stuck_range};
-use super::{data, read, search};
+use super::ranges::{all_group_items, all_inboxes, item_range, ready_range, stuck_range, undated_range};
+use super::{data, read, repeated_leases, search};
 use crate::store::{Fatal, Read, Store};
 
 /// How many rows one read scans at most.
 const ROWS_PER_PAGE_MAX: usize = 1000;
 /// How many groups one read returns at most.
 const GROUPS_MAX: usize = 1000;
+/// Old work items are found for this many groups and people.
+const ASSIGNEES_MAX: usize = 5000;
 /// Agents correct refused work. A step is listed once they have failed this often.
 const REFUSALS_MIN: u32 = 3;
 
@@ -40,7 +44,7 @@ pub struct Failures {
 }
 
 impl Failures {
-    fn is_stuck(self) -> bool {
+    pub(super) fn is_stuck(self) -> bool {
         self.leases_ended > 0 || self.refused >= REFUSALS_MIN
     }
 
@@ -65,7 +69,7 @@ pub(super) fn add_rows(head: &Head, (position, step): (u32, &StepHead), keys: &m
     }
 }
 
-fn failures_key(head: &Head, (position, step): (u32, &StepHead)) -> Key {
+pub(super) fn failures_key(head: &Head, (position, step): (u32, &StepHead)) -> Key {
     let place = WorkKey { since: step.ready_since, run: head.run, position };
     Key::Stuck { org: head.org.clone(), cause: StuckCause::Failing, place }
 }
@@ -83,7 +87,9 @@ pub(super) fn count_failures(
     for (position, (old, new)) in (0..).zip(before.steps.iter().zip(&after.steps)).filter(|(_, (old, _))| old.is_open())
     {
         let key = failures_key(before, (position, old));
-        let is_same_attempt = new.is_open() && new.ready_since == old.ready_since;
+        let is_same_attempt = new.is_open()
+            && new.ready_since == old.ready_since
+            && !repeated_leases::restarts_count(store, events, position)?;
         let added =
             events.iter().filter_map(|event| failure(event, position)).fold(Failures::default(), Failures::plus);
         if is_same_attempt && added == Failures::default() {
@@ -140,15 +146,10 @@ pub fn stuck_page(
     (after, limit): (Option<&WorkKey>, usize),
     at: Timestamp,
 ) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
-    let rows = store.scan(range(org, list, after), false, ROWS_PER_PAGE_MAX)?;
-    let is_full = rows.len() == ROWS_PER_PAGE_MAX;
+    let (rows, end) = read_rows(store, org, list, (after, limit))?;
     let mut page = Page { rows: Vec::new(), more: None };
-    for (key, value) in rows {
-        let Some(Key::Stuck { place, .. } | Key::Item { place, .. } | Key::Ready { place, .. }) = Key::decode(&key)
-        else {
-            return Err(Fatal("a stuck step without a key of one".to_owned()));
-        };
-        if let StuckList::Unclaimed { since } = list
+    for (place, value) in rows {
+        if let StuckList::Unclaimed { since } | StuckList::Undecided { since } = list
             && place.since > *since
         {
             page.more = None;
@@ -158,21 +159,110 @@ pub fn stuck_page(
             return Ok(page);
         }
         page.more = Some(place);
-        let failures: Failures = if value.is_empty() { Failures::default() } else { codec::decode(&value)? };
-        if value.is_empty() || failures.is_stuck() {
+        let mut failures = Failures::default();
+        let is_listed = if let StuckList::Assigned(filter) = list {
+            is_selected(store, definitions, filter, place)?
+        } else if *list == StuckList::Cause(StuckCause::Failing) {
+            failures = codec::decode(&value)?;
+            failures.is_stuck()
+        } else {
+            true
+        };
+        if is_listed {
             page.rows.push((place, item(store, definitions, place, failures, at)?));
         }
     }
-    page.more = page.more.filter(|_| is_full);
+    page.more = end;
     Ok(page)
 }
 
-fn range(org: &str, list: &StuckList, after: Option<&WorkKey>) -> Range<Vec<u8>> {
-    match list {
-        StuckList::Cause(cause) => stuck_range(org, *cause, after),
-        StuckList::Unclaimed { .. } => ready_range(org, None, after),
-        StuckList::Group(group) => item_range(org, &Assigned::Group(group.clone()), None, after),
+/// The values of index rows, and the place after which more can follow.
+type Rows = (BTreeMap<WorkKey, Vec<u8>>, Option<WorkKey>);
+
+/// Merges the first rows of all ranges of a list.
+fn read_rows(
+    store: &dyn Read,
+    org: &str,
+    list: &StuckList,
+    (after, limit): (Option<&WorkKey>, usize),
+) -> Result<Rows, Fatal> {
+    // This list has many ranges, and skips none of their rows.
+    let rows_max = if matches!(list, StuckList::Undecided { .. }) { limit + 1 } else { ROWS_PER_PAGE_MAX };
+    let (mut found, mut end) = (BTreeMap::new(), None::<WorkKey>);
+    for range in ranges(store, org, list, after)? {
+        let rows = store.scan(range, false, rows_max)?;
+        let (is_full, mut reached) = (rows.len() == rows_max, None);
+        for (key, value) in rows {
+            let Some(
+                Key::Stuck { place, .. }
+                | Key::Item { place, .. }
+                | Key::Inbox { place, .. }
+                | Key::Ready { place, .. },
+            ) = Key::decode(&key)
+            else {
+                return Err(Fatal("a stuck step without a key of one".to_owned()));
+            };
+            found.insert(place, value);
+            reached = Some(place);
+        }
+        end = end.into_iter().chain(reached.filter(|_| is_full)).min();
     }
+    // The range that was cut first may have more rows before the remaining rows of the others.
+    found.retain(|place, _| end.is_none_or(|end| *place <= end));
+    Ok((found, end))
+}
+
+fn ranges(
+    store: &dyn Read,
+    org: &str,
+    list: &StuckList,
+    after: Option<&WorkKey>,
+) -> Result<Vec<Range<Vec<u8>>>, Fatal> {
+    Ok(match list {
+        StuckList::Cause(cause) => vec![stuck_range(org, *cause, after)],
+        StuckList::Unclaimed { .. } => vec![ready_range(org, None, after)],
+        StuckList::Group(group) => vec![item_range(org, &Assigned::Group(group.clone()), None, after)],
+        StuckList::Assigned(WorkFilter { assigned, process, .. }) => {
+            assigned.iter().map(|one| item_range(org, &index_form(one), process.as_deref(), after)).collect()
+        }
+        StuckList::Undecided { .. } => {
+            assignees(store, org)?.iter().map(|one| undated_range(org, one, after)).collect()
+        }
+    })
+}
+
+/// Groups and people with open work.
+fn assignees(store: &dyn Read, org: &str) -> Result<Vec<Assigned>, Fatal> {
+    let mut found = Vec::new();
+    while found.len() < ASSIGNEES_MAX {
+        let Some((key, _)) = store.scan(all_inboxes(org, found.last()), false, 1)?.pop() else { break };
+        let Some(Key::Inbox { assigned, .. }) = Key::decode(&key) else {
+            return Err(Fatal("an inbox row without an inbox key".to_owned()));
+        };
+        found.push(assigned);
+    }
+    Ok(found)
+}
+
+/// Whether a work item has the version and the role of a filter.
+fn is_selected(
+    store: &dyn Read,
+    definitions: &Definitions,
+    filter: &WorkFilter,
+    place: WorkKey,
+) -> Result<bool, Fatal> {
+    if filter.version.is_none() && filter.role.is_none() {
+        return Ok(true);
+    }
+    let missing = || Fatal(format!("run {}: a work row without its work", place.run));
+    let (head, position) = (read::any_head(store, place.run)?.ok_or_else(missing)?, place.position as usize);
+    let definition = definitions.of(store, &head)?;
+    let step = definition.process.steps.get(position).ok_or_else(missing)?;
+    let item = head.steps.get(position).and_then(|state| state.item.as_ref()).ok_or_else(missing)?;
+    let has_role = |role: &String| {
+        item.escalation.is_none() && matches!(step.person(), Some(Assignee::Role(name)) if name == role)
+    };
+    Ok(filter.version.is_none_or(|version| version == head.version) && filter.role.as_ref().is_none_or(has_role))
 }
 
 /// The run as the search shows it, with the step that is stuck.

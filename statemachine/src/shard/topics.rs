@@ -29,7 +29,12 @@ impl Topic {
 
     /// The lists that `get_work` reads for a caller.
     pub fn work(caller: &Caller) -> BTreeSet<Self> {
-        work::ranges(caller, None, None).into_iter().map(|range| Self::of(&range.start)).collect()
+        Self::work_in(caller, None)
+    }
+
+    /// The same with the argument `process`.
+    pub fn work_in(caller: &Caller, process: Option<&str>) -> BTreeSet<Self> {
+        work::ranges(caller, process, None).into_iter().map(|range| Self::of(&range.start)).collect()
     }
 
     fn of(prefix: &[u8]) -> Self {

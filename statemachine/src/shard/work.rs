@@ -14,12 +14,16 @@ use super::item::{self, mode, overdue};
 use super::journal::Journal;
 use super::keys::Key;
 use super::ranges::{item_range, ready_range};
-use super::{data, index, read};
+use super::{data, index, read, repeated_leases};
 use crate::store::{Fatal, Read};
 
 /// A work item contains a hash over all data of its run. This many bytes of run data count as one byte of the page, so
 /// that one page does not read the data of many large runs.
 const RUN_DATA_BYTES_PER_PAGE_BYTE: u64 = 8;
+
+/// An agent's item has this field while its step is deferred (LEASE-REPEATED). Only the node that merges the pages of all shards knows
+/// whether other work is ready. It removes the field.
+pub const DEFERRED: &str = "deferred";
 
 /// The caller's oldest work after `after`.
 pub fn work_page(
@@ -99,6 +103,9 @@ fn list_item(
             fields.set("readySince", state.ready_since.to_string()).set("due", state.due.map(|d| d.to_string()));
             fields.set("overdue", overdue(state.due, at)).set("handoff", item::handoff(&state.handoff, &journal)?);
             fields.set("claim", item::claim_call(&head, &step.id));
+            if repeated_leases::is_deferred(store, &head, position, at)? {
+                fields.set(DEFERRED, true);
+            }
         }
         CallerKind::Human => {
             run_fields(&mut fields, &head);

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Outcome, Reply, RequestCommand, RequestIdStatus, RequestReply};
 use quorate_statemachine::Machine;
@@ -29,6 +30,10 @@ pub enum Rule {
     IgnoreReservation,
     /// The home shard gives the same number twice.
     ReuseNumbers,
+    /// A new home does not store the ids that it receives.
+    ForgetMovedIds,
+    /// An old home goes on with the ids that it has handed over.
+    KeepMovedIds,
 }
 
 /// Applies a command, and breaks `rule`.
@@ -74,13 +79,23 @@ pub fn apply(rule: Rule, shards: &mut Shards, machine: &Machine, shard: u16, com
             shards.refresh(HOME);
             outcome
         }
+        (Rule::ForgetMovedIds, ShardCommand::Homes(HomesCommand::Receive(_))) => Ok(Reply::Done),
+        (Rule::KeepMovedIds, ShardCommand::Write { .. } | ShardCommand::Request { .. }) if shard == HOME => {
+            let homes = store.rows().find(|(key, _)| *key == Key::Homes.encode()).map(|(_, row)| row.to_vec()).unwrap();
+            Rc::make_mut(&mut shards.stores[usize::from(HOME)]).delete(Key::Homes.encode());
+            shards.refresh(HOME);
+            let outcome = shards.apply(machine, shard, command);
+            Rc::make_mut(&mut shards.stores[usize::from(HOME)]).put(Key::Homes.encode(), homes);
+            shards.refresh(HOME);
+            outcome
+        }
         _ => shards.apply(machine, shard, command),
     }
 }
 
 /// Executes a call without interruption.
 pub fn execute(rule: Rule, shards: &mut Shards, machine: &Machine, call: Call, number: u8) -> Outcome {
-    let mut coordinator = call.start(number);
+    let mut coordinator = call.start_at(shards.home, number);
     loop {
         match coordinator.next_action() {
             NextAction::Propose(shard, command) => {

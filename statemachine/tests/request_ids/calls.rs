@@ -108,8 +108,14 @@ impl Call {
 
     /// Starts a try on a node that knows no attempt numbers.
     pub fn start(self, number: u8) -> Coordinator {
+        self.start_at(HOME, number)
+    }
+
+    /// The same on a node that knows this home.
+    pub fn start_at(self, home: u16, number: u8) -> Coordinator {
         let anywhere = self == Self::StartAnywhere && number.is_multiple_of(2);
-        self.start_in(if anywhere { 1 } else { self.target() }, number)
+        let target = if anywhere { 1 } else { self.target() };
+        Coordinator::new(self.write_for_try(number, target), home, target, 0)
     }
 
     /// Starts a try with another target shard.

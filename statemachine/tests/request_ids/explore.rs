@@ -11,6 +11,7 @@ use quorate_statemachine::{Coordinator, Machine};
 use crate::broken_rules::{self, Rule};
 use crate::calls::{CALLS, Call};
 use crate::invariants;
+use crate::mover::Mover;
 use crate::shards::Shards;
 
 /// Makes a call, and repeats it if there is no answer.
@@ -35,6 +36,8 @@ pub struct State {
     conflicts: u8,
     /// Whether another agent still has to complete the work that some calls depend on ([`Call::needs_other_work`]).
     work_left: bool,
+    /// The move of the id's home.
+    mover: Option<Mover>,
 }
 
 /// The number of conflicts in one exploration. Two different calls can take the id from each other many times, until
@@ -55,11 +58,19 @@ pub struct Explored {
 /// There are two faults: a proposal gets no answer, and two copies of it may still arrive; or it gets an answer, and
 /// one copy may still arrive. Copies arrive at any later time, or never.
 pub fn explore(calls: &[Call], faults: u8, rule: Rule) -> Result<Explored, String> {
+    explore_move(calls, faults, rule, None)
+}
+
+/// The same while the id moves to its home in the layout `to`. The calls start on nodes that do not know of that.
+pub fn explore_move(calls: &[Call], faults: u8, rule: Rule, to: Option<u16>) -> Result<Explored, String> {
     let machine = Machine::default();
+    let mut shards = Shards::new(&machine);
+    let mover = to.map(|to| Mover::start(&mut shards, &machine, (0, to)));
     let actor =
         |(number, call): (u8, &Call)| Actor { call: *call, tries: 1, coordinator: Some(call.start(10 * number)) };
     let start = State {
-        shards: Shards::new(&machine),
+        shards,
+        mover,
         actors: (1..).zip(calls).map(actor).collect(),
         delayed: Vec::new(),
         refused: Vec::new(),
@@ -114,6 +125,7 @@ impl Explorer {
             next.work_left = false;
             next_states.push(next);
         }
+        next_states.extend(self.next_states_of_move(state));
         for at in 0..state.actors.len() {
             let Some(coordinator) = &state.actors[at].coordinator else { continue };
             let NextAction::Propose(shard, command) = coordinator.next_action() else {
@@ -144,6 +156,28 @@ impl Explorer {
             invariants::check_state(next)?;
         }
         Ok(next_states)
+    }
+
+    /// The next step of the move, with the same faults as a call.
+    fn next_states_of_move(&self, state: &State) -> Vec<State> {
+        let Some((mover, (shard, command))) = state.mover.as_ref().and_then(|mover| Some((mover, mover.next()?)))
+        else {
+            return Vec::new();
+        };
+        let (mut answered, mut advanced) = (state.clone(), mover.clone());
+        let outcome = broken_rules::apply(self.rule, &mut answered.shards, &self.machine, shard, &command);
+        advanced.handle_outcome(&mut answered.shards, outcome);
+        answered.mover = Some(advanced);
+        if state.faults == 0 {
+            return vec![answered];
+        }
+        let (mut repeated, mut lost) = (answered.clone(), state.clone());
+        lost.mover.iter_mut().for_each(Mover::restart);
+        for next in [&mut repeated, &mut lost] {
+            next.faults -= 1;
+            next.delayed.push((shard, command.clone()));
+        }
+        vec![answered, repeated, lost]
     }
 }
 
@@ -177,7 +211,9 @@ fn lose_answer(state: &mut State, at: usize) -> Result<(), String> {
     let known =
         actor.coordinator.take().and_then(|coordinator| coordinator.final_refusal().is_some().then_some(coordinator));
     if let Some(mut coordinator) = known {
-        coordinator.handle_outcome(Ok(Reply::Done));
+        while coordinator.final_refusal().is_some() {
+            coordinator.handle_outcome(Ok(Reply::Done));
+        }
         return handle_progress(state, at, coordinator);
     }
     if actor.tries > 0 {
@@ -189,12 +225,12 @@ fn lose_answer(state: &mut State, at: usize) -> Result<(), String> {
 
 /// A hash that identifies a state.
 fn state_hash(state: &State) -> u64 {
-    let State { shards, actors, delayed, refused, faults, conflicts, work_left } = state;
+    let State { shards, actors, delayed, refused, faults, conflicts, work_left, mover } = state;
     let mut delayed: Vec<_> = delayed.iter().map(quorate_proto::codec::encode).collect();
     delayed.sort();
     let mut hash = DefaultHasher::new();
     (&shards.digests, delayed, faults, conflicts, work_left).hash(&mut hash);
-    format!("{refused:?}").hash(&mut hash);
+    format!("{refused:?} {mover:?}").hash(&mut hash);
     for Actor { call, tries, coordinator } in actors {
         (*call as u8, tries).hash(&mut hash);
         // All tries of a call are the same, except for the id of a new run.
@@ -206,14 +242,18 @@ fn state_hash(state: &State) -> u64 {
         }
         format!(
             "{:?}",
-            coordinator.as_ref().map(|coordinator| (coordinator.final_refusal(), coordinator.last_attempt()))
+            coordinator.as_ref().map(|coordinator| (
+                coordinator.final_refusal(),
+                coordinator.home(),
+                coordinator.last_attempt()
+            ))
         )
         .hash(&mut hash);
     }
     hash.finish()
 }
 
-fn report(what: &str, explored: &[Explored]) {
+pub fn report(what: &str, explored: &[Explored]) {
     let interleavings = explored.iter().fold(0u64, |all, e| all.saturating_add(e.interleavings));
     let states: u64 = explored.iter().map(|e| e.states).sum();
     println!("{what}: {} explorations, {states} states, {interleavings} interleavings", explored.len());

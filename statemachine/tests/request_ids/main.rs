@@ -6,6 +6,8 @@ mod broken_rules;
 mod calls;
 mod explore;
 mod invariants;
+mod mover;
+mod moving;
 mod restored;
 mod shards;
 mod steps;

@@ -5,11 +5,12 @@ use std::rc::Rc;
 use quorate_proto::Code;
 use quorate_statemachine::Machine;
 use quorate_statemachine::coordinator::NextAction;
-use quorate_statemachine::shard::restore::repair_request_ids;
+use quorate_statemachine::shard::restore::{Repair, finish_move, repair_request_ids, restored_layout};
 use quorate_statemachine::store::{MemoryStore, Store};
 
 use crate::calls::{CALLS, Call};
-use crate::shards::{HOME, ID, Shards};
+use crate::mover::{Mover, home_in};
+use crate::shards::{ID, Shards};
 
 /// The states that each shard had, oldest first.
 type History = Vec<Vec<Rc<MemoryStore>>>;
@@ -40,18 +41,30 @@ fn restore(machine: &Machine, stores: [&Rc<MemoryStore>; 3], repair: bool) -> Sh
     let mut shards = Shards::new(machine);
     shards.stores = stores.map(Rc::clone).to_vec();
     if repair {
+        let states = stores.map(|store| store.as_ref().clone());
+        let layout = restored_layout(&states, 1, 0).unwrap();
+        write(&mut shards, finish_move(&states, layout).unwrap());
+        let home = home_in(layout.shards);
+        shards.home = home;
         // The other ids of this test are used in each shard.
         let home_of =
-            |shard, used: &quorate_statemachine::shard::restore::UsedId| if used.id == ID { HOME } else { shard };
-        let changes = repair_request_ids(&stores.map(|store| store.as_ref().clone()), home_of).unwrap();
-        for (store, changes) in shards.stores.iter_mut().zip(changes) {
-            for (key, value) in changes {
-                Rc::make_mut(store).put(key, value.unwrap());
-            }
-        }
+            |shard, used: &quorate_statemachine::shard::restore::UsedId| if used.id == ID { home } else { shard };
+        let states: Vec<_> = shards.stores.iter().map(|store| store.as_ref().clone()).collect();
+        write(&mut shards, repair_request_ids(&states, home_of).unwrap());
     }
     (0..3).for_each(|shard| shards.refresh(shard));
     shards
+}
+
+fn write(shards: &mut Shards, repairs: Vec<Repair>) {
+    for (store, changes) in shards.stores.iter_mut().zip(repairs) {
+        for (key, value) in changes {
+            match value {
+                Some(value) => Rc::make_mut(store).put(key, value),
+                None => Rc::make_mut(store).delete(key),
+            }
+        }
+    }
 }
 
 /// Makes a call after the restore, and then each other call.
@@ -134,4 +147,29 @@ fn new_attempts_are_not_mistaken_for_old_ones() {
     };
     assert!(restored(false).unwrap_err().contains("Retry"));
     restored(true).unwrap();
+}
+
+/// A refused call, an accepted one, and then the move.
+#[test]
+fn ids_are_kept_if_each_shard_has_seen_another_part_of_a_move() {
+    let machine = Machine::default();
+    for (call, to) in [(Call::Start, 2), (Call::Claim, 2), (Call::Claim, 3), (Call::ClaimInShard2, 2)] {
+        let mut history = history(&machine, &[Call::NoStep, call]);
+        let mut shards = restore(&machine, [0, 1, 2].map(|shard| history[shard].last().unwrap()), false);
+        let mut mover = Mover::start(&mut shards, &machine, (0, to));
+        while let Some((shard, command)) = mover.next() {
+            let outcome = shards.apply(&machine, shard, &command);
+            mover.handle_outcome(&mut shards, outcome);
+            history[usize::from(shard)].push(Rc::clone(&shards.stores[usize::from(shard)]));
+        }
+        for first in &history[0] {
+            for second in &history[1] {
+                for third in &history[2] {
+                    let restored = restore(&machine, [first, second, third], true);
+                    check(&machine, &restored, call).unwrap();
+                    check(&machine, &restored, Call::CancelHome).unwrap();
+                }
+            }
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Three shards with runs. Shard 0 is the home of the request id.
+//! Three shards with runs. Shard 0 is the first home of the request id.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -17,10 +17,11 @@ use quorate_statemachine::shard::read::{self, RequestRow};
 use quorate_statemachine::store::MemoryStore;
 
 use crate::support::process::{self, finish, object, one};
-use crate::support::{AT_HOME, BYTES_MAX, CHECK_TIME, LEASE, agent, fingerprint, good, token};
+use crate::support::{BYTES_MAX, CHECK_TIME, LEASE, agent, fingerprint, good, token};
 
 pub const HOME: u16 = 0;
-pub const ID: &str = "one id";
+/// Starts with the id of run 1 in shard 2.
+pub const ID: &str = "r_00102081040g2081040g:2";
 const SHARDS: u16 = 3;
 
 /// The state of all shards, and values that are computed from it once.
@@ -28,6 +29,8 @@ const SHARDS: u16 = 3;
 pub struct Shards {
     pub stores: Vec<Rc<MemoryStore>>,
     pub digests: Vec<u64>,
+    /// The home of [`ID`] by the catalog.
+    pub home: u16,
     /// The number of writes with [`ID`] that took effect in each shard.
     effects: Vec<usize>,
     records: Vec<Option<Record>>,
@@ -55,6 +58,7 @@ impl Shards {
         let mut shards = Self {
             stores,
             digests: vec![0; 3],
+            home: HOME,
             effects: vec![0; 3],
             records: vec![None; 3],
             transitions: Rc::default(),
@@ -144,8 +148,10 @@ impl Shards {
         id: &str,
         action: Action,
     ) -> Outcome {
+        // Its home is in no shard of this test, so no move concerns it.
+        let id_status = RequestIdStatus::Reserved(quorate_proto::Attempt { home: SHARDS, number: 1 });
         let write = Box::new(Write { request: id.to_owned(), ..write(caller, action) });
-        self.apply(machine, shard, &ShardCommand::Write { id_status: AT_HOME, write })
+        self.apply(machine, shard, &ShardCommand::Write { id_status, write })
     }
 
     /// The number of writes with [`ID`] that took effect.

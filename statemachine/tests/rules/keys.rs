@@ -53,6 +53,7 @@ fn key() -> impl Strategy<Value = Key> {
         Just(Key::Clock),
         Just(Key::OutboxNext),
         Just(Key::FeatureLevel),
+        Just(Key::LeaseLimit),
         (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Version { org, process, version }),
         (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Definition { org, process, version }),
         (text(), text(), 0..3u32, text()).prop_map(|(org, process, version, step)| Key::Workflow {
@@ -96,6 +97,7 @@ fn key() -> impl Strategy<Value = Key> {
         }),
         Just(Key::AttemptLast),
         Just(Key::AuditLast),
+        Just(Key::Reindex),
         (text(), instant(), 0..3u64).prop_map(|(org, at, number)| Key::Audit { org, place: AuditKey { at, number } }),
         (text(), text(), instant(), unique()).prop_map(|(org, process, at, run)| Key::Ended {
             org,
@@ -108,6 +110,7 @@ fn key() -> impl Strategy<Value = Key> {
         (unique(), unique()).prop_map(|(file, run)| Key::FileUse { file: FileId(file), run: RunId(run) }),
         unique().prop_map(|file| Key::DeletedFile { file: FileId(file) }),
         (text(), text()).prop_map(|(org, id)| Key::Request { org, id }),
+        (text(), text()).prop_map(|(org, id)| Key::FreedRequest { org, id }),
         (text(), text()).prop_map(|(org, id)| Key::Fence { org, id }),
         (0..3u16, 0..3u64).prop_map(|(home, number)| Key::FenceAge { attempt: Attempt { home, number } }),
         (0..3u16).prop_map(|home| Key::Fences { home }),
@@ -117,6 +120,17 @@ fn key() -> impl Strategy<Value = Key> {
         (instant(), unique()).prop_map(|(at, file)| Key::FileExpiry { at, file: FileId(file) }),
         (0..3u64).prop_map(|sequence| Key::Outbox { sequence }),
         text().prop_map(|org| Key::Usage { org }),
+        text().prop_map(|org| Key::FigureCursor { org }),
+        (text(), unique()).prop_map(|(org, run)| Key::Uncounted { org, run: RunId(run) }),
+        (text(), text(), 0..3u32, instant()).prop_map(|(org, process, version, day)| Key::Tally {
+            org,
+            process,
+            version,
+            day
+        }),
+        (text(), text(), instant(), unique()).prop_map(|(org, process, started, run)| {
+            Key::Exception { org, process, place: RunsKey { started, run: RunId(run) } }
+        }),
     ]
 }
 

@@ -3,9 +3,10 @@
 use agentprocess::{FieldType, Target};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Caller, Code, FileId, PageSize, Reply, RunFilter, RunState, ShardedId};
+use quorate_statemachine::shard::backlog::{Backlog, Backlogs};
 use quorate_statemachine::shard::{data, read};
 
-use crate::support::process::{agent, finish, minutes, object, one, process, role, task, wait_for};
+use crate::support::process::{agent, finish, minutes, object, one, process, role, task, wait_for, with_due};
 use crate::support::{World, at, good, person, refused, submission, text};
 
 fn a1() -> Caller {
@@ -323,4 +324,24 @@ fn a_version_shows_its_own_order_of_fields() {
         let output = at(at(&view, "step"), "output").as_object().unwrap();
         assert_eq!(crate::support::keys(output), order, "{org} {version}");
     }
+}
+
+#[test]
+fn ready_and_stuck_steps_are_counted_by_process() {
+    let late = process("late", &[], vec![with_due(agent("a", one(1)), minutes(5)), finish("done", "ok")]);
+    let mut w = World::new(&[simple("idle"), late, simple("p")]);
+    let (first, inputs) = (w.at, r#"{"amount":1,"who":"x"}"#);
+    let claimed = w.start(&a1(), "p", inputs).unwrap();
+    w.start(&a1(), "late", "{}").unwrap();
+    w.advance(minutes(5));
+    w.tick();
+    w.claim(&a1(), claimed, "a").unwrap();
+    w.start(&a1(), "p", inputs).unwrap();
+    w.start(&a1(), "p", inputs).unwrap();
+    let mut backlogs = Backlogs::default();
+    backlogs.add_shard(&w.store).unwrap();
+    let of = |process: &str| backlogs.by_process[&("o".to_owned(), process.to_owned())].clone();
+    assert_eq!(of("idle"), Backlog::default());
+    assert_eq!(of("late"), Backlog { ready: 1, oldest: Some(first), stuck: [1, 0, 0, 0] });
+    assert_eq!(of("p"), Backlog { ready: 2, oldest: Some(w.at), stuck: [0; 4] });
 }

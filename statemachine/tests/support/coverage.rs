@@ -62,7 +62,10 @@ impl Coverage {
                     | Event::Claimed { .. }
                     | Event::Ended { .. }
                     | Event::HoldSet { .. }
-                    | Event::HoldReleased { .. } => {}
+                    | Event::HoldReleased { .. }
+                    | Event::Reassigned { .. }
+                    | Event::StopRequested { .. }
+                    | Event::StopDeclined { .. } => {}
                 }
             }
         }

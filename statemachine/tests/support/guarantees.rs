@@ -12,7 +12,7 @@ use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::journal::Journal;
 use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::rows::{Definition, FileRow, InstalledVersion};
-use quorate_statemachine::shard::search_index::word_rows;
+use quorate_statemachine::shard::search_index::input_rows;
 use quorate_statemachine::shard::topics::{Topic, topics_in};
 use quorate_statemachine::shard::{data, index, usage};
 use quorate_statemachine::store::{Fatal, MemoryStore};
@@ -76,7 +76,11 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::FeatureLevel
             | Key::Workflow { .. }
             | Key::Source { .. }
+            | Key::LeaseLimit
+            | Key::Reindex
             | Key::Request { .. }
+            | Key::Homes
+            | Key::FreedRequest { .. }
             | Key::Fence { .. }
             | Key::FenceAge { .. }
             | Key::Fences { .. }
@@ -85,6 +89,10 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::FileExpiry { .. }
             | Key::FileUse { .. }
             | Key::DeletedFile { .. }
+            | Key::FigureCursor { .. }
+            | Key::Uncounted { .. }
+            | Key::Tally { .. }
+            | Key::Exception { .. }
             | Key::Audit { .. }
             | Key::AuditLast
             | Key::DeletedRun { .. }
@@ -126,7 +134,8 @@ pub fn check_rows(store: &MemoryStore, state: &State) {
         expected.extend(index::rows(head));
         let Some(Event::Started(started)) = rows[0].events.first() else { panic!("a run without its start") };
         let place = RunsKey { started: head.started_at, run: head.run };
-        expected.extend(word_rows(&head.org, place, &started.inputs).map(|key| key.encode()));
+        let level = quorate_statemachine::shard::read::feature_level(store).unwrap();
+        expected.extend(input_rows(&head.org, place, &started.inputs, level).map(|key| key.encode()));
         for place in state.failing.iter().filter(|place| place.run == head.run) {
             let step = &head.steps[place.position as usize];
             assert!(step.is_open() && step.ready_since == place.since, "failures of a step that is done: {place:?}");

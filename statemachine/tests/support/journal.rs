@@ -154,7 +154,10 @@ impl JournalCheck<'_> {
             | Event::EventHeld { .. }
             | Event::Overdue { .. }
             | Event::HoldSet { .. }
-            | Event::HoldReleased { .. } => {}
+            | Event::HoldReleased { .. }
+            | Event::Reassigned { .. }
+            | Event::StopRequested { .. }
+            | Event::StopDeclined { .. } => {}
         }
     }
 

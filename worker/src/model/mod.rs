@@ -202,7 +202,8 @@ impl<'a> Conversation<'a> {
 /// Removes the reasoning and the code fence that models put around JSON.
 fn json_part(content: &str) -> &str {
     let content = content.trim();
-    let reasoning = content.strip_prefix("<think>").and_then(|rest| rest.split_once("</think>"));
+    // Some chat templates open the reasoning in the prompt, so that the answer has only the closing tag.
+    let reasoning = content.split_once("</think>").filter(|_| !content.starts_with(['{', '`']));
     let content = reasoning.map_or(content, |(_, answer)| answer.trim());
     let fenced = content.strip_prefix("```").and_then(|rest| rest.strip_suffix("```"));
     fenced.map_or(content, |code| code.trim_start_matches("json"))

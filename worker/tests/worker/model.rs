@@ -123,6 +123,23 @@ async fn the_schema_comes_from_the_step_and_a_short_outage_costs_no_try() {
 }
 
 #[tokio::test]
+async fn a_reasoning_model_at_a_url_with_a_query_completes_a_step() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    let complete = |uri: axum::http::Uri, headers: HeaderMap, body: String| async move {
+        assert_eq!(uri.query(), Some("api-version=2025-01-01"));
+        assert_eq!(headers["api-key"], "model-key");
+        let request: Value = serde_json::from_str(&body).unwrap();
+        assert!(["max_tokens", "temperature", "logprobs"].iter().all(|field| request[*field].is_null()), "{request}");
+        let message = says(r#"Perhaps {no}.</think>{"output": {"text": "paid"}, "summary": "Paid."}"#);
+        json!({ "choices": [{ "message": message }] }).to_string()
+    };
+    let url = serve(axum::Router::new().route("/d/chat/completions", axum::routing::post(complete))).await;
+    let run = fixture.start("job", "pay").await;
+    fixture.once(&format!("--model=m --tries=1 --base-url={url}/d?api-version=2025-01-01")).await.unwrap();
+    assert_eq!(fixture.accepted(&run).await["output"]["text"], "paid");
+}
+
+#[tokio::test]
 async fn budgets_and_errors_end_in_an_escalation() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     for (options, turns, note) in [

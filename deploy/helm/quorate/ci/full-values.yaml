@@ -14,7 +14,7 @@ env:
 persistence: { size: 1.5Ti, storageClass: fast }
 tls: { existingSecret: quorate-certificates }
 clusterSecret: { existingSecret: quorate-cluster }
-service: { type: LoadBalancer, annotations: { example.com/internal: "true" } }
+service: { type: LoadBalancer, ipFamilyPolicy: PreferDualStack, annotations: { example.com/internal: "true" } }
 ingress:
   enabled: true
   className: nginx
@@ -23,7 +23,8 @@ ingress:
   tlsSecret: quorate-web
 networkPolicy:
   adminFrom: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]
-serviceAccount: { annotations: { example.com/role: quorate } }
+serviceAccount: { name: runner, annotations: { example.com/role: quorate } }
+podSecurityContext: { runAsUser: 1000680000, runAsGroup: 0, fsGroup: 1000680000 }
 podLabels: { team: platform }
 podAnnotations: { example.com/scrape: "true" }
 nodeSelector: { kubernetes.io/os: linux }

@@ -16,7 +16,30 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
 {{- define "quorate.image" -}}
-{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
+{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{- define "quorate.serviceAccount" -}}
+{{- if and (not (dig "create" true .Values.serviceAccount)) (not .Values.serviceAccount.name) }}
+{{- fail "serviceAccount.create is false, so set serviceAccount.name to an existing account" }}
+{{- end }}
+{{- default (include "quorate.name" .) .Values.serviceAccount.name }}
+{{- end }}
+
+{{- /* The Service with the port `admin`. Kubernetes publishes all ports of a NodePort or LoadBalancer. */}}
+{{- define "quorate.adminService" -}}
+{{ include "quorate.name" . }}{{ if ne .Values.service.type "ClusterIP" }}-admin{{ end }}
+{{- end }}
+
+{{- /* Of all pods. `--reuse-values` of an older chart lacks the value. */}}
+{{- define "quorate.securityContext" -}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- $ids := dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 }}
+{{- range $key, $value := ternary .Values.podSecurityContext $ids (hasKey .Values "podSecurityContext") }}
+{{- $_ := set $context $key $value }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $context $key }}{{ end }}
+{{- end }}
+{{- toYaml $context }}
 {{- end }}
 
 {{- /* The domain of the pods: pod N is NAME-N.DOMAIN. */}}
@@ -36,14 +59,19 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "quorate.settings" -}}
 {{- $name := include "quorate.name" . }}
 {{- $service := printf "%s.%s.svc" $name .Release.Namespace }}
-{{- $hosts := list $name (printf "%s.%s" $name .Release.Namespace) $service (printf "%s.cluster.local" $service) "localhost" "127.0.0.1" }}
+{{- $hosts := list }}
+{{- range list $name (include "quorate.adminService" .) }}
+{{- $long := printf "%s.%s" . $.Release.Namespace }}
+{{- $hosts = concat $hosts (list . $long (printf "%s.svc" $long) (printf "%s.svc.cluster.local" $long)) }}
+{{- end }}
+{{- $hosts = concat $hosts (list "localhost" "127.0.0.1") }}
 {{- $host := or (and .Values.ingress.enabled .Values.ingress.host) (and .Values.gateway.enabled .Values.gateway.host) }}
 {{- $cluster := dict
-  "listen" "0.0.0.0:7000"
+  "listen" "[::]:7000"
   "tls" (dict "certificate" "/etc/quorate/tls.crt" "key" "/etc/quorate/tls.key" "authority" "/etc/quorate/ca.crt")
   "secret_file" "/etc/quorate/cluster-secret" "rejoin" true "stateful_set" $name }}
 {{- $settings := dict
-  "data_dir" "/var/lib/quorate" "listen" "0.0.0.0:8080" "admin_listen" "0.0.0.0:8081" "stop_delay_s" 5
+  "data_dir" "/var/lib/quorate" "listen" "[::]:8080" "admin_listen" "[::]:8081" "stop_delay_s" 5
   "public_url" (ternary (printf "https://%s" $host) (printf "http://%s:8080" $service) (not (empty $host)))
   "cluster" $cluster }}
 {{- $settings = mergeOverwrite $settings (deepCopy .Values.settings) }}
@@ -53,15 +81,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{- /* What the pods of nodes and of jobs have in common. */}}
 {{- define "quorate.podSpec" -}}
-serviceAccountName: {{ include "quorate.name" . }}
+serviceAccountName: {{ include "quorate.serviceAccount" . | quote }}
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
+securityContext: {{- include "quorate.securityContext" . | nindent 2 }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -81,7 +103,7 @@ tolerations: {{- toYaml . | nindent 2 }}
   projected:
     defaultMode: 0440
     sources:
-      - configMap: { name: {{ include "quorate.name" . }} }
+      - secret: { name: {{ include "quorate.name" . }}-settings }
       - secret:
           name: {{ include "quorate.clusterSecret" . }}
           items: [{ key: secret, path: cluster-secret }]

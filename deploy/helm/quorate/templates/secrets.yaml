@@ -1,3 +1,5 @@
+{{- /* Users of Argo CD create these Secrets once by hand. They have the label by which it may find its own objects. */}}
+{{- $unmanaged := dict "argocd.argoproj.io/sync-options" "Prune=false" "argocd.argoproj.io/compare-options" "IgnoreExtraneous" }}
 {{- if not .Values.clusterSecret.existingSecret }}
 {{- $name := include "quorate.clusterSecret" . }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
@@ -6,6 +8,7 @@ kind: Secret
 metadata:
   name: {{ $name }}
   labels: {{- include "quorate.labels" . | nindent 4 }}
+  annotations: {{- toYaml $unmanaged | nindent 4 }}
 data:
   secret: {{ dig "data" "secret" (randAlphaNum 48 | b64enc) $old }}
 ---
@@ -48,6 +51,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "quorate.labels" . | nindent 4 }}
   annotations:
+    {{- toYaml $unmanaged | nindent 4 }}
     quorate/authority: {{ $wanted | quote }}
     quorate/signer: {{ $signer | quote }}
 data:

@@ -1,4 +1,5 @@
 {{- $name := include "quorate.name" . }}
+{{- $admin := include "quorate.adminService" . }}
 # For clients: any node that is ready.
 apiVersion: v1
 kind: Service
@@ -10,10 +11,28 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "quorate.selector" . | nindent 4 }}
   ports:
     - { name: http, port: 8080, targetPort: http }
+{{- if eq $admin $name }}
     - { name: admin, port: 8081, targetPort: admin }
+{{- else }}
+---
+# For operators, inside the cluster only.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $admin }}
+  labels: {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  type: ClusterIP
+  selector: {{- include "quorate.selector" . | nindent 4 }}
+  ports:
+    - { name: admin, port: 8081, targetPort: admin }
+{{- end }}
 ---
 # Gives each node a name, also before it is ready.
 apiVersion: v1

@@ -6,11 +6,11 @@
 {{- $join = append $join (printf "%s-%d.%s:7000" (include "quorate.name" $) . (include "quorate.domain" $)) }}
 {{- end }}
 {{- $cluster := merge $settings.cluster (dict "bootstrap_expect" $initial "join" $join) }}
+# A Secret, because the URL of a channel or a webhook can be a credential.
 apiVersion: v1
-kind: ConfigMap
+kind: Secret
 metadata:
-  name: {{ include "quorate.name" . }}
+  name: {{ include "quorate.name" . }}-settings
   labels: {{- include "quorate.labels" . | nindent 4 }}
 data:
-  quorate.yaml: |
-    {{- toYaml $settings | nindent 4 }}
+  quorate.yaml: {{ toYaml $settings | b64enc }}

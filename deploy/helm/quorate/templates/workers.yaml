@@ -36,12 +36,7 @@ spec:
       automountServiceAccountToken: {{ not (empty .serviceAccountName) }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ add $drain 10 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        seccompProfile: { type: RuntimeDefault }
+      securityContext: {{- include "quorate.securityContext" $ | nindent 8 }}
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -50,10 +45,14 @@ spec:
         - name: worker
           image: {{ default (include "quorate.image" $) .image | quote }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          {{- if not .image }}
+          # Not every user can enter the image's own, the data folder.
+          workingDir: /tmp
+          {{- end }}
           command: [quorate, worker]
           args:
             - --server=http://{{ $server }}.{{ $.Release.Namespace }}.svc:8080
-            - --metrics-listen=0.0.0.0:9090
+            - --metrics-listen=[::]:9090
             - --drain={{ $drain }}s
             {{- if .tokenSecret }}
             - --token-file=/var/run/quorate/token

@@ -7,6 +7,7 @@ use std::time::Instant;
 use quorate_load::Error;
 use quorate_load::calls::{ClientTask, write_until};
 use quorate_load::client::http;
+use quorate_load::cluster::Cluster as _;
 use quorate_load::etcd::{self, EtcdCluster};
 use quorate_load::etcd_client::EtcdClient;
 use quorate_load::quorate_cluster::QuorateCluster;
@@ -17,23 +18,26 @@ use serde_json::json;
 use super::load::LoadFigures;
 use super::{CLIENTS, Figures, Options};
 
+/// The names of the cluster with one shard, and of that with the default of one for each node.
+const CLUSTERS: [&str; 2] = ["cluster", "sharded"];
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Series {
-    Quorate,
+    Quorate(&'static str),
     Etcd,
     /// Quorate's figures divided by etcd's of the same run.
-    Ratio,
+    Ratio(&'static str),
 }
 
 impl Series {
     fn print(self, clients: usize, figures: &LoadFigures) {
         match self {
-            Self::Quorate => figures.print("cluster", "write", clients),
+            Self::Quorate(cluster) => figures.print(cluster, "write", clients),
             Self::Etcd => figures.print("etcd", "put", clients),
-            Self::Ratio => {
+            Self::Ratio(cluster) => {
                 let LoadFigures { per_s, p50_ms, p99_ms, cpu_ms } = figures;
                 println!(
-                    "cluster / etcd, {clients} client(s): rate {per_s:.2}, p50 {p50_ms:.2}, p99 {p99_ms:.2}, \
+                    "{cluster} / etcd, {clients} client(s): rate {per_s:.2}, p50 {p50_ms:.2}, p99 {p99_ms:.2}, \
                      CPU time {cpu_ms:.2}"
                 );
             }
@@ -42,23 +46,35 @@ impl Series {
 
     fn insert(self, clients: usize, result: &LoadFigures, figures: &mut Figures) {
         match self {
-            Self::Quorate => result.insert_into(figures, "cluster", "write", clients),
+            Self::Quorate(cluster) => result.insert_into(figures, cluster, "write", clients),
             Self::Etcd => result.insert_into(figures, "etcd", "put", clients),
-            Self::Ratio => {
+            Self::Ratio(cluster) => {
                 let LoadFigures { per_s, p50_ms, p99_ms, cpu_ms } = result;
                 for (name, ratio) in [("rate", per_s), ("p50", p50_ms), ("p99", p99_ms), ("cpu", cpu_ms)] {
-                    figures.insert(format!("cluster_to_etcd_{name}_{clients}"), json!(ratio));
+                    figures.insert(format!("{cluster}_to_etcd_{name}_{clients}"), json!(ratio));
                 }
             }
         }
     }
 }
 
-/// Measures both clusters in turn, a few seconds each, so that other programs of the machine slow both.
+/// Measures the clusters in turn, a few seconds each, so that other programs of the machine slow them all.
 pub(super) async fn measure(options: &Options, data: &Path, figures: &mut Figures) -> Result<(), Error> {
-    let testbed = Testbed::shared();
-    let mut quorate = QuorateCluster::start_with(&options.binary, data, options.nodes, testbed, &AGENTS_ONLY).await?;
-    let quorate_clients = quorate.cli.agents(&http(CLIENTS[1])?, &quorate.mcp_urls(), CLIENTS[1])?;
+    let mut clusters = Vec::new();
+    for (name, shards) in CLUSTERS.into_iter().zip([Some(1), None]) {
+        let (size, testbed) = (options.nodes, Testbed::shared());
+        let mut cluster = QuorateCluster::with_initial_nodes(&options.binary, &data.join(name), size, size, testbed)?;
+        if let Some(shards) = shards {
+            for node in &cluster.nodes {
+                node.change_settings(|settings| settings["shards"] = json!(shards))?;
+            }
+        }
+        cluster.start().await?;
+        cluster.cli.publish(&cluster.nodes[0].admin_url, &AGENTS_ONLY)?;
+        super::scale::settle(&cluster).await?;
+        let agents = cluster.cli.agents(&http(CLIENTS[1])?, &cluster.mcp_urls(), CLIENTS[1])?;
+        clusters.push((name, cluster, agents));
+    }
     let (mut etcd, mut etcd_clients) = (None, Vec::new());
     match etcd::version() {
         Ok(version) => {
@@ -78,14 +94,20 @@ pub(super) async fn measure(options: &Options, data: &Path, figures: &mut Figure
                 series.print(clients, &result);
                 results.entry((clients, series)).or_default().push(result);
             };
-            let write = |deadline| write_until(deadline, &quorate_clients[..clients]);
-            let written = LoadFigures::measure(&mut quorate, options.seconds, write).await?;
-            record(Series::Quorate, written);
+            let mut all_written = Vec::new();
+            for (name, cluster, agents) in &mut clusters {
+                let write = |deadline| write_until(deadline, &agents[..clients]);
+                let written = LoadFigures::measure(cluster, options.seconds, write).await?;
+                record(Series::Quorate(name), written);
+                all_written.push((*name, written));
+            }
             if let Some(etcd) = &mut etcd {
                 let put = |deadline| put_until(deadline, &etcd_clients[..clients]);
                 let put = LoadFigures::measure(etcd, options.seconds, put).await?;
                 record(Series::Etcd, put);
-                record(Series::Ratio, written.ratio_to(&put));
+                for (name, written) in all_written {
+                    record(Series::Ratio(name), written.ratio_to(&put));
+                }
             }
         }
     }

@@ -10,8 +10,14 @@ use super::Figures;
 
 const ROUND: Duration = Duration::from_secs(2);
 const SLOWDOWN_MAX: f64 = 1.2;
+const IMPORT: &str = "import";
 
-/// Measures each attack. The figures are how many times slower the calls of the others are.
+/// The values of `--only`.
+pub(super) fn names() -> Vec<&'static str> {
+    Attack::ALL.map(Attack::name).into_iter().chain([IMPORT]).collect()
+}
+
+/// Measures how many times slower the calls of the others are during each attack, and then an import beside a light caller.
 pub(super) async fn measure(
     binary: &Path,
     data: &Path,
@@ -28,6 +34,10 @@ pub(super) async fn measure(
         println!("{}: calls of others take {slowdown:.2} times as long", attack.name());
         figures.insert(format!("slowdown_{}", attack.name()), json!(slowdown));
         is_kept &= slowdown < SLOWDOWN_MAX;
+    }
+    drop(isolation);
+    if only.is_empty() || only.iter().any(|name| name == IMPORT) {
+        is_kept &= super::import::measure(binary, data, rounds, figures).await?;
     }
     figures.insert("isolation_kept".to_owned(), json!(is_kept));
     Ok(())

@@ -3,20 +3,24 @@
 mod cluster;
 mod crowd;
 mod disk;
+mod fleet;
+mod import;
 mod isolation;
 mod listeners;
 mod load;
 mod pages;
+mod process_figures;
 mod refusals;
 mod restart;
+mod scale;
 mod single_node;
+mod uploads;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use quorate_load::Error;
-use quorate_load::attack::Attack;
 use serde_json::{Map, Value, json};
 
 /// Measures writes, reads and memory of one node, then writes of a cluster and of etcd on the same machine.
@@ -81,26 +85,38 @@ enum Command {
         #[arg(long, default_value_t = 60)]
         seconds: u64,
     },
+    /// Measure only agents that all take the first item of their list; fails if they get in each other's way
+    Fleet(fleet::Options),
     /// Measure only whether refused writes get slower; fails if the last cost more than 1.5 times the first
     Refusals {
         /// Number of refused writes
         #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(2000..))]
         count: u32,
     },
+    /// Measure only the CPU time of a write on the busiest node, in clusters of several sizes
+    Scale(scale::Options),
     /// Measure only how fast the pages for people open
     Pages {
         /// Number of open runs
         #[arg(long, default_value_t = 100_000)]
         open: usize,
     },
+    /// Measure only the page with the figures of a process, and what they add to a write; fails if a target is missed
+    Figures(process_figures::Options),
     /// Measure only how much one client at its worst slows others
     Isolation {
         /// How often to measure the calls of the others, with and without the client
         #[arg(long, default_value_t = 9)]
         rounds: usize,
-        /// Only these attacks, separated by commas
-        #[arg(long, value_delimiter = ',', value_parser = Attack::ALL.map(Attack::name))]
+        /// Only these measurements, separated by commas
+        #[arg(long, value_delimiter = ',', value_parser = isolation::names())]
         only: Vec<String>,
+    },
+    /// Measure only how many bytes a node writes for each uploaded byte
+    Uploads {
+        /// Size of all files, in MiB
+        #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+        mib: u32,
     },
 }
 
@@ -118,7 +134,9 @@ async fn main() -> Result<ExitCode, Error> {
     std::fs::remove_dir_all(&data)?;
     let figures = Value::Object(figures?);
     println!("{figures}");
-    Ok(if figures[refusals::TARGET_MET] == false { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    let targets = [refusals::TARGET_MET, fleet::TARGET_MET, process_figures::TARGET_MET];
+    let is_missed = targets.iter().any(|target| figures[*target] == false);
+    Ok(if is_missed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
 async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
@@ -132,8 +150,20 @@ async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
             refusals::measure(&options.binary, data, *count, &mut figures).await?;
             return Ok(figures);
         }
+        Some(Command::Fleet(fleet)) => {
+            fleet::measure(&options.binary, data, fleet, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Scale(scale)) => {
+            scale::measure(&options.binary, data, scale, &mut figures).await?;
+            return Ok(figures);
+        }
         Some(Command::Pages { open }) => {
             pages::measure(&options.binary, data, *open, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Figures(own)) => {
+            process_figures::measure(&options.binary, data, own, &mut figures).await?;
             return Ok(figures);
         }
         Some(Command::Isolation { rounds, only }) => {
@@ -146,6 +176,10 @@ async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
         }
         Some(Command::Crowd { idle, working, seconds }) => {
             crowd::measure(&options.binary, data, (*idle, *working, *seconds), &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Uploads { mib }) => {
+            uploads::measure(&options.binary, data, *mib, &mut figures).await?;
             return Ok(figures);
         }
         None => {}

@@ -73,13 +73,13 @@ pub(super) async fn measure(binary: &Path, data: &Path, open: usize, figures: &m
     server.terminate().await
 }
 
-struct Browser {
+pub(super) struct Browser {
     http: reqwest::Client,
     cookie: String,
 }
 
 impl Browser {
-    async fn sign_in(web: &[String]) -> Result<Self, Error> {
+    pub(super) async fn sign_in(web: &[String]) -> Result<Self, Error> {
         let http = reqwest::Client::builder().redirect(Policy::none()).timeout(START_TIMEOUT).build()?;
         let form = format!("person={}&to=%2F", PERSON.replace('@', "%40"));
         let request =
@@ -94,7 +94,7 @@ impl Browser {
     }
 
     /// Opens a page at each node in turn, and returns how long each visit took.
-    async fn open(&self, web: &[String], path: &str) -> Result<Vec<Duration>, Error> {
+    pub(super) async fn open(&self, web: &[String], path: &str) -> Result<Vec<Duration>, Error> {
         let mut latencies = Vec::new();
         for url in web.iter().cycle().take(VISITS) {
             let start = Instant::now();

@@ -27,7 +27,7 @@ struct Cost {
     cpu_ms: f64,
 }
 
-/// Claims a step that is not ready, one call at a time, each with a new request id.
+/// Claims a step that does not exist, one call at a time, each with a new request id. Unlike a lost claim, this needs a log entry.
 pub(super) async fn measure(binary: &Path, data: &Path, count: u32, figures: &mut Figures) -> Result<(), Error> {
     let node = QuorateCluster::start_with(binary, data, 1, Testbed::shared(), &AGENTS_ONLY).await?;
     // They take turns, since the server limits the calls of each.
@@ -56,11 +56,11 @@ async fn window(node: &QuorateCluster, agents: &[Client], view: &Value) -> Resul
     let cpu_ms = || node.nodes[0].process.cpu_ms().ok_or("cannot read the CPU time of the server");
     let (before, mut latencies) = (cpu_ms()?, Vec::new());
     for (_, agent) in (0..WINDOW).zip(agents.iter().cycle()) {
-        let claim = json!({ "runId": view["run"]["id"], "stepId": view["steps"][1]["id"], "requestId": request_id() });
+        let claim = json!({ "runId": view["run"]["id"], "stepId": "none", "requestId": request_id() });
         let start = Instant::now();
         let outcome = agent.call("claim", &claim).await;
         latencies.push(start.elapsed());
-        if !matches!(&outcome, Outcome::Refused(code, _) if code == "conflict") {
+        if !matches!(&outcome, Outcome::Refused(code, _) if code == "not_found") {
             return Err(format!("the shard did not refuse a claim: {:?}", outcome.data()).into());
         }
     }

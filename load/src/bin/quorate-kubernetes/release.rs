@@ -86,6 +86,16 @@ impl Release {
         command::run(&self.cluster, &arguments).map(drop)
     }
 
+    /// The manifests as Argo CD gets them: without access to the cluster, and without the chart's test.
+    pub(crate) fn render(&self, options: &[&str]) -> Result<String, Error> {
+        let (chart, values) = (self.chart.to_string_lossy(), self.values_file.to_string_lossy());
+        let mut arguments = vec!["helm", "template", RELEASE, &chart, "--namespace", NAMESPACE];
+        arguments.extend(["--values", &values, "--skip-tests"]);
+        arguments.extend(options);
+        println!("  helm template {RELEASE} {chart} {}", options.join(" "));
+        command::run(&self.cluster, &arguments)
+    }
+
     /// Creates an empty namespace, which refuses pods with privileges, with the secret of the backup.
     pub(crate) fn create_namespace(&self) -> Result<(), Error> {
         self.delete()?;

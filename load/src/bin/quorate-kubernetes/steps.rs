@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use quorate_load::Error;
 
-use super::disasters;
 use super::release::name;
 use super::test::{NODES, NODES_MAX, Test};
+use super::{disasters, gitops};
 
 /// How long a machine stays without power.
 const POWER_CUT: Duration = Duration::from_secs(15);
@@ -20,7 +20,7 @@ pub(crate) struct Step {
     pub(crate) run: fn(&mut Test) -> StepResult,
 }
 
-pub(crate) const STEPS: [Step; 14] = [
+pub(crate) const STEPS: [Step; 15] = [
     Step { name: "rolling_restart", gap_ms_max: 500, run: restart },
     Step { name: "upgrade", gap_ms_max: 500, run: upgrade },
     Step { name: "delete_pod", gap_ms_max: 1500, run: delete_pod },
@@ -36,6 +36,7 @@ pub(crate) const STEPS: [Step; 14] = [
     Step { name: "replace_all_pods", gap_ms_max: 60_000, run: replace_all_pods },
     Step { name: "drill", gap_ms_max: 1500, run: disasters::drill },
     Step { name: "recover", gap_ms_max: 300_000, run: disasters::recover },
+    Step { name: "render_and_apply", gap_ms_max: 300_000, run: gitops::render_and_apply },
     // The last one: the clients would use what the restore has lost.
     Step { name: "restore", gap_ms_max: 600_000, run: disasters::restore },
 ];
@@ -44,7 +45,7 @@ pub(crate) fn names() -> [&'static str; STEPS.len()] {
     STEPS.map(|step| step.name)
 }
 
-fn restart(test: &mut Test) -> StepResult {
+pub(crate) fn restart(test: &mut Test) -> StepResult {
     test.release.kubectl(&["rollout", "restart", "statefulset"])?;
     test.release.wait_for_rollout()
 }
@@ -85,7 +86,7 @@ fn shrink(test: &mut Test) -> StepResult {
     test.apply()
 }
 
-fn lose_volume(test: &mut Test) -> StepResult {
+pub(crate) fn lose_volume(test: &mut Test) -> StepResult {
     let pod = name(test.busiest_pod()?);
     test.release.kubectl(&["delete", "persistentvolumeclaim", &format!("data-{pod}"), "--wait=false"])?;
     test.release.kubectl(&["delete", "pod", &pod, "--now"])?;

@@ -183,6 +183,11 @@ impl Test {
         Ok(())
     }
 
+    /// [`Self::wait_until_settled`] within a step.
+    pub(crate) fn settle(&self) -> Result<(), Error> {
+        Handle::current().block_on(self.wait_until_settled())
+    }
+
     /// Waits until the cluster consists of these nodes, all are ready, and all replicas are in the right place.
     async fn wait_until_settled(&self) -> Result<(), Error> {
         let (start, nodes) = (Instant::now(), self.nodes);

@@ -1,5 +1,7 @@
 //! The engine on `RocksDB`.
 
+#[cfg(test)]
+mod blob_tests;
 mod column_families;
 mod gaps;
 pub mod rocks;

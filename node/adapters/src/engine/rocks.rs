@@ -15,7 +15,7 @@ use self_cell::self_cell;
 
 use super::column_families::{COLUMN_FAMILIES, ColumnFamily, move_queues};
 use super::gaps::Gaps;
-use super::rocks_options::set_flush_trigger;
+use super::rocks_options::{set_flush_trigger, set_rewrite_all_blobs};
 use super::scan::Scanner;
 use super::store_health::StoreHealthTracker;
 use super::wal_recovery::{self, FlushCounter, failed};
@@ -170,7 +170,15 @@ impl Engine for Rocks {
         for family in COLUMN_FAMILIES {
             let family = family.handle(&database)?;
             database.flush_cf(family).map_err(failed)?;
-            database.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
+            let compact = || database.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
+            set_rewrite_all_blobs(&database, family, true)?;
+            compact();
+            // A compaction that was running already can have left deleted values in blob files.
+            let garbage = database.property_int_value_cf(family, "rocksdb.live-blob-file-garbage-size");
+            if !matches!(garbage, Ok(Some(0))) {
+                compact();
+            }
+            set_rewrite_all_blobs(&database, family, false)?;
         }
         // A compaction returns no error, but after one that failed, writes fail. This flush also starts a manifest without the old files.
         self.condition.record(self.with(|database| database.put(COMPACTED, []).map_err(failed)))?;

@@ -28,6 +28,13 @@ const TOMBSTONES_MAX: usize = 1_000;
 /// In rows.
 const TOMBSTONE_WINDOW: usize = 2 * TOMBSTONES_MAX;
 
+/// Larger values, mostly chunks of uploads, go to blob files. Compactions then move only their keys.
+const BLOB_BYTES_MIN: u64 = 64 << 10;
+/// Compactions copy the values that are left in this oldest share of the blob files, so that these files can be deleted.
+const OLD_BLOB_FILES: f64 = 0.25;
+/// A compaction starts if this share of their bytes is deleted.
+const OLD_BLOB_GARBAGE_MAX: f64 = 0.5;
+
 pub(super) fn database_options() -> Options {
     // The manifest has the first and last key of each table file. With each change it starts again, without those of deleted files.
     let options = Options::default().get_options_from_string("max_manifest_file_size=1;max_manifest_space_amp_pct=0");
@@ -63,6 +70,13 @@ pub(super) fn family_options(family: ColumnFamily) -> Options {
     }
     options.set_write_buffer_size(WRITE_BUFFER_BYTES);
     options.set_block_based_table_factory(&blocks);
+    if matches!(family, ColumnFamily::Log | ColumnFamily::State) {
+        options.set_enable_blob_files(true);
+        options.set_min_blob_size(BLOB_BYTES_MIN);
+        options.set_enable_blob_gc(true);
+        options.set_blob_gc_age_cutoff(OLD_BLOB_FILES);
+        options.set_blob_gc_force_threshold(OLD_BLOB_GARBAGE_MAX);
+    }
     if family == ColumnFamily::Queues {
         options.set_write_buffer_size(QUEUES_BUFFER_BYTES);
         // 0.0: the share of tombstones in the whole file does not matter.
@@ -76,4 +90,10 @@ pub(super) fn set_flush_trigger(database: &DB) -> super::Result<()> {
     let queues = ColumnFamily::Queues.handle(database)?;
     let limit = TOMBSTONES_MAX.to_string();
     database.set_options_cf(queues, &[("memtable_op_scan_flush_trigger", &limit)]).map_err(failed)
+}
+
+/// Whether compactions copy the values of all blob files, or only of the oldest.
+pub(super) fn set_rewrite_all_blobs(database: &DB, family: &rocksdb::ColumnFamily, all: bool) -> super::Result<()> {
+    let share = if all { 1.0 } else { OLD_BLOB_FILES }.to_string();
+    database.set_options_cf(family, &[("blob_garbage_collection_age_cutoff", &share)]).map_err(failed)
 }

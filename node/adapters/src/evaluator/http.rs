@@ -4,12 +4,13 @@ use futures_util::future::BoxFuture;
 use quorate_env::evaluator::{Endpoint, Evaluated, EvaluatorError, EvaluatorRequest, parse_response};
 
 use super::request::JsonClient;
+use crate::http_client::ServiceClient;
 
 pub struct Http(JsonClient);
 
 impl Http {
-    pub fn new(client: reqwest::Client, url: &str, api_key: Option<String>) -> Self {
-        Self(JsonClient::new(client, url.to_owned(), api_key))
+    pub fn new(client: impl Into<ServiceClient>, url: &str, api_key: Option<String>) -> Self {
+        Self(JsonClient::new(client.into(), url.to_owned(), api_key))
     }
 }
 

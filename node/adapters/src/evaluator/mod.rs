@@ -1,5 +1,6 @@
 //! Evaluators that are reached over HTTP.
 
+mod dialect;
 pub mod http;
 pub mod openai;
 mod request;

@@ -3,31 +3,37 @@
 use agentprocess::json::{self, Object, Value};
 use quorate_env::evaluator::EvaluatorError;
 
+use crate::http_client::{ServiceClient, rejection, root_cause};
+
 /// A larger response is not read to its end.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const RESPONSE_DEPTH_MAX: usize = 50;
 
 /// An address that takes JSON requests.
 pub(super) struct JsonClient {
-    client: reqwest::Client,
+    client: ServiceClient,
     url: String,
     /// Sent as bearer token.
     api_key: Option<String>,
 }
 
 impl JsonClient {
-    pub(super) fn new(client: reqwest::Client, url: String, api_key: Option<String>) -> Self {
+    pub(super) fn new(client: ServiceClient, url: String, api_key: Option<String>) -> Self {
         Self { client, url, api_key }
     }
 
     pub(super) async fn post(&self, request: &Object) -> Result<Object, EvaluatorError> {
-        let mut post = self.client.post(&self.url).header("content-type", "application/json");
+        let mut post = self.client.post_json(&self.url, Value::from(request.clone()).to_string());
         if let Some(key) = &self.api_key {
             post = post.bearer_auth(key);
+            // Azure's URLs with a version take the key in a header of their own.
+            if self.url.contains("api-version=") {
+                post = post.header("api-key", key);
+            }
         }
-        let mut response = post.body(Value::from(request.clone()).to_string()).send().await.map_err(no_response)?;
+        let mut response = self.client.send(post).await.map_err(|why| EvaluatorError::NoResponse(why.into()))?;
         if !response.status().is_success() {
-            return Err(EvaluatorError::Status(response.status()));
+            return Err(EvaluatorError::Status(rejection(response, self.api_key.as_deref()).await));
         }
         let mut body = Vec::new();
         while let Some(part) = response.chunk().await.map_err(no_response)? {
@@ -45,5 +51,5 @@ impl JsonClient {
 }
 
 fn no_response(error: reqwest::Error) -> EvaluatorError {
-    EvaluatorError::NoResponse(error.without_url().into())
+    EvaluatorError::NoResponse(root_cause(&error.without_url()).into())
 }

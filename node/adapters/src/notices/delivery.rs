@@ -7,10 +7,14 @@ use futures_util::future::BoxFuture;
 use lettre::message::header::{HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MultiPart};
 use lettre::{Address, Message};
-use quorate_env::delivery::{DeliveryError, Item, Letter, NoticeSender, channel_name, is_channel, parse_channel};
+use quorate_env::delivery::{
+    ChannelFormat, DeliveryError, Item, Letter, NoticeSender, channel_name, is_channel, parse_channel,
+};
 use serde_json::json;
 
-use super::smtp::SmtpServer;
+use super::oauth::OAuthClient;
+use super::smtp::{Secret, SmtpServer};
+use super::teams::teams_message;
 use crate::outbox::Webhook;
 
 /// Where messages go. The default sends none.
@@ -18,8 +22,8 @@ use crate::outbox::Webhook;
 pub struct Delivery {
     /// `None`: no e-mails.
     pub mail: Option<Mail>,
-    /// By name. Also says whether each takes Slack's messages.
-    channels: Arc<BTreeMap<String, (Webhook, bool)>>,
+    /// By name.
+    channels: Arc<BTreeMap<String, (Webhook, ChannelFormat)>>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,11 +45,27 @@ impl Mail {
         (from, domains): (Mailbox, Vec<String>),
         host: String,
     ) -> Result<Self, lettre::transport::smtp::Error> {
-        Ok(Self { server: SmtpServer::new(url, is_plain, login)?, from, domains, host })
+        let mut server = SmtpServer::new(url, is_plain, &host)?;
+        if let Some((user, password)) = login {
+            server.set_login(user, Secret::Password(password));
+        }
+        Ok(Self { server, from, domains, host })
+    }
+
+    /// Logs in as `user` with the tokens of `client` (XOAUTH2).
+    #[must_use]
+    pub fn with_oauth(mut self, user: String, client: OAuthClient) -> Self {
+        self.server.set_login(user, Secret::OAuth(client));
+        self
     }
 
     pub(super) fn is_for_domain(&self, domain: &str) -> bool {
         self.domains.iter().any(|own| own.eq_ignore_ascii_case(domain))
+    }
+
+    /// Connects and logs in, but sends no message.
+    pub async fn try_login(&self) -> Result<(), String> {
+        self.server.try_login().await
     }
 
     pub fn message(
@@ -79,17 +99,21 @@ impl Delivery {
         private_addresses: bool,
     ) -> Result<Self, reqwest::Error> {
         let channels = addresses.filter_map(|address| Some((channel_name(address), parse_channel(address)?)));
-        let channels = channels
-            .map(|(name, (url, is_slack))| Ok((name, (Webhook::new(url, secret, private_addresses)?, is_slack))));
+        let channels =
+            channels.map(|(name, (url, format))| Ok((name, (Webhook::new(url, secret, private_addresses)?, format))));
         Ok(Self { mail, channels: Arc::new(channels.collect::<Result<_, reqwest::Error>>()?) })
     }
 
     async fn deliver(&self, address: &str, id: &str, letter: &Letter, public_url: &str) -> Result<(), DeliveryError> {
         if is_channel(address) {
             let channel = self.channels.get(address);
-            let (channel, is_slack) =
+            let (channel, format) =
                 channel.ok_or_else(|| DeliveryError::Failed("the channel is not in the settings".to_owned()))?;
-            let body = if *is_slack { slack_message(letter, public_url) } else { channel_message(id, letter) };
+            let body = match format {
+                ChannelFormat::Json => channel_message(id, letter),
+                ChannelFormat::Slack => slack_message(letter, public_url),
+                ChannelFormat::Teams => teams_message(letter, public_url),
+            };
             return Ok(channel.post(id, body.to_string()).await?);
         }
         let mail = self.mail.as_ref();
@@ -125,7 +149,7 @@ pub fn slack_message(letter: &Letter, public_url: &str) -> serde_json::Value {
     let line = |item: &Item| {
         let due =
             item.due.as_ref().map(|due| format!(", {} {due}", if item.is_overdue { "overdue since" } else { "until" }));
-        let text = escape(&format!("{} ({}{})", item.ask, item.process, due.unwrap_or_default()));
+        let text = escape(&format!("{}. {} ({}{})", item.title, item.ask, item.process, due.unwrap_or_default()));
         format!("{text} <{}|Open>", item.url)
     };
     let more = (letter.more > 0).then(|| format!("{} more in the <{public_url}/|inbox>", letter.more));
@@ -136,7 +160,7 @@ fn channel_message(id: &str, letter: &Letter) -> serde_json::Value {
     let item = |item: &Item| {
         json!({
             "run": item.run, "process": item.process, "ask": item.ask, "waitsFor": item.waits_for, "due": item.due,
-            "overdue": item.is_overdue, "url": item.url,
+            "overdue": item.is_overdue, "url": item.url, "title": item.title,
         })
     };
     json!({

@@ -16,10 +16,11 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prost::Message as _;
-use reqwest::{Client, header};
+use reqwest::Client;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use tokio::sync::mpsc;
 
-use crate::http_client::client;
+use crate::http_client::{client, rejection, root_cause};
 
 /// How many spans can wait for the collector. A span takes less than a kilobyte.
 const WAITING_MAX: usize = 8192;
@@ -47,10 +48,16 @@ impl Collector for TraceMetrics {
 }
 
 /// Starts a task that sends spans, and returns its queue.
-pub(super) fn start(endpoint: &str, resource: &Resource) -> anyhow::Result<(Queue, TraceMetrics)> {
+pub(super) fn start(
+    endpoint: &str,
+    mut headers: HeaderMap,
+    resource: &Resource,
+) -> anyhow::Result<(Queue, TraceMetrics)> {
     let (sender, spans) = mpsc::channel(WAITING_MAX);
     let metrics = TraceMetrics::default();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
     let exporter = Exporter {
+        headers,
         url: format!("{}/v1/traces", endpoint.trim_end_matches('/')),
         http: client(TIMEOUT).context("cannot create the client for traces")?,
         resource: resource.into(),
@@ -87,6 +94,7 @@ impl SpanProcessor for Queue {
 struct Exporter {
     url: String,
     http: Client,
+    headers: HeaderMap,
     resource: ResourceAttributesWithSchema,
     metrics: TraceMetrics,
 }
@@ -110,15 +118,20 @@ impl Exporter {
         }
     }
 
-    async fn send(&self, spans: Vec<SpanData>) -> reqwest::Result<()> {
+    async fn send(&self, spans: Vec<SpanData>) -> Result<(), String> {
         let resource_spans = group_spans_by_resource_and_scope(spans, &self.resource);
         let body = ExportTraceServiceRequest { resource_spans }.encode_to_vec();
-        let request = self.http.post(&self.url).header(header::CONTENT_TYPE, "application/x-protobuf").body(body);
-        request
-            .send()
-            .await
-            .and_then(reqwest::Response::error_for_status)
-            .map(drop)
-            .map_err(reqwest::Error::without_url)
+        let request = self.http.post(&self.url).headers(self.headers.clone()).body(body);
+        let response = request.send().await.map_err(|error| root_cause(&error.without_url()))?;
+        if response.status().is_success() {
+            return Ok(());
+        }
+        let mut rejection = rejection(response, None).await;
+        // A collector can repeat the key that it refuses.
+        let keys = self.headers.values().filter(|value| value.is_sensitive());
+        for key in keys.filter_map(|value| value.to_str().ok()?.split_whitespace().next_back()) {
+            rejection.reason = rejection.reason.replace(key, "***");
+        }
+        Err(rejection.to_string())
     }
 }

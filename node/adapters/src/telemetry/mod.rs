@@ -4,12 +4,12 @@
 //! names an OpenTelemetry collector. A request to another node carries the present span ([`trace_parent`]), and the spans
 //! there continue it ([`continue_trace`]).
 
+mod environment;
 mod exporter;
 mod sampler;
 
 use opentelemetry::propagation::{Extractor, TextMapPropagator as _};
 use opentelemetry::trace::{TraceContextExt as _, TracerProvider as _};
-use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use quorate_env::trace::{PROPAGATOR, Propagator};
@@ -46,10 +46,9 @@ impl Default for Tracing {
 /// Starts to send traces, if the settings name a collector. `address` tells the nodes apart.
 pub fn start(settings: &Tracing, address: &str) -> anyhow::Result<Option<(TraceLayer, TraceMetrics)>> {
     let Some(endpoint) = &settings.otlp_endpoint else { return Ok(None) };
-    let attributes = [("service.version", env!("CARGO_PKG_VERSION")), ("service.instance.id", address)];
-    let attributes = attributes.map(|(name, value)| opentelemetry::KeyValue::new(name, value.to_owned()));
-    let resource = Resource::builder_empty().with_service_name("quorate").with_attributes(attributes).build();
-    let (queue, metrics) = exporter::start(endpoint, &resource)?;
+    let variable = |name: &str| std::env::var(name).ok();
+    let resource = environment::resource(address, variable)?;
+    let (queue, metrics) = exporter::start(endpoint, environment::headers(variable)?, &resource)?;
     let provider = SdkTracerProvider::builder()
         .with_sampler(sampler::sampler(settings.sample))
         .with_resource(resource)

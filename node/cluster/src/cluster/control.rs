@@ -70,6 +70,8 @@ pub struct Control {
     pub unfit: SharedUnfit,
     /// A new feature level is used this long after the last node was upgraded.
     pub upgrade_after: Span,
+    /// Whether the cluster gets a shard for each node.
+    pub adds_shards: bool,
 }
 
 /// What the loop keeps between iterations.
@@ -180,6 +182,7 @@ impl Control {
             now,
             releases,
             upgrade_after,
+            adds_shards: self.adds_shards,
         }
     }
 
@@ -301,6 +304,11 @@ impl Control {
             Action::DeleteReplica(group) => self.groups.delete_replica(group).await,
             Action::PlanReplicas => self.plan_replicas(topology).await,
             Action::RemoveDeadNode(dead) => self.remove_dead_node(topology, dead).await,
+            Action::AddShards(shards) => {
+                tracing::info!(shards = shards.end, "adding shards, so that each node has one");
+                let (from, placement) = (shards.start, topology.place_new_shards(shards));
+                self.change_catalog(NodeCommand::AddShards { from, placement }).await;
+            }
             Action::RaiseFeatureLevel(level, nodes) => {
                 self.change_catalog(NodeCommand::RaiseFeatureLevel { level, nodes }).await;
             }

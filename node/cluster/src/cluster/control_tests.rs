@@ -68,7 +68,16 @@ async fn slow_flushes_and_a_full_disk_make_a_node_unfit_to_lead() {
         let health_limits = HealthLimits { disk_free_bytes_min, ..HealthLimits::default() };
         let (folder, groups) = (Arc::new(DataFolder(std::env::temp_dir())), Arc::clone(&groups));
         let (clock, unfit) = (Arc::clone(&clock), Arc::clone(&unfit));
-        let control = Control { groups, clock, folder, health_limits, member: None, unfit, upgrade_after: Span(0) };
+        let control = Control {
+            groups,
+            clock,
+            folder,
+            health_limits,
+            member: None,
+            unfit,
+            upgrade_after: Span(0),
+            adds_shards: false,
+        };
         AbortOnDropHandle::new(tokio::spawn(control.run()))
     };
     let control = run(0);

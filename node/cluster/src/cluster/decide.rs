@@ -1,10 +1,11 @@
 //! Decides the actions of the control loop. A pure function.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::{GroupId, Release};
+use quorate_proto::{FeatureLevels, GroupId, Release};
 use quorate_raft::raft::{MemberChange, ReplicaStats};
 
 use super::fitness::{Candidacy, Unfit, candidacy};
@@ -44,6 +45,8 @@ pub struct Observed {
     pub releases: BTreeMap<u64, Release>,
     /// A new feature level is used this long after the last node was upgraded.
     pub upgrade_after: Span,
+    /// Whether the cluster gets a shard for each node.
+    pub adds_shards: bool,
 }
 
 /// Something to do. An action that fails does no harm. The next iteration decides it again.
@@ -64,6 +67,8 @@ pub enum Action {
     RemoveDeadNode(NodeSet),
     /// Use this feature level, which these nodes support.
     RaiseFeatureLevel(u32, NodeSet),
+    /// Add the shards with these numbers.
+    AddShards(Range<u16>),
 }
 
 impl Observed {
@@ -90,6 +95,18 @@ impl Observed {
                 && !self.topology.drained.contains_key(node)
         };
         self.topology.zones().into_keys().filter(is_dead).collect()
+    }
+
+    /// The shards to add, so that there is one for each node. Shards stay for ever, so none is added while a node is away or drained:
+    /// the new node may replace it.
+    fn missing_shards(&self) -> Option<Range<u16>> {
+        let Self { topology, releases, .. } = self;
+        let nodes = topology.zones();
+        let all_serve = topology.drained.is_empty() && nodes.keys().all(|node| releases.contains_key(node));
+        // Before that level, the initial shards would still be on the path of all writes.
+        let may_add = self.adds_shards && all_serve && topology.feature_level >= FeatureLevels::MOVING_HOMES;
+        let missing = topology.shards?..u16::try_from(nodes.len()).ok()?;
+        (may_add && !missing.is_empty()).then_some(missing)
     }
 
     fn is_absent(&self, node: u64) -> bool {
@@ -146,6 +163,9 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
     if catalog.leads && (observed.planner_is_due || !topology.is_placement_optimal()) {
         actions.push(Action::PlanReplicas);
     }
+    if catalog.leads {
+        actions.extend(observed.missing_shards().map(Action::AddShards));
+    }
     let dead = observed.dead_nodes();
     if catalog.leads && !dead.is_empty() {
         actions.push(Action::RemoveDeadNode(dead));
@@ -161,7 +181,6 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::FeatureLevels;
     use quorate_proto::catalog::Node;
     use quorate_statemachine::catalog::read::{DrainRow, NodeRow};
 
@@ -355,5 +374,24 @@ mod tests {
             observed.without_heartbeat.extend(without_heartbeat.then_some(SHARD));
             assert_eq!(observed.is_candidate(SHARD), stands, "{reasons:?} {without_heartbeat}");
         }
+    }
+
+    #[test]
+    fn each_node_gets_a_shard() {
+        let added = |change: fn(&mut Observed)| {
+            let mut observed = leading(observed(&[1, 2, 3], &[1, 2, 3]), 0);
+            let release = Release { levels: FeatureLevels::SUPPORTED, since: Timestamp(0) };
+            observed.releases = (1..=3).map(|node| (node, release)).collect();
+            (observed.adds_shards, observed.topology.feature_level) = (true, FeatureLevels::MOVING_HOMES);
+            change(&mut observed);
+            decide(&observed).into_iter().find(|action| matches!(action, Action::AddShards(_)))
+        };
+        assert_eq!(added(|_| {}), Some(Action::AddShards(1..3)));
+        assert_eq!(added(|observed| observed.topology.nodes[2].1.removed = true), Some(Action::AddShards(1..2)));
+        assert_eq!(added(|observed| observed.topology.shards = Some(3)), None);
+        assert_eq!(added(|observed| observed.adds_shards = false), None);
+        assert_eq!(added(|observed| observed.topology.feature_level = 1), None);
+        assert_eq!(added(|observed| observed.groups[0].leads = false), None);
+        assert_eq!(added(|observed| observed.releases.retain(|node, _| *node != 3)), None, "node 3 is away");
     }
 }

@@ -9,6 +9,8 @@ use agentprocess::json::Object;
 use futures_util::future::BoxFuture;
 use quorate_proto::Answer;
 
+use crate::rejection::Rejection;
+
 pub use response::parse_response;
 
 /// A service that answers questions.
@@ -42,7 +44,7 @@ pub enum EvaluatorError {
     #[error("no response: {0}")]
     NoResponse(Box<dyn std::error::Error + Send + Sync>),
     #[error("status {0}")]
-    Status(http::StatusCode),
+    Status(Rejection),
     #[error("the response is larger than {0} bytes")]
     TooLarge(usize),
     #[error("unexpected response: {0}")]

@@ -9,7 +9,7 @@ use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::{Caller, Command, GroupId, Refusal, RemindedRun, Reply, RunId, Usage};
 use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
-use quorate_service::api::{Api, AuditPage, AuditRange, AuditSearch, RunQueries, ShowCatalogEntry, UsageLimits};
+use quorate_service::api::{Api, AuditPage, AuditRange, AuditSearch, Names, RunQueries, ShowCatalogEntry, UsageLimits};
 use quorate_service::audit::LineStream;
 use quorate_service::timers;
 use quorate_statemachine::store::Fatal;
@@ -25,6 +25,8 @@ pub trait Backend: Send + Sync {
         dry_run: bool,
     ) -> BoxFuture<'a, Result<Vec<RemindedRun>, Refusal>>;
     fn clock(&self) -> &Clock;
+    /// See [`Names::read`].
+    fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names>;
     /// See [`Groups::shards`].
     fn shards(&self) -> Shards;
     /// The state of the catalog. See [`Groups::state`].
@@ -79,6 +81,15 @@ pub trait Backend: Send + Sync {
         run: RunId,
         reason: String,
     ) -> BoxFuture<'a, Result<(), Refusal>>;
+    /// See [`Api::escalate_step`].
+    fn escalate_step<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        step: String,
+        note: String,
+    ) -> BoxFuture<'a, Result<(), Refusal>>;
     /// See [`Api::set_legal_hold`].
     fn set_legal_hold<'a>(
         &'a self,
@@ -102,6 +113,10 @@ impl<G: Groups> Backend for Api<G> {
 
     fn clock(&self) -> &Clock {
         Api::clock(self)
+    }
+
+    fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names> {
+        Box::pin(Names::read(&**self.groups(), org))
     }
 
     fn shards(&self) -> Shards {
@@ -195,6 +210,17 @@ impl<G: Groups> Backend for Api<G> {
         reason: String,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(Api::erase_run(self, caller, id, run, reason))
+    }
+
+    fn escalate_step<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        step: String,
+        note: String,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(Api::escalate_step(self, caller, id, run, step, note))
     }
 
     fn set_legal_hold<'a>(

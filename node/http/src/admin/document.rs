@@ -38,8 +38,8 @@ fn idempotency_key() -> Parameter {
 
 pub(super) fn finish(mut document: OpenApi) -> OpenApi {
     document.info = Info::new("Quorate administration", env!("CARGO_PKG_VERSION"));
-    let description = "For human operators. Every request needs the bearer token of an operator and applies to the \
-                       operator's organization.";
+    let description = "For human operators. A request needs the bearer token of an operator, unless it says \
+                       otherwise, and applies to the caller's organization.";
     document.info.description = Some(description.to_owned());
     document.security = Some(vec![SecurityRequirement::new("bearer", Vec::<String>::new())]);
     let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).bearer_format("JWT").build();
@@ -51,8 +51,8 @@ pub(super) fn finish(mut document: OpenApi) -> OpenApi {
     }
     for item in document.paths.paths.values_mut() {
         for change in [&mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
-            // The test clock is not in the catalog, which remembers the changes.
-            if change.tags.iter().flatten().all(|tag| tag != "test") {
+            // The test clock is not in the catalog, which remembers the changes. A rehearsal changes nothing.
+            if change.tags.iter().flatten().all(|tag| tag != "test" && tag != "rehearsals") {
                 change.parameters.get_or_insert_default().push(RefOr::T(idempotency_key()));
             }
         }

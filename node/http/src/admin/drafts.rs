@@ -9,6 +9,7 @@ use axum::extract::State;
 use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery, RoleToBind};
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
 use quorate_proto::{Code, FeatureLevels};
+use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
 use quorate_workflow::read_process;
@@ -54,7 +55,7 @@ pub(super) async fn import(
     let current = admin.draft(&caller.org, &name).await?;
     if current.hash != hash {
         let message =
-            format!("{} imported another draft of {name} at the same time. Import yours again.", current.imported_by);
+            format!("{} imported another draft of {name} at the same time. Import yours again.", current.importer());
         return Err(AdminError::new(Code::Conflict, message));
     }
     Ok(Json(current))
@@ -78,7 +79,9 @@ pub(super) async fn list(
     for row in rows.into_iter().take(limit) {
         let latest = latest_version(&catalog, &caller.org, &row.draft.process.name)?;
         // Without diffs: they would need the source of each latest version.
-        items.push(admin.report(row, latest.as_ref(), None, read::feature_level(&catalog)?));
+        let imported_by_name = label(&catalog, &caller.org, &row.draft.by)?;
+        let draft = admin.report(row, latest.as_ref(), None, read::feature_level(&catalog)?);
+        items.push(Draft { imported_by_name, ..draft });
     }
     Ok(Json(DraftPage { items, next }))
 }
@@ -122,7 +125,11 @@ impl Admin {
             Some(latest) => read::source(&catalog, org, process, latest.number)?,
             None => None,
         };
-        Ok(self.report(row, latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?))
+        let imported_by_name = label(&catalog, org, &row.draft.by)?;
+        Ok(Draft {
+            imported_by_name,
+            ..self.report(row, latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?)
+        })
     }
 
     /// Requirements of the file that this server does not support at this feature level.
@@ -166,6 +173,7 @@ impl Admin {
             difference: source.filter(|source| *source != draft.source).map(|source| difference(source, &draft.source)),
             imported_at: imported_at.to_string(),
             imported_by: draft.by,
+            imported_by_name: None,
             hash: draft.hash,
         }
     }

@@ -42,6 +42,18 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
     }
 }
 
+/// Any person, for what people do about their own work. Agents are refused.
+pub(super) struct Human(pub(super) Arc<Caller>);
+
+impl<S: Send + Sync> FromRequestParts<S> for Human {
+    type Rejection = AdminError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, AdminError> {
+        let caller = parts.extensions.get::<Arc<Caller>>().filter(|caller| caller.kind == CallerKind::Human);
+        caller.cloned().map(Self).ok_or_else(|| AdminError::new(Code::Forbidden, "Only people may do this."))
+    }
+}
+
 /// An operator of the organization that manages the nodes. All organizations share the nodes.
 pub(super) struct NodeOperator(pub(super) Arc<Caller>);
 

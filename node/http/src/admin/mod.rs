@@ -2,28 +2,36 @@
 //!
 //! The `OpenAPI` document is generated from the routes. Requests apply to the caller's organization.
 
+mod assignees;
 mod audit;
 mod backend;
 mod backup;
 mod cancel;
 mod clock;
 mod cluster;
+mod deputies;
 mod diagnostics;
 mod document;
 mod drafts;
 mod error;
+mod escalate;
 mod extract;
+mod figures;
 mod groups;
 mod keys;
 mod limits;
 mod publish;
+mod reassign;
 mod record;
+mod rehearsal;
 mod retention;
 mod runs;
 mod search;
+mod stop;
 #[cfg(test)]
 pub(crate) mod tests;
 mod versions;
+mod work;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,6 +62,7 @@ pub use backend::Backend;
 pub use error::AdminError;
 pub use quorate_model::admin::*;
 pub use quorate_service::node::{Cluster, ClusterBackup, Plan};
+pub use rehearsal::queue_rehearsal;
 pub use search::typed;
 
 /// Options of the administration API, and the state of its handlers.
@@ -88,14 +97,20 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
     OpenApiRouter::new()
         .routes(routes!(drafts::import, drafts::list))
         .routes(routes!(drafts::show))
+        .routes(routes!(rehearsal::play))
         .routes(routes!(publish::publish))
         .routes(routes!(versions::list))
         .routes(routes!(versions::show_process))
         .routes(routes!(versions::show_version))
         .routes(routes!(versions::source))
+        .routes(routes!(figures::show_figures))
+        .routes(routes!(figures::export_figures))
+        .routes(routes!(figures::figure_runs))
         .routes(routes!(publish::map))
         .routes(routes!(versions::retire))
         .routes(routes!(versions::restore))
+        .routes(routes!(versions::retire_version))
+        .routes(routes!(versions::restore_version))
         .routes(routes!(groups::list))
         .routes(routes!(record::list))
         .routes(routes!(limits::show))
@@ -107,9 +122,16 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(search::stuck))
         .routes(routes!(search::show))
         .routes(routes!(cancel::cancel))
+        .routes(routes!(stop::request_stop))
+        .routes(routes!(stop::decline_stop))
+        .routes(routes!(work::list_work))
+        .routes(routes!(reassign::reassign))
+        .routes(routes!(deputies::list_deputies, deputies::set_deputy))
+        .routes(routes!(deputies::remove_deputy))
         .routes(routes!(runs::hold))
         .routes(routes!(runs::release))
         .routes(routes!(runs::erase))
+        .routes(routes!(escalate::escalate))
         .routes(routes!(retention::retention))
         .routes(routes!(retention::preview))
         .routes(routes!(retention::pause))
@@ -153,8 +175,8 @@ pub fn admin(admin: &Arc<Admin>) -> Router {
     };
     let (_, document) = routes_with_docs().split_for_parts();
     let document = axum::Json(document::finish(document));
-    // Probes and scrapers use a node's current address as Host. `/livez`, `/readyz` and `/metrics` have no data of an
-    // organization, so DNS rebinding reveals nothing secret here.
+    // Probes and scrapers use a node's current address as Host. `/livez`, `/readyz` and `/metrics` have no data of
+    // runs, so DNS rebinding reveals nothing secret here.
     let any_host = from_fn_with_state(admin.guard.map(|guard| Arc::new(guard.for_any_host())), guard::check);
     let health = health(Arc::clone(&admin.metrics), Arc::clone(&admin.readiness)).layer(any_host);
     Router::new()

@@ -45,6 +45,8 @@ pub(super) fn item(row: AuditRow) -> RecordItem {
         roles: None,
         run: None,
         reason: None,
+        person: None,
+        absence: None,
     };
     let what = match row.action {
         AuditAction::Imported { hash } => {
@@ -82,6 +84,22 @@ pub(super) fn item(row: AuditRow) -> RecordItem {
         AuditAction::ErasureRequested { run, reason } => {
             (item.run, item.reason) = (Some(run.to_string()), Some(reason));
             "erasure_requested"
+        }
+        AuditAction::VersionRetired { version } => {
+            item.version = Some(version);
+            "version_retired"
+        }
+        AuditAction::VersionRestored { version } => {
+            item.version = Some(version);
+            "version_restored"
+        }
+        AuditAction::DeputySet { person, absence } => {
+            (item.person, item.absence) = (Some(person.name().to_owned()), Some(absence.into()));
+            "deputy_set"
+        }
+        AuditAction::DeputyRemoved { person } => {
+            item.person = Some(person.name().to_owned());
+            "deputy_removed"
         }
     };
     what.clone_into(&mut item.what);

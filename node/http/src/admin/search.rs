@@ -7,31 +7,43 @@ use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, FoundRun, RunPage, RunQuery, StuckCause, StuckRuns};
 use quorate_proto::{Refusal, RunId};
+use quorate_service::api::Names;
 use quorate_service::api::envelope::retry;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::de::DeserializeOwned;
 
 use super::Admin;
+use super::assignees::people;
 use super::error::AdminError;
 use super::extract::{Operator, PathParams, QueryParams};
 
 const LIMIT: usize = 50;
 const LIMIT_MAX: usize = 100;
 
-/// Finds runs by words of their inputs, process, state, outcome, people and age.
+/// Finds runs by words of their inputs, process, version, state, outcome, people and age.
 #[utoipa::path(
     get, path = "/admin/v1/runs", tag = "runs", params(RunQuery),
-    responses((status = 200, body = RunPage), (status = 422, body = ErrorBody))
+    responses(
+        (status = 200, body = RunPage),
+        (status = 409, body = ErrorBody, description = "The search has a version, and the cluster uses feature level 1"),
+        (status = 422, body = ErrorBody),
+    )
 )]
 pub(super) async fn search(
     State(admin): State<Arc<Admin>>,
     Operator(caller): Operator,
     QueryParams(query): QueryParams<RunQuery>,
 ) -> Result<Json<RunPage>, AdminError> {
-    let search = query.search()?;
     let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX);
-    let found = admin.backend.runs().search(&caller.org, &search, query.cursor.as_deref(), limit).await?;
-    Ok(Json(RunPage { items: found.items.iter().map(typed).collect::<Result<_, _>>()?, next: found.next }))
+    let found = admin.backend.runs().search(&caller.org, &query, limit).await?;
+    let names = admin.backend.names(&caller.org).await;
+    Ok(Json(run_page(&found.items, found.next, &names)?))
+}
+
+pub(super) fn run_page(runs: &[Object], next: Option<String>, names: &Names) -> Result<RunPage, Refusal> {
+    let items = runs.iter().map(typed).collect::<Result<Vec<FoundRun>, _>>()?;
+    let people = people(items.iter().flat_map(FoundRun::people), |who| names.find(who));
+    Ok(RunPage { items, next, people })
 }
 
 /// Shows a run, and who is to act.
@@ -54,11 +66,16 @@ pub(super) async fn stuck(
     State(admin): State<Arc<Admin>>,
     Operator(caller): Operator,
 ) -> Result<Json<StuckRuns>, AdminError> {
-    let causes = admin.backend.runs().stuck(&caller.org).await?.into_iter().map(|found| {
+    let found = admin.backend.runs().stuck(&caller.org).await?;
+    let names = admin.backend.names(&caller.org).await;
+    let causes = found.into_iter().map(|found| {
         let steps = found.items.iter().filter_map(|item| item.as_object()).map(typed).collect::<Result<_, _>>()?;
         Ok(StuckCause { cause: found.cause.to_owned(), group: found.group, steps, has_more: found.has_more })
     });
-    Ok(Json(StuckRuns { causes: causes.collect::<Result<_, Refusal>>()? }))
+    let causes = causes.collect::<Result<Vec<_>, Refusal>>()?;
+    let steps = causes.iter().flat_map(|cause| &cause.steps);
+    let people = people(steps.flat_map(|step| step.run.people()), |who| names.find(who));
+    Ok(Json(StuckRuns { causes, people }))
 }
 
 /// Reads an answer of the API.

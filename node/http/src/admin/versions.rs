@@ -9,7 +9,9 @@ use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{ErrorBody, PageQuery, ProcessItem, ProcessPage, Version, VersionPage};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::{Caller, Code};
+use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, VersionRow};
+use quorate_statemachine::store::Read;
 
 use super::Admin;
 use super::error::AdminError;
@@ -110,6 +112,44 @@ pub(super) async fn restore(
     admin.set_retired(id, &caller, process, false).await
 }
 
+/// Retires a version: it cannot be started any more. Its runs continue.
+#[utoipa::path(
+    post, path = "/admin/v1/processes/{process}/versions/{version}/retire", tag = "processes",
+    params(("process" = String, Path), ("version" = u32, Path)),
+    responses(
+        (status = 200, body = Version),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "It is the latest version, or the cluster uses feature level 1"),
+    )
+)]
+pub(super) async fn retire_version(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    EmptyChange(id): EmptyChange,
+    PathParams((process, version)): PathParams<(String, u32)>,
+) -> Result<Json<Version>, AdminError> {
+    admin.set_version_retired(id, &caller, (&process, version), true).await.map(Json)
+}
+
+/// Restores a retired version.
+#[utoipa::path(
+    post, path = "/admin/v1/processes/{process}/versions/{version}/restore", tag = "processes",
+    params(("process" = String, Path), ("version" = u32, Path)),
+    responses(
+        (status = 200, body = Version),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The cluster uses feature level 1"),
+    )
+)]
+pub(super) async fn restore_version(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    EmptyChange(id): EmptyChange,
+    PathParams((process, version)): PathParams<(String, u32)>,
+) -> Result<Json<Version>, AdminError> {
+    admin.set_version_retired(id, &caller, (&process, version), false).await.map(Json)
+}
+
 fn no_version(process: &str, version: u32) -> AdminError {
     AdminError::new(Code::NotFound, format!("There is no version {version} of {process}."))
 }
@@ -128,10 +168,24 @@ impl Admin {
         self.versions(&caller.org, process, &PageQuery { after: None, limit: Some(1) }).await.map(Json)
     }
 
+    async fn set_version_retired(
+        &self,
+        id: ChangeId,
+        caller: &Caller,
+        (process, version): (&str, u32),
+        retired: bool,
+    ) -> Result<Version, AdminError> {
+        self.backend.runs().can_repair()?;
+        let (org, by) = (caller.org.clone(), caller.id.clone());
+        let change = CatalogCommand::RetireVersion { org, process: process.to_owned(), version, retired, by };
+        self.backend.change_catalog(caller, id, change).await?;
+        self.version(&caller.org, process, version).await
+    }
+
     pub(super) async fn version(&self, org: &str, process: &str, version: u32) -> Result<Version, AdminError> {
         let catalog = self.backend.catalog().await?;
         let row = read::version(&catalog, org, process, version)?;
-        row.map(to_version).ok_or_else(|| no_version(process, version))
+        row.map(|row| to_version(row, &catalog, org)).ok_or_else(|| no_version(process, version))
     }
 
     async fn versions(&self, org: &str, process: String, page: &PageQuery) -> Result<VersionPage, AdminError> {
@@ -143,13 +197,14 @@ impl Admin {
         };
         let rows = read::versions(&catalog, org, &process, before, limit + 1)?;
         let next = (rows.len() > limit).then(|| rows[limit - 1].number.to_string());
-        let items = rows.into_iter().take(limit).map(to_version).collect();
+        let items = rows.into_iter().take(limit).map(|row| to_version(row, &catalog, org)).collect();
         Ok(VersionPage { process, latest_version: head.latest, retired: head.retired, items, next })
     }
 }
 
-fn to_version(row: VersionRow) -> Version {
+fn to_version(row: VersionRow, catalog: &dyn Read, org: &str) -> Version {
     Version {
+        published_by_name: label(catalog, org, &row.by).ok().flatten(),
         process: row.process.name,
         version: row.number,
         description: row.process.description,

@@ -14,6 +14,9 @@ pub struct AuthConfig {
     /// Tolerated clock difference for `exp` and `nbf`, in seconds (default 30, at most 300).
     #[serde(default = "default_leeway_s")]
     pub leeway_s: u64,
+    /// The scopes that clients must request for this server. The 401 response and the resource metadata name them.
+    #[serde(default)]
+    pub scopes: Vec<String>,
 }
 
 fn default_leeway_s() -> u64 {

@@ -163,8 +163,7 @@ fn notes(issuer: &IssuerConfig, rule: &RuleConfig, claims: &Value) -> Vec<String
     let is_missing = |pointer: &str| claims.pointer(pointer).is_none_or(Value::is_null);
     let mut notes = Vec::new();
     if let Some(pointer) = rule.groups.as_ref().and_then(|source| source.pointer.as_ref()).filter(|p| is_missing(p)) {
-        // Entra ID replaces more than 200 groups with a link.
-        let has_overage = claims.pointer("/_claim_names/groups").is_some() || claims.get("hasgroups").is_some();
+        let has_overage = rules::has_group_overage(rule, claims);
         let reason = if has_overage { "the caller has too many for a token" } else { "the token has no such claim" };
         notes.push(format!("no groups from {pointer}: {reason}"));
     }

@@ -7,6 +7,8 @@ mod introspection;
 mod issuer;
 mod key_source;
 mod keys;
+mod people;
+pub mod probe;
 mod provider;
 mod rules;
 mod seen_groups;
@@ -26,13 +28,15 @@ use quorate_model::settings::{ConfigError, Errors};
 use quorate_proto::Caller;
 use serde_json::Value;
 
-use config::AuthConfig;
+use config::{AuthConfig, IssuerConfig};
 use issuer::{Issuer, Refusal};
+use people::People;
 use provider::ProviderMetrics;
 use seen_groups::SeenGroups;
 use token_cache::TokenCache;
 
-const TOKEN_BYTES_MAX: usize = 16 * 1024;
+/// Enough for the most groups that a token can have, with ids of Entra ID.
+const TOKEN_BYTES_MAX: usize = 60 * 1024;
 /// Each token is checked again after this time, so that a revoked key or token stops working soon.
 const ACCEPTED_TTL: Duration = Duration::from_mins(1);
 /// For tokens that an issuer was asked about. Otherwise each repeated call would ask it again.
@@ -47,6 +51,12 @@ pub enum AuthError {
     /// 403. The token is valid, but the identity rules do not accept it.
     #[error("the access token is valid, but this server grants no access to its owner")]
     NoIdentity,
+    /// 403. Without the groups, the caller would miss work without noticing.
+    #[error(
+        "the token issuer left the groups out of the token, because there are too many; an administrator must limit the \
+         token to the groups that are assigned to this application, or use app roles"
+    )]
+    GroupOverage,
     /// 503. The issuer does not answer.
     #[error("the server cannot check the access token, because the token issuer does not answer; try again later")]
     Unavailable,
@@ -58,6 +68,7 @@ impl AuthError {
         match self {
             Self::Invalid(reason) => reason,
             Self::NoIdentity => "no identity",
+            Self::GroupOverage => "group overage",
             Self::Unavailable => "issuer unavailable",
         }
     }
@@ -66,10 +77,12 @@ impl AuthError {
 pub struct Authenticator {
     issuers: Vec<Issuer>,
     leeway_s: u64,
+    scopes: Vec<String>,
     accepted: TokenCache<Caller>,
     /// Only tokens that an issuer was asked about.
     refused: TokenCache<AuthError>,
     seen_groups: Arc<SeenGroups>,
+    people: Arc<People>,
     metrics: ProviderMetrics,
 }
 
@@ -81,7 +94,8 @@ impl Authenticator {
 
     /// Applies new settings. Keeps fetched keys, but no decision about a token.
     pub fn with_config(&self, config: &AuthConfig) -> Result<Self, Vec<ConfigError>> {
-        Self::build(config, &self.issuers, Arc::clone(&self.seen_groups), self.metrics.clone())
+        let new = Self::build(config, &self.issuers, Arc::clone(&self.seen_groups), self.metrics.clone())?;
+        Ok(Self { people: Arc::clone(&self.people), ..new })
     }
 
     fn build(
@@ -104,7 +118,16 @@ impl Authenticator {
             return Err(errors);
         }
         let (accepted, refused) = (TokenCache::new(ACCEPTED_TTL), TokenCache::new(REFUSED_TTL));
-        Ok(Self { issuers, leeway_s: config.leeway_s, accepted, refused, seen_groups, metrics })
+        Ok(Self {
+            issuers,
+            leeway_s: config.leeway_s,
+            scopes: config.scopes.clone(),
+            accepted,
+            refused,
+            seen_groups,
+            people: Arc::default(),
+            metrics,
+        })
     }
 
     /// `token` is the bearer token without the word `Bearer`.
@@ -115,7 +138,7 @@ impl Authenticator {
         self.decide(token).await.map_err(|Refusal { error, detail }| {
             match error {
                 AuthError::Invalid(_) => tracing::debug!(detail, "refused a token"),
-                AuthError::NoIdentity => tracing::warn!(detail, "refused a valid token"),
+                AuthError::NoIdentity | AuthError::GroupOverage => tracing::warn!(detail, "refused a valid token"),
                 AuthError::Unavailable => tracing::error!(detail, "cannot check tokens"),
             }
             error
@@ -131,6 +154,11 @@ impl Authenticator {
     pub fn authorization_servers(&self) -> Vec<&str> {
         let names = self.issuers.iter().map(|issuer| issuer.config.issuer.as_str());
         names.filter(|name| name.starts_with("https://") || name.starts_with("http://")).collect()
+    }
+
+    /// The scopes that clients must request (RFC 9728 `scopes_supported`).
+    pub fn scopes(&self) -> &[String] {
+        &self.scopes
     }
 
     pub fn metrics(&self) -> Box<dyn Collector> {
@@ -172,10 +200,8 @@ impl Authenticator {
         if let Some(fault) = validity::faults(&issuer.config, &claims, now(), self.leeway_s).first() {
             return Err(Refusal::invalid(fault, format!("a token of {name}: {fault}")));
         }
-        let caller = rules::caller(&issuer.config, &claims).map_err(|error| {
-            let subject = claims.get("sub").unwrap_or(&Value::Null);
-            Refusal { error: AuthError::NoIdentity, detail: format!("a token of {name} for {subject}: {error}") }
-        })?;
+        let caller = identify(&issuer.config, &claims)?;
+        self.people.report(&caller, &claims);
         Ok((caller, validity::expires(&claims, self.leeway_s)))
     }
 
@@ -199,6 +225,24 @@ impl Authenticator {
             Refusal::invalid("unknown issuer", detail)
         })
     }
+}
+
+/// Applies the identity rules to verified claims.
+fn identify(issuer: &IssuerConfig, claims: &Value) -> Result<Caller, Refusal> {
+    let subject = claims.get("sub").unwrap_or(&Value::Null);
+    let refusal = |error: AuthError, reason: &str| Refusal {
+        error,
+        detail: format!("a token of {} for {subject}: {reason}", issuer.issuer),
+    };
+    let caller = rules::caller(issuer, claims).map_err(|reason| refusal(AuthError::NoIdentity, &reason))?;
+    if issuer
+        .identities
+        .iter()
+        .any(|rule| rules::has_group_overage(rule, claims) && rules::unmet(rule, claims).is_empty())
+    {
+        return Err(refusal(AuthError::GroupOverage, &AuthError::GroupOverage.to_string()));
+    }
+    Ok(caller)
 }
 
 /// The claims of a JSON Web Token. `None` for an opaque token.

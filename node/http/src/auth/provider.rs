@@ -19,6 +19,7 @@ use super::config::IssuerConfig;
 /// Time limit of a request, including its response.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
+const ERROR_CHARS_MAX: usize = 500;
 
 /// For forms. Some issuers do not decode the credentials of a client, so only what must be encoded is.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -88,6 +89,11 @@ impl Provider {
         self.client.request(method, &self.url)
     }
 
+    /// A request with an access token, to any URL of the issuer.
+    pub fn get_with_token(&self, url: &str, token: &str) -> RequestBuilder {
+        self.client.get(url).bearer_auth(token).header(header::ACCEPT, "application/json")
+    }
+
     /// A form from a client of the issuer, to any of its URLs.
     pub fn post_form(&self, url: &str, (id, secret): (&str, &str), fields: &[(&str, &str)]) -> RequestBuilder {
         let encode = |text: &str| utf8_percent_encode(text, ENCODED).to_string();
@@ -126,10 +132,18 @@ impl Provider {
         }
         let answer = serde_json::from_slice::<Value>(&body);
         if !status.is_success() {
-            // OAuth names the error.
-            let error = answer.ok().and_then(|answer| Some(format!(" ({})", answer.get("error")?)));
+            let error = answer.ok().and_then(|answer| {
+                let description = answer.get("error_description").and_then(Value::as_str);
+                Some(format!(" ({})", oauth_error(answer.get("error")?.as_str()?, description)))
+            });
             bail!("the response has status {status}{}", error.unwrap_or_default());
         }
         answer.context("the response is not JSON")
     }
+}
+
+/// An error response (RFC 6749 §5.2) for the log, on one line.
+pub fn oauth_error(error: &str, description: Option<&str>) -> String {
+    let short = |text: &str| format!("{:?}", text.chars().take(ERROR_CHARS_MAX).collect::<String>());
+    [Some(error), description].into_iter().flatten().map(short).collect::<Vec<_>>().join(": ")
 }

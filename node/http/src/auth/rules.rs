@@ -36,6 +36,15 @@ pub fn unmet(rule: &RuleConfig, claims: &Value) -> Vec<ConditionConfig> {
     clients.into_iter().chain(rule.when.iter().cloned()).filter(|condition| !holds(condition, claims)).collect()
 }
 
+/// Whether the issuer has left out the groups that the rule reads. Entra ID replaces more than 200 with a link, or with
+/// `hasgroups`.
+pub fn has_group_overage(rule: &RuleConfig, claims: &Value) -> bool {
+    let Some(pointer) = rule.groups.as_ref().and_then(|source| source.pointer.as_deref()) else { return false };
+    let is_replaced = claims.pointer(&format!("/_claim_names{pointer}")).is_some()
+        || (pointer == "/groups" && claims.get("hasgroups").is_some_and(|flag| *flag != Value::Bool(false)));
+    is_replaced && claims.pointer(pointer).is_none_or(Value::is_null)
+}
+
 /// The condition must have exactly one operator, as `AuthConfig::validate` checks.
 fn holds(condition: &ConditionConfig, claims: &Value) -> bool {
     let ConditionConfig { pointer, equals, one_of, exists, absent, prefix, contains } = condition;

@@ -1,7 +1,7 @@
 //! Signs people in with OIDC: authorization code flow with PKCE.
 //!
-//! The access token says who the person is, by the same rules as for every other caller. The ID token only proves that the
-//! issuer's answer belongs to this attempt (ADR 0053).
+//! The access token says who the person is, by the same rules as for every other caller. The ID token proves that the
+//! issuer's answer belongs to this attempt. Its claims replace those of an access token that the server cannot read.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +18,9 @@ use tokio::time::{Instant, timeout};
 
 use super::config::{IssuerConfig, SignInConfig};
 use super::issuer::{Issuer, Refusal};
-use super::provider::{Provider, ProviderMetrics, TIMEOUT};
+use super::provider::{Provider, ProviderMetrics, TIMEOUT, oauth_error};
 use super::validate::is_trustworthy_url;
-use super::{AuthError, Authenticator, now, validity};
+use super::{AuthError, Authenticator, identify, now, unverified_claims, validity};
 
 /// How long the issuer's addresses are kept.
 const KEEP: Duration = Duration::from_mins(10);
@@ -48,6 +48,16 @@ pub struct Answer {
     code: Option<String>,
     iss: Option<String>,
     error: Option<String>,
+    error_description: Option<String>,
+}
+
+impl Answer {
+    pub(super) fn code(&self) -> Result<&str, Refusal> {
+        self.code.as_deref().ok_or_else(|| {
+            let error = oauth_error(self.error.as_deref().unwrap_or("no code"), self.error_description.as_deref());
+            Refusal::invalid("refused by the issuer", format!("the issuer answers {error}"))
+        })
+    }
 }
 
 #[derive(Debug)]
@@ -80,6 +90,7 @@ struct Endpoints {
     end_session_endpoint: Option<String>,
     #[serde(default)]
     authorization_response_iss_parameter_supported: bool,
+    userinfo_endpoint: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -132,11 +143,19 @@ impl Authenticator {
             let Tokens { access_token, id_token } = sign_in.tokens(attempt, answer, callback).await?;
             let claims = issuer.id_token_claims(&id_token).await?;
             sign_in.check_id_token(&claims, &attempt.nonce, self.leeway_s)?;
-            let caller = self.decide(&access_token).await?;
+            let caller = if issuer.config.introspection.is_some() || unverified_claims(&access_token).is_some() {
+                self.decide(&access_token).await?
+            } else {
+                let caller = identify(&issuer.config, &sign_in.with_user_info(claims.clone(), &access_token).await?)?;
+                self.seen_groups.record(&caller);
+                caller
+            };
             if caller.kind != CallerKind::Human {
                 let detail = format!("the access token belongs to the agent {:?}", caller.id);
                 return Err(Refusal { error: AuthError::NoIdentity, detail });
             }
+            // Many issuers have the name only in the ID token.
+            self.people.report(&caller, &claims);
             Ok(SignedIn { caller, id_token })
         };
         finish.await.map_err(log)
@@ -179,6 +198,17 @@ impl SignIn {
         })
     }
 
+    pub(super) async fn try_discovery(&self) -> Result<(), Refusal> {
+        self.endpoints().await.map(drop)
+    }
+
+    /// Sends the request for tokens with a code that the issuer has never given.
+    pub(super) async fn try_made_up_code(&self, callback: &str) -> Result<(), Refusal> {
+        let attempt = PendingSignIn::new(&self.id_tokens.issuer)?;
+        let (code, iss) = (Some(attempt.state.clone()), Some(attempt.issuer.clone()));
+        self.tokens(&attempt, &Answer { code, iss, ..Answer::default() }, callback).await.map(drop)
+    }
+
     async fn authorization_url(&self, attempt: &PendingSignIn, callback: &str) -> Result<Url, Refusal> {
         let endpoints = self.endpoints().await?;
         let mut url = Url::parse(&endpoints.authorization_endpoint)
@@ -207,13 +237,9 @@ impl SignIn {
             let detail = format!("the answer names the issuer {:?} instead of {:?}", answer.iss, attempt.issuer);
             return Err(Refusal::invalid("unknown issuer", detail));
         }
-        let Some(code) = &answer.code else {
-            let error = answer.error.as_deref().unwrap_or("no code");
-            return Err(Refusal::invalid("refused by the issuer", format!("the issuer answers {error:?}")));
-        };
         let mut fields = vec![
             ("grant_type", "authorization_code"),
-            ("code", code),
+            ("code", answer.code()?),
             ("redirect_uri", callback),
             ("code_verifier", &attempt.verifier),
         ];
@@ -224,6 +250,33 @@ impl SignIn {
         let request = self.provider.post_form(&endpoints.token_endpoint, client, &fields);
         let tokens = self.provider.send(request).await.map_err(Refusal::unavailable)?;
         serde_json::from_value(tokens).map_err(|error| Refusal::unavailable(format!("the issuer's tokens: {error}")))
+    }
+
+    /// Completes the claims of a checked ID token. Many issuers have the address and the groups only in their user info
+    /// (OIDC Core §5.4).
+    async fn with_user_info(&self, mut claims: Value, access_token: &str) -> Result<Value, Refusal> {
+        let endpoints = self.endpoints().await?;
+        let mut more = serde_json::Map::new();
+        if let Some(url) = &endpoints.userinfo_endpoint {
+            if !is_trustworthy_url(url) {
+                return Err(Refusal::unavailable(format!("the metadata has {url}, which is not an https URL")));
+            }
+            let info = self.provider.send(self.provider.get_with_token(url, access_token)).await;
+            let info = info.map_err(|error| Refusal::unavailable(format!("the user info: {error}")))?;
+            if info.get("sub") != claims.get("sub") {
+                let detail = "the user info has another sub than the ID token".to_owned();
+                return Err(Refusal::invalid("for another person", detail));
+            }
+            more = info.as_object().cloned().unwrap_or_default();
+        }
+        // Rules for people name their clients, but an ID token may have its client in `aud` only.
+        for name in ["azp", "client_id"] {
+            more.insert(name.to_owned(), self.config.client_id.clone().into());
+        }
+        if let Some(claims) = claims.as_object_mut() {
+            add_missing_claims(claims, more);
+        }
+        Ok(claims)
     }
 
     fn check_id_token(&self, claims: &Value, nonce: &str, leeway_s: u64) -> Result<(), Refusal> {
@@ -264,5 +317,24 @@ impl SignIn {
             return Err(format!("the metadata has {url}, which is not an https URL"));
         }
         Ok(found)
+    }
+}
+
+/// `email_verified` vouches only for the address beside it.
+pub(super) fn add_missing_claims(
+    claims: &mut serde_json::Map<String, Value>,
+    mut more: serde_json::Map<String, Value>,
+) {
+    let addresses = [claims.get("email"), more.get("email")];
+    let about_another = match addresses.map(|address| address.and_then(Value::as_str).map(str::to_lowercase)) {
+        [Some(own), Some(other)] if own != other => Some(&mut more),
+        [None, Some(_)] => Some(&mut *claims),
+        _ => None,
+    };
+    if let Some(source) = about_another {
+        source.retain(|name, flag| name != "email_verified" || *flag == Value::Bool(false));
+    }
+    for (name, value) in more {
+        claims.entry(name).or_insert(value);
     }
 }

@@ -28,6 +28,13 @@ impl AuthConfig {
         if self.leeway_s > LEEWAY_S_MAX {
             errors.add("auth.leeway_s", format!("must be at most {LEEWAY_S_MAX}"));
         }
+        for (index, scope) in self.scopes.iter().enumerate() {
+            // RFC 6749 §3.3.
+            if scope.is_empty() || !scope.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte)) {
+                let message = format!("{scope:?} is not a scope; list each on its own, without spaces or quotes");
+                errors.add(format!("auth.scopes[{index}]"), message);
+            }
+        }
         let mut names = BTreeSet::new();
         for (index, issuer) in self.issuers.iter().enumerate() {
             let path = format!("auth.issuers[{index}]");

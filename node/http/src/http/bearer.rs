@@ -41,6 +41,9 @@ impl BearerAuth {
         if !servers.is_empty() {
             metadata["authorization_servers"] = json!(servers);
         }
+        if !authenticator.scopes().is_empty() {
+            metadata["scopes_supported"] = json!(authenticator.scopes());
+        }
         Json(metadata)
     }
 
@@ -49,7 +52,7 @@ impl BearerAuth {
         let (status, error) = match auth_error {
             None => (StatusCode::UNAUTHORIZED, "access_denied"),
             Some(AuthError::Invalid(_)) => (StatusCode::UNAUTHORIZED, "invalid_token"),
-            Some(AuthError::NoIdentity) => (StatusCode::FORBIDDEN, "access_denied"),
+            Some(AuthError::NoIdentity | AuthError::GroupOverage) => (StatusCode::FORBIDDEN, "access_denied"),
             Some(AuthError::Unavailable) => (StatusCode::SERVICE_UNAVAILABLE, "access_denied"),
         };
         self.metrics.count_auth_refusal(auth_error.map_or("no token", AuthError::reason));
@@ -59,6 +62,10 @@ impl BearerAuth {
         if status == StatusCode::UNAUTHORIZED {
             let metadata_url = format!("{}/.well-known/oauth-protected-resource/mcp", self.public_url);
             let mut challenge = format!("Bearer resource_metadata=\"{metadata_url}\"");
+            let scopes = self.authenticator.get().scopes().join(" ");
+            if !scopes.is_empty() {
+                challenge = format!("{challenge}, scope=\"{scopes}\"");
+            }
             if auth_error.is_some() {
                 challenge = format!("{challenge}, error=\"{error}\", error_description=\"{text}\"");
             }
@@ -81,10 +88,13 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
     match auth.authenticator.get().authenticate(token).await {
         Ok(mut caller) => {
             let bytes = request.body().size_hint().upper().unwrap_or(UNKNOWN_LENGTH);
-            if let Err(exceeded) = auth.rate_limit.wait((&caller.org, &caller.id), bytes).await {
-                auth.metrics.count_limit_refusal(exceeded.name());
-                return StatusCode::TOO_MANY_REQUESTS.into_response();
-            }
+            let _turn = match auth.rate_limit.wait((&caller.org, &caller.id), bytes).await {
+                Ok(turn) => turn,
+                Err(exceeded) => {
+                    auth.metrics.count_limit_refusal(exceeded.name());
+                    return StatusCode::TOO_MANY_REQUESTS.into_response();
+                }
+            };
             caller.client.address = address.map(|address| address.to_string());
             request.extensions_mut().insert(Arc::new(caller));
             next.run(request).await

@@ -105,7 +105,9 @@ impl Guard {
 pub async fn check(State(guard): State<LiveGuard>, mut request: Request, next: Next) -> Response {
     let guard = guard.get();
     if !guard.allows_host(&request) {
-        return (StatusCode::FORBIDDEN, "this host name is not allowed here\n").into_response();
+        let text =
+            "this host name is not allowed here; see the setting allowed_hosts, or use /readyz for health checks\n";
+        return (StatusCode::FORBIDDEN, text).into_response();
     }
     if let Some(ConnectInfo(peer)) = request.extensions().get::<ConnectInfo<IpAddr>>().copied() {
         let address = guard.client_address(peer, request.headers());

@@ -94,7 +94,10 @@ impl<T: Tools> ServerHandler for Handler<T> {
         let run = ResourceTemplate::new(format!("{}{{runId}}", resources::RUN), "run")
             .with_description("A run. Subscribe to it to wait for its changes.")
             .with_mime_type(JSON);
-        let list = ListResourceTemplatesResult::with_all_items(vec![run]);
+        let work = ResourceTemplate::new(format!("{}{{process}}", resources::PROCESS_WORK), "process-work")
+            .with_description("Your oldest work in one process. Subscribe to it to wait for new work.")
+            .with_mime_type(JSON);
+        let list = ListResourceTemplatesResult::with_all_items(vec![run, work]);
         Ok(list.with_ttl_ms(RELEASE_TTL_MS).with_cache_scope(CacheScope::Public))
     }
 

@@ -1,4 +1,4 @@
-//! `/livez`, `/readyz` and `/metrics` of the administration listener.
+//! `/livez`, `/readyz` and `/metrics`.
 
 use std::sync::Arc;
 
@@ -12,7 +12,24 @@ use super::observe::Metrics;
 
 pub use quorate_service::node::Readiness;
 
-/// `/readyz` answers 503 while clients should call other nodes. Its body has one line for each problem.
+/// For the public listener. Load balancers call a node by its IP address, so any `Host` is accepted, and the answers have no
+/// details.
+pub fn public_health(readiness: Readiness) -> Router {
+    let ready = move || {
+        let problems = readiness();
+        async move {
+            if problems.await.blocking.is_empty() {
+                (StatusCode::OK, "ready\n")
+            } else {
+                (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
+            }
+        }
+    };
+    Router::new().route("/livez", get(async || "alive\n")).route("/readyz", get(ready))
+}
+
+/// For the administration listener. `/readyz` answers 503 while clients should call other nodes. Its body has one line for
+/// each problem.
 pub fn health(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
     let ready = move || {
         let problems = readiness();

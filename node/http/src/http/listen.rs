@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderName};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{self, StreamExt as _};
 use quorate_service::api::Subscription;
@@ -61,7 +61,9 @@ pub fn response(subscription: Subscription, id: RequestId, stopping: Cancellatio
     let first = events.acknowledgement();
     let rest = stream::unfold(Some(events), |events| async { events?.next().await });
     let events = stream::once(std::future::ready(first)).chain(rest).map(Ok::<_, Infallible>);
-    let headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store")];
+    // Otherwise nginx keeps the events until its buffer is full.
+    let unbuffered = (HeaderName::from_static("x-accel-buffering"), "no");
+    let headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store"), unbuffered];
     (headers, Body::from_stream(events)).into_response()
 }
 

@@ -1,35 +1,55 @@
-//! Limits how many requests a client can send per second while others send some, too. So a flood of them does not slow others.
-//! The same holds for all clients of an organization together while other organizations send requests.
+//! Slows the caller that keeps this node busy, while others call. The same holds for an organization and other organizations.
+//!
+//! Nobody has a maximum rate on a node with idle capacity. See `docs/adr/limits.md`.
 
-use std::collections::HashMap;
+mod clients;
+#[cfg(test)]
+mod tests;
+
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
 use std::num::NonZero;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use serde::Deserialize;
+use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until};
 
-/// 200 requests per second: far more than an agent needs.
-const INTERVAL: Duration = Duration::from_millis(5);
+use clients::Clients;
+
 /// Larger requests count as several.
 const BYTES_PER_REQUEST: u64 = 16 << 10;
-/// This many requests can come at once, in units of [`INTERVAL`].
-const BURST: Duration = Duration::from_millis(400);
-const WAIT_MAX: Duration = Duration::from_secs(1);
-/// A client without a request for this long is not there.
-const ACTIVE: Duration = Duration::from_secs(1);
-/// The table is cleaned when it has grown to this size, and then each time it has doubled.
-const CLIENTS_MIN: usize = 1024;
+/// No request counts as more than the requests of this time.
+const COST_MAX: Duration = Duration::from_secs(1);
+/// The load is measured over this time.
+const WINDOW: Duration = Duration::from_millis(500);
+/// Shortest time until a waiting request checks again whether others still call.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
 
-/// The generic cell rate algorithm.
-pub struct RateLimit {
-    hasher: RandomState,
-    clients: Mutex<Clients>,
-    organizations: Mutex<Clients>,
-    /// An organization may send this many times the rate of one client.
-    organization_factor: u32,
+/// The settings `fair_sharing`.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct FairSharing {
+    /// The node is busy if its threads for requests work for this share of the time.
+    pub busy_percent: u64,
+    /// It is also busy if it accepts request bodies at this rate.
+    pub busy_bytes_per_s: u64,
+    /// How long a client stays limited after it kept the node busy. 0: no valid caller is limited.
+    pub hold_s: u64,
+    /// The rate of a limited caller while others call. An organization gets it for each processor.
+    pub requests_per_s: u64,
+    /// Each request of others makes the limit apply for this much longer.
+    pub yield_ms: u64,
+    /// How long a request waits before it is refused.
+    pub wait_s: u64,
+}
+
+impl Default for FairSharing {
+    fn default() -> Self {
+        Self { busy_percent: 60, busy_bytes_per_s: 32 << 20, hold_s: 30, requests_per_s: 200, yield_ms: 20, wait_s: 10 }
+    }
 }
 
 /// The limit that refuses a request.
@@ -49,179 +69,165 @@ impl RateExceeded {
     }
 }
 
-#[derive(Default)]
-struct Clients {
-    /// Theoretical arrival time of the next request, by hash of the client.
-    theoretical_arrivals: HashMap<u64, Instant>,
-    size_after_cleaning: usize,
-    /// The last two clients, and when they sent their last request.
-    latest: [Option<(u64, Instant)>; 2],
+/// Returns how long a thread for requests has worked so far, on average.
+type BusyTime = Box<dyn Fn() -> Duration + Send + Sync>;
+
+pub struct RateLimit {
+    settings: FairSharing,
+    hasher: RandomState,
+    /// An organization may send this many times the rate of one caller.
+    organization_factor: u32,
+    busy_time: BusyTime,
+    state: Arc<Mutex<State>>,
+}
+
+struct State {
+    callers: Clients,
+    organizations: Clients,
+    window_start: Instant,
+    busy_time_at_start: Duration,
+    bytes_in_window: u64,
+}
+
+impl State {
+    fn clients(&mut self, limit: RateExceeded) -> &mut Clients {
+        match limit {
+            RateExceeded::Caller => &mut self.callers,
+            RateExceeded::Organization => &mut self.organizations,
+        }
+    }
+}
+
+/// A request counts as running until this is dropped.
+pub struct Turn {
+    state: Arc<Mutex<State>>,
+    /// The hash of the client and the number of the request, among callers and among organizations.
+    requests: [(RateExceeded, u64, u64); 2],
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let (mut state, now) = (lock(&self.state), Instant::now());
+        for (limit, client, request) in self.requests {
+            state.clients(limit).finish(client, request, now);
+        }
+    }
 }
 
 impl Default for RateLimit {
     fn default() -> Self {
-        // An organization can send as many requests as one busy client for each processor.
-        let processors = available_parallelism().map_or(1, NonZero::get);
-        Self::new(u32::try_from(processors).unwrap_or(u32::MAX))
+        Self::new(FairSharing::default())
     }
 }
 
 impl RateLimit {
-    fn new(organization_factor: u32) -> Self {
+    pub fn new(settings: FairSharing) -> Self {
+        let processors = available_parallelism().map_or(1, NonZero::get);
+        Self::with(settings, u32::try_from(processors).unwrap_or(u32::MAX), Box::new(busy_time_of_runtime))
+    }
+
+    fn with(settings: FairSharing, organization_factor: u32, busy_time: BusyTime) -> Self {
+        let now = Instant::now();
+        let clients = || Clients::new(Duration::from_millis(settings.yield_ms), now);
+        let state = State {
+            callers: clients(),
+            organizations: clients(),
+            window_start: now,
+            busy_time_at_start: busy_time(),
+            bytes_in_window: 0,
+        };
         Self {
+            settings,
             hasher: RandomState::new(),
-            clients: Mutex::default(),
-            organizations: Mutex::default(),
             organization_factor,
+            busy_time,
+            state: Arc::new(Mutex::new(state)),
         }
     }
 
     /// Waits until the caller may send another request. Fails if that takes too long.
-    pub async fn wait(&self, (org, caller): (&str, &str), bytes: u64) -> Result<(), RateExceeded> {
-        let (now, cost) = (Instant::now(), cost(bytes));
-        let start = self.next_start((org, caller), cost, now);
-        wait_until(start.unwrap_or(now + WAIT_MAX), now).await;
-        start.map(drop)
+    pub async fn wait(&self, (org, caller): (&str, &str), bytes: u64) -> Result<Turn, RateExceeded> {
+        let (deadline, cost) = (self.arrive(), self.cost(bytes));
+        let shares = [
+            (RateExceeded::Caller, self.hasher.hash_one((org, caller)), cost),
+            (RateExceeded::Organization, self.hasher.hash_one(org), cost / self.organization_factor),
+        ];
+        for (limit, client, cost) in shares {
+            self.wait_for_others(limit, client, cost, deadline).await?;
+        }
+        let (mut state, now) = (lock(&self.state), Instant::now());
+        state.bytes_in_window = state.bytes_in_window.saturating_add(bytes);
+        let requests =
+            shares.map(|(limit, client, cost)| (limit, client, state.clients(limit).start(client, cost, now)));
+        Ok(Turn { state: Arc::clone(&self.state), requests })
     }
 
-    /// Slows a client that has no valid token.
+    /// Slows a client that has no valid token, whatever the load.
     pub async fn wait_for_address(&self, address: Option<IpAddr>) {
-        let now = Instant::now();
-        let start = next_start(&self.clients, self.hasher.hash_one(address), cost(0), now);
-        wait_until(start.unwrap_or(now + WAIT_MAX), now).await;
+        let (deadline, client) = (self.arrive(), self.hasher.hash_one(address));
+        lock(&self.state).callers.limit(client, Instant::now(), deadline + WINDOW);
+        // The request is refused either way.
+        let _ = self.wait_for_others(RateExceeded::Caller, client, self.cost(0), deadline).await;
     }
 
-    fn next_start(&self, caller: (&str, &str), cost: Duration, now: Instant) -> Result<Instant, RateExceeded> {
-        let client = self.hasher.hash_one(caller);
-        let of_client = next_start(&self.clients, client, cost, now).ok_or(RateExceeded::Caller)?;
-        let (organization, cost) = (self.hasher.hash_one(caller.0), cost / self.organization_factor);
-        let of_organization = next_start(&self.organizations, organization, cost, now);
-        Ok(of_organization.ok_or(RateExceeded::Organization)?.max(of_client))
+    /// Ends the window if it is over. Returns until when a new request may wait.
+    fn arrive(&self) -> Instant {
+        let (mut state, now) = (lock(&self.state), Instant::now());
+        let length = now - state.window_start;
+        if length >= WINDOW {
+            let FairSharing { busy_percent, busy_bytes_per_s, hold_s, .. } = self.settings;
+            let busy_time = (self.busy_time)();
+            let worked = busy_time.saturating_sub(state.busy_time_at_start);
+            let is_busy = worked.as_millis() * 100 >= length.as_millis() * u128::from(busy_percent)
+                || u128::from(state.bytes_in_window) * 1000 >= length.as_millis() * u128::from(busy_bytes_per_s);
+            let limit_until = is_busy.then(|| now + Duration::from_secs(hold_s));
+            state.callers.end_window(length, limit_until, now);
+            state.organizations.end_window(length, limit_until, now);
+            (state.window_start, state.busy_time_at_start, state.bytes_in_window) = (now, busy_time, 0);
+        }
+        now + Duration::from_secs(self.settings.wait_s)
+    }
+
+    /// A limited client waits for its next slot, or until the others pause.
+    async fn wait_for_others(
+        &self,
+        limit: RateExceeded,
+        client: u64,
+        cost: Duration,
+        deadline: Instant,
+    ) -> Result<(), RateExceeded> {
+        let arrival = Instant::now();
+        let yields_until = |now| lock(&self.state).clients(limit).yields_until(client, now);
+        let Some(mut until) = yields_until(arrival) else { return Ok(()) };
+        let slot = lock(&self.state).clients(limit).reserve(client, cost, arrival, deadline);
+        let (end, mut now) = (slot.unwrap_or(deadline), arrival);
+        while now < end {
+            // The pauses grow, since thousands of requests can wait.
+            let pause = ((now - arrival) / 4).max(PAUSE_MIN);
+            sleep_until(until.max(now + pause).min(end)).await;
+            now = Instant::now();
+            let Some(later) = yields_until(now) else { return Ok(()) };
+            until = later;
+        }
+        slot.map(drop).ok_or(limit)
+    }
+
+    /// The time that a request takes of its caller's rate.
+    fn cost(&self, bytes: u64) -> Duration {
+        let interval = Duration::from_nanos(1_000_000_000 / self.settings.requests_per_s.max(1));
+        let requests = u32::try_from(1 + bytes / BYTES_PER_REQUEST).unwrap_or(u32::MAX);
+        interval.saturating_mul(requests).min(COST_MAX)
     }
 }
 
-/// Tokio's timers have a resolution of a millisecond: without this check, each request would wait for the next one.
-async fn wait_until(start: Instant, now: Instant) {
-    if start > now {
-        sleep_until(start).await;
-    }
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn cost(bytes: u64) -> Duration {
-    let requests = u32::try_from(1 + bytes / BYTES_PER_REQUEST).unwrap_or(u32::MAX);
-    INTERVAL.saturating_mul(requests).min(WAIT_MAX)
-}
-
-fn next_start(clients: &Mutex<Clients>, client: u64, cost: Duration, now: Instant) -> Option<Instant> {
-    clients.lock().unwrap_or_else(PoisonError::into_inner).next_start(client, cost, now)
-}
-
-impl Clients {
-    fn next_start(&mut self, client: u64, cost: Duration, now: Instant) -> Option<Instant> {
-        if self.is_alone(client, now) {
-            self.theoretical_arrivals.remove(&client);
-            return Some(now);
-        }
-        if self.theoretical_arrivals.len() >= CLIENTS_MIN.max(2 * self.size_after_cleaning) {
-            self.theoretical_arrivals.retain(|_, arrival| *arrival > now);
-            self.size_after_cleaning = self.theoretical_arrivals.len();
-        }
-        let arrival = self.theoretical_arrivals.entry(client).or_insert(now);
-        let next = (*arrival).max(now);
-        if next > now + BURST + WAIT_MAX {
-            return None;
-        }
-        *arrival = next + cost;
-        Some(next.checked_sub(BURST).unwrap_or(now))
-    }
-
-    fn is_alone(&mut self, client: u64, now: Instant) -> bool {
-        if self.latest[0].is_none_or(|(latest, _)| latest != client) {
-            self.latest.swap(0, 1);
-        }
-        self.latest[0] = Some((client, now));
-        self.latest[1].is_none_or(|(_, at)| now > at + ACTIVE)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::future::join_all;
-
-    use super::*;
-
-    /// How many of 1000 requests at once are accepted, and why the others are not.
-    async fn flood(limit: &RateLimit, callers: &[(&str, &str)]) -> (usize, Option<RateExceeded>) {
-        let requests = callers.iter().cycle().take(1000).map(|caller| limit.wait(*caller, 0));
-        let results = join_all(requests).await;
-        (results.iter().flatten().count(), results.into_iter().find_map(Result::err))
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_flood_waits_while_others_call() {
-        let (limit, start) = (RateLimit::new(4), Instant::now());
-        let (busy, other) = ([("a", "busy")], ("a", "other"));
-        assert_eq!(flood(&limit, &busy).await, (1000, None));
-        assert_eq!(start.elapsed(), Duration::ZERO, "it is alone");
-        assert_eq!(limit.wait(other, 0).await, Ok(()));
-        assert_eq!(start.elapsed(), Duration::ZERO, "others do not wait");
-        let refused = Some(RateExceeded::Caller);
-        assert_eq!(flood(&limit, &busy).await, (281, refused), "80 at once, and 200 in a second");
-        assert_eq!(start.elapsed(), WAIT_MAX);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn an_organization_with_many_callers_waits_while_others_call() {
-        let (limit, start) = (RateLimit::new(2), Instant::now());
-        let callers: Vec<_> = (0..100).map(|n| n.to_string()).collect();
-        let greedy: Vec<_> = callers.iter().map(|caller| ("greedy", caller.as_str())).collect();
-        assert_eq!(flood(&limit, &greedy).await, (1000, None));
-        assert_eq!(start.elapsed(), Duration::ZERO, "it is alone");
-        assert_eq!(limit.wait(("modest", "1"), 0).await, Ok(()));
-        assert_eq!(start.elapsed(), Duration::ZERO, "others do not wait");
-        let refused = Some(RateExceeded::Organization);
-        assert_eq!(flood(&limit, &greedy).await, (561, refused), "160 at once, and 400 in a second");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn large_requests_count_as_several() {
-        let (limit, start) = (RateLimit::new(4), Instant::now());
-        let (other, uploads) = (("a", "other"), ("a", "uploads"));
-        for _ in 0..10 {
-            assert_eq!(limit.wait(other, 0).await, Ok(()));
-            assert_eq!(limit.wait(uploads, 10 << 20).await, Ok(()));
-        }
-        assert!(start.elapsed() > Duration::from_secs(5), "{:?}", start.elapsed());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn steady_clients_never_wait() {
-        let (limit, start) = (RateLimit::new(4), Instant::now());
-        let (one, two) = (("a", "1"), ("b", "1"));
-        for _ in 0..5000 {
-            assert_eq!((limit.wait(one, 0).await, limit.wait(two, 0).await), (Ok(()), Ok(())));
-            tokio::time::advance(INTERVAL).await;
-        }
-        assert_eq!(start.elapsed(), 5000 * INTERVAL);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_request_does_not_wait_for_the_next_tick_of_the_timers() {
-        tokio::time::advance(Duration::from_micros(300)).await;
-        let (limit, start) = (RateLimit::new(4), Instant::now());
-        assert_eq!(limit.wait(("a", "1"), 0).await, Ok(()));
-        limit.wait_for_address(None).await;
-        assert_eq!(start.elapsed(), Duration::ZERO);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn idle_clients_are_forgotten() {
-        let limit = RateLimit::new(4);
-        for client in 0..3 * CLIENTS_MIN {
-            assert_eq!(limit.wait(("a", &client.to_string()), 0).await, Ok(()));
-            tokio::time::advance(INTERVAL).await;
-        }
-        let clients = limit.clients.into_inner().unwrap_or_else(PoisonError::into_inner);
-        assert!(clients.theoretical_arrivals.len() <= CLIENTS_MIN);
-    }
+/// Unlike CPU time, it includes the time in which a thread waits for a processor or for the store.
+fn busy_time_of_runtime() -> Duration {
+    let Ok(runtime) = Handle::try_current() else { return Duration::ZERO };
+    let metrics = runtime.metrics();
+    let total: Duration = (0..metrics.num_workers()).map(|worker| metrics.worker_total_busy_duration(worker)).sum();
+    total / u32::try_from(metrics.num_workers()).unwrap_or(u32::MAX)
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::{Absence, AssignedTo};
+
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
@@ -28,6 +30,9 @@ pub struct AuditItem {
     pub at: String,
     /// Identity id.
     pub by: String,
+    /// Name and address of the person, as far as they are known now. The exported log has only the id.
+    #[serde(rename = "byName", skip_serializing_if = "Option::is_none")]
+    pub by_name: Option<String>,
     /// As in the exported log, such as `approved` or `drained`.
     pub what: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,9 +56,20 @@ pub struct AuditItem {
     /// Content hash of the process version, or of the run data that the person saw.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash: Option<String>,
-    /// Why an operator erased a run, or paused deletion.
+    /// Why somebody erased a run, paused deletion, or reassigned a work item.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The former assignee, for `reassigned`.
+    #[serde(rename = "assignedBefore", skip_serializing_if = "Option::is_none")]
+    pub assigned_before: Option<AssignedTo>,
+    /// The new assignee, for `reassigned`.
+    #[serde(rename = "assignedTo", skip_serializing_if = "Option::is_none")]
+    pub assigned_to: Option<AssignedTo>,
+    /// The absent person, for `deputy_set` and `deputy_removed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub absence: Option<Absence>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<AuditOrigin>,
 }

@@ -21,8 +21,21 @@ pub struct ClusterStatus {
     pub groups: Vec<GroupStatus>,
     /// `null` while the catalog is unavailable.
     pub feature_level: Option<FeatureLevelStatus>,
+    /// `null` unless request ids are moving to other shards.
+    pub request_id_move: Option<RequestIdMove>,
     /// What is wrong, and what to do about it.
     pub problems: Vec<String>,
+}
+
+/// Request ids move after shards were added, and once after the upgrade to feature level 2. Calls continue meanwhile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RequestIdMove {
+    /// The number of shards over which they are spread afterwards.
+    pub shards: u16,
+    /// The number of shards that hand over ids, one after another.
+    pub old_shards: u16,
+    pub old_shards_done: u16,
 }
 
 /// The feature level that all nodes use, and the next one.

@@ -5,10 +5,12 @@
 mod audit;
 mod backup;
 mod cluster;
+mod figures;
 mod keys;
 mod queries;
 mod retention;
 mod runs;
+mod work;
 
 use std::collections::BTreeMap;
 
@@ -18,10 +20,12 @@ use utoipa::{IntoParams, ToSchema};
 pub use audit::*;
 pub use backup::*;
 pub use cluster::*;
+pub use figures::*;
 pub use keys::*;
 pub use queries::read_time;
 pub use retention::*;
 pub use runs::*;
+pub use work::*;
 
 /// An error response.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -95,6 +99,15 @@ pub struct Draft {
     pub imported_at: String,
     /// The operator who imported it.
     pub imported_by: String,
+    /// The name and address of that operator, if they are known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub imported_by_name: Option<String>,
+}
+
+impl Draft {
+    pub fn importer(&self) -> &str {
+        self.imported_by_name.as_deref().unwrap_or(&self.imported_by)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -156,7 +169,10 @@ pub struct Version {
     pub published_at: String,
     /// The operator who published it.
     pub published_by: String,
-    /// Whether the process is retired.
+    /// The name and address of that operator, if they are known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub published_by_name: Option<String>,
+    /// Whether the process or this version is retired. Then the version cannot be started.
     pub retired: bool,
 }
 
@@ -226,7 +242,7 @@ pub struct RecordItem {
     pub by: String,
     /// For processes `imported`, `published`, `mapped`, `retired` or `restored`; for the cluster `drained`, `resumed`, `removed`,
     /// `shards_added`, `join_token_created`, `key_added`, `key_withdrawn`, `deletion_paused` or `deletion_resumed`; for runs
-    /// `erasure_requested`.
+    /// `erasure_requested`; for versions `version_retired` or `version_restored`; for people `deputy_set` or `deputy_removed`.
     pub what: String,
     /// Name of the process.
     pub process: Option<String>,
@@ -236,7 +252,7 @@ pub struct RecordItem {
     pub shards: Option<u16>,
     /// Number of the signing key, for `key_added` and `key_withdrawn`.
     pub key: Option<u32>,
-    /// Number of the version, for `published` and `mapped`.
+    /// Number of the version, for `published`, `mapped`, `version_retired` and `version_restored`.
     pub version: Option<u32>,
     /// The content hash, for `imported` and `published`.
     pub hash: Option<String>,
@@ -248,6 +264,12 @@ pub struct RecordItem {
     /// The operator's reason, for `erasure_requested` and `deletion_paused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The absent person, for `deputy_set` and `deputy_removed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
+    /// The deputy and the time, for `deputy_set`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub absence: Option<Absence>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -295,6 +317,23 @@ pub struct AuditQuery {
 pub struct AuditKeys {
     /// Ed25519 public keys as in a PEM file, newest last.
     pub keys: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct EscalateRequest {
+    /// Id of the step.
+    pub step: String,
+    /// The people who get the step read it, and the run's record shows it.
+    pub reason: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct EscalatedStep {
+    /// Id of the run.
+    pub run: String,
+    /// Id of the step, which now waits for a person.
+    pub step: String,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

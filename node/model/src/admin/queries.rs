@@ -23,6 +23,17 @@ impl PageQuery {
 }
 
 impl RunQuery {
+    /// The number of the version.
+    pub fn version_number(&self) -> Result<Option<u32>, Refusal> {
+        let Some(text) = self.version.as_deref().map(str::trim).filter(|text| !text.is_empty()) else {
+            return Ok(None);
+        };
+        if self.process.as_deref().is_none_or(|process| process.trim().is_empty()) {
+            return Err(Refusal::new(Code::Invalid, "version: needs the name of the process, too"));
+        }
+        text.parse().map(Some).map_err(|_| Refusal::new(Code::Invalid, "version: must be a number, such as 1"))
+    }
+
     /// Returns all issues at once.
     pub fn search(&self) -> Result<RunSearch, Refusal> {
         let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());

@@ -1,5 +1,7 @@
 //! Runs as operators find them, and changes of many runs at once.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
@@ -15,6 +17,8 @@ pub struct RunQuery {
     pub q: Option<String>,
     /// Name of the process.
     pub process: Option<String>,
+    /// Number of a version. Needs `process`.
+    pub version: Option<String>,
     /// `open`, `active`, `waiting`, `ended` or `cancelled`.
     pub state: Option<String>,
     /// The outcome with which the runs ended.
@@ -31,12 +35,15 @@ pub struct RunQuery {
     pub limit: Option<usize>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct RunPage {
     /// The runs, newest start first.
     pub items: Vec<FoundRun>,
     /// The `cursor` value for the next page. `null` on the last page. A page can have fewer runs than the limit, even if more follow.
     pub next: Option<String>,
+    /// Names with addresses of the people in this answer, by identity id or address. Omitted if none is known.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub people: BTreeMap<String, String>,
 }
 
 /// A run, and who is to act.
@@ -68,6 +75,31 @@ pub struct FoundRun {
     pub subject: Option<Subject>,
     /// The steps that are not done.
     pub open: Vec<OpenStep>,
+    /// Set while the person who started the run asks to stop it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_request: Option<StopRequest>,
+}
+
+impl FoundRun {
+    /// Who started it, and the people for whom it waits.
+    pub fn people(&self) -> impl Iterator<Item = &str> {
+        let asked = self.open.iter().filter_map(|step| step.assigned_to.as_ref()?.person.as_deref());
+        asked.chain([self.started_by.as_str()])
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct StopRequest {
+    /// RFC 3339.
+    pub at: String,
+    pub reason: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StopReason {
+    /// Everybody who sees the run can read it.
+    pub reason: String,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -110,6 +142,9 @@ pub struct AssignedTo {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StuckRuns {
     pub causes: Vec<StuckCause>,
+    /// Names with addresses of the people in this answer, by identity id or address. Omitted if none is known.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub people: BTreeMap<String, String>,
 }
 
 /// Steps that do not go on for the same reason.
@@ -118,6 +153,7 @@ pub struct StuckRuns {
 pub struct StuckCause {
     /// `no_members`: the group that is to decide has no members. `overdue`. `escalated`: an agent or a check gave the step to people.
     /// `failing`: leases ended, or submitted work was refused at least three times. `unclaimed`: ready for agents for more than an hour.
+    /// `stop_requested`: the person who started the run asks to stop it. `undecided`: a work item without a due time, open for a week.
     pub cause: String,
     /// The group, for `no_members`.
     pub group: Option<String>,

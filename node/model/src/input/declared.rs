@@ -44,7 +44,7 @@ impl Declared {
     }
 
     /// A value without further limits.
-    fn of(kind: FieldType) -> Self {
+    pub(super) fn of(kind: FieldType) -> Self {
         Self { kind, help: String::new(), is_optional: true, choices: Vec::new(), items: None, columns: Vec::new() }
     }
 
@@ -59,7 +59,9 @@ impl Declared {
     pub fn fits_columns(&self, item: &Value) -> bool {
         let fits = |(name, value): (&str, &Value)| {
             let column = self.columns.iter().find(|column| column.name == name);
-            column.is_some_and(|column| column.kind.matches(value)) && value.as_str() != Some("")
+            // A cell with a tab counts as pasted rows.
+            let is_cell = value.as_str().is_none_or(|text| !text.is_empty() && !text.contains('\t'));
+            column.is_some_and(|column| column.kind.matches(value)) && is_cell
         };
         item.as_object().is_some_and(|item| !item.is_empty() && item.iter().all(fits))
     }

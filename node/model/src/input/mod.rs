@@ -1,116 +1,174 @@
-//! Values as people type them, in a form or on the command line, and back.
+//! Values as people type and paste them, in a form or on the command line, and back.
+//!
+//! A text with one reading is converted. A text with several is never guessed, not even by the person's language: people
+//! paste from documents in other languages.
 
+mod address;
 mod declared;
+mod list;
+mod number;
+mod object;
+mod saved;
+#[cfg(test)]
+mod tests;
+mod time;
+
+use std::fmt;
 
 use agentprocess::FieldType;
-use agentprocess::json::{self, DEPTH_MAX, Number, Object, Value};
+use agentprocess::json::{Number, Value};
+use jiff::tz::TimeZone;
 
 pub use declared::{Column, Declared};
+pub use list::{elements, pasted_rows, read_list};
+pub use object::object;
+pub use saved::{decode, token};
 
-/// Deeper JSON is text: arguments may not be deeper, with what is around a field.
-const TEXT_DEPTH_MAX: usize = 98;
+/// Why a text has no value yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unclear {
+    /// The cause. Without readings, also the repair.
+    pub message: String,
+    /// What the person can choose from.
+    pub readings: Vec<Reading>,
+}
 
-/// The value of a text. A text that has not this type stays one, so that the tool refuses it with the name of the field.
-pub fn value(kind: FieldType, typed: &str) -> Value {
-    let text = typed.trim();
-    let value = match kind {
-        FieldType::String => Some(typed.into()),
-        FieldType::Number => Number::parse(text).map(Value::from),
-        FieldType::Boolean => match text {
-            "true" | "yes" => Some(true.into()),
-            "false" | "no" => Some(false.into()),
-            _ => None,
-        },
-        FieldType::Object => {
-            json::parse(text.as_bytes(), TEXT_DEPTH_MAX).ok().or_else(|| read_lines(text).map(Value::from))
+/// One of several meanings of a text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reading {
+    /// Has only this meaning.
+    pub text: String,
+    /// For people, such as `1 February 2027`.
+    pub label: String,
+}
+
+impl Unclear {
+    fn new(message: impl Into<String>) -> Self {
+        Self { message: message.into(), readings: Vec::new() }
+    }
+
+    fn between(typed: &str, readings: Vec<Reading>) -> Self {
+        Self {
+            message: format!("“{}” has more than one meaning", agentprocess::truncate_for_issue(typed)), readings
         }
-        FieldType::List => Some(read_any(text)),
+    }
+}
+
+/// The cause and the repair, for those who cannot be asked.
+impl fmt::Display for Unclear {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        for (index, Reading { text, label }) in self.readings.iter().enumerate() {
+            write!(f, "{} {text}", if index == 0 { "; write" } else { ", or" })?;
+            if label != text {
+                write!(f, " for {label}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The value of a text. A time without a zone is in `zone`. A list is JSON or else text, like an element without a type: see
+/// [`read_list`] for a whole list.
+pub fn read(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, Unclear> {
+    let Declared { kind, choices, .. } = declared;
+    if choices.iter().any(|choice| choice == typed) {
+        return Ok(value(*kind, typed));
+    }
+    let found = match kind {
+        FieldType::String => typed.into(),
+        FieldType::Number => number::read(&plain(typed))?,
+        FieldType::Boolean => boolean(&plain(typed)).ok_or_else(|| Unclear::new("choose yes or no"))?.into(),
+        FieldType::Date => time::read_date(&plain(typed))?.into(),
+        FieldType::Datetime => time::read_datetime(&plain(typed), zone)?.into(),
+        FieldType::Person => address::read(typed)?.into(),
+        FieldType::Object => object::read(typed.trim())?.into(),
+        FieldType::List => object::read_any(typed.trim()),
+    };
+    if choices.is_empty() || choices.iter().any(|choice| value(*kind, choice) == found) {
+        return Ok(found);
+    }
+    let lower = typed.trim().to_lowercase();
+    let similar: Vec<_> = choices.iter().filter(|choice| choice.to_lowercase() == lower).collect();
+    match similar[..] {
+        [choice] => Ok(value(*kind, choice)),
+        _ => Err(Unclear::new(format!("choose one of {}", choices.join(", ")))),
+    }
+}
+
+/// What to send for a text without a value: the tool refuses it, together with all other issues of the call.
+pub fn unreadable(kind: FieldType, typed: &str) -> Value {
+    let text = Value::from(typed.trim());
+    // The tools take more for an address than mail does, and the choices of a text are checked by the tool.
+    if kind != FieldType::String && kind.matches(&text) { Value::Null } else { text }
+}
+
+/// The value of a text in the notation of the protocol, such as a choice of `one_of`. Other text stays text.
+pub fn value(kind: FieldType, written: &str) -> Value {
+    let text = written.trim();
+    let value = match kind {
+        FieldType::String => Some(written.into()),
+        FieldType::Number => Number::parse(text).map(Value::from),
+        FieldType::Boolean => boolean(text).map(Value::from),
+        FieldType::Object => object::read(text).ok().map(Value::from),
+        FieldType::List => Some(object::read_any(text)),
         FieldType::Date | FieldType::Datetime | FieldType::Person => None,
     };
     value.unwrap_or_else(|| text.into())
 }
 
-/// The text from which [`value`] gets this value.
-pub fn text(kind: FieldType, value: &Value) -> String {
-    match (kind, value) {
-        (FieldType::List, _) => write_any(value),
-        (FieldType::Object, Value::Object(object)) => write_object(object),
+/// A text from which [`read`] gets this value without a question.
+pub fn text(declared: &Declared, value: &Value, zone: &TimeZone) -> String {
+    if let Some(choice) = declared.choices.iter().find(|choice| self::value(declared.kind, choice) == *value) {
+        return choice.clone();
+    }
+    match (declared.kind, value) {
+        (FieldType::List, _) => object::write_any(value),
+        (FieldType::Object, Value::Object(members)) => object::write(members),
+        (FieldType::Datetime, Value::String(text)) => time::local(text, zone).unwrap_or_else(|| text.clone()),
         (_, Value::String(text)) => text.clone(),
+        (_, Value::Number(value)) => number::write(value),
         (_, other) => other.to_string(),
     }
 }
 
-/// JSON, or a text without quotes.
-fn read_any(text: &str) -> Value {
-    json::parse(text.as_bytes(), TEXT_DEPTH_MAX).unwrap_or_else(|_| text.into())
-}
-
-fn write_any(value: &Value) -> String {
-    let plain = value.as_str().filter(|text| is_line(text) && json::parse(text.as_bytes(), TEXT_DEPTH_MAX).is_err());
-    plain.map_or_else(|| value.to_string(), str::to_owned)
-}
-
-/// Reads lines such as `town: Leipzig`. `None` for other text, such as JSON with a mistake, or if a name occurs twice.
-fn read_lines(text: &str) -> Option<Object> {
-    if text.is_empty() || text.starts_with('{') {
-        return None;
-    }
-    let lines = text.lines().filter(|line| !line.trim().is_empty());
-    let members = lines.map(|line| {
-        let (name, value) = line.split_once(':')?;
-        Some((name.trim().to_owned(), read_any(value.trim())))
-    });
-    object(members.collect::<Option<Vec<_>>>()?)
-}
-
-fn write_object(object: &Object) -> String {
-    let is_name = |name: &str| is_line(name) && !name.contains(':') && !name.starts_with(['{', '[', '"']);
-    if object.is_empty() || !object.iter().all(|(name, _)| is_name(name)) {
-        return Value::from(object.clone()).to_string();
-    }
-    let lines: Vec<_> = object.iter().map(|(name, value)| format!("{name}: {}", write_any(value))).collect();
-    lines.join("\n")
-}
-
-fn is_line(text: &str) -> bool {
-    !text.is_empty() && text.trim() == text && !text.contains(char::is_control)
-}
-
-/// An object with these members. `None` if a name occurs twice. [`Object::set`] would be slow for very many.
-pub fn object(members: impl IntoIterator<Item = (String, Value)>) -> Option<Object> {
-    let members: Vec<_> = members.into_iter().map(|(name, value)| format!("{}:{value}", Value::from(name))).collect();
-    match json::parse(format!("{{{}}}", members.join(",")).as_bytes(), DEPTH_MAX) {
-        Ok(Value::Object(object)) => Some(object),
-        Ok(_) | Err(_) => None,
+/// Spreadsheets write these in the language of their user.
+fn boolean(text: &str) -> Option<bool> {
+    match text.to_lowercase().as_str() {
+        "true" | "yes" | "y" | "1" | "ja" | "wahr" | "oui" | "vrai" | "sí" | "verdadero" => Some(true),
+        "false" | "no" | "n" | "0" | "nein" | "falsch" | "non" | "faux" | "falso" => Some(false),
+        _ => None,
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Characters that come along when people copy text: soft hyphens, spaces without width, and marks of direction.
+fn is_invisible(c: char) -> bool {
+    matches!(
+        c,
+        '\u{ad}' | '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}'
+    )
+}
 
-    #[test]
-    fn typed_text_gets_its_type_or_stays_text() {
-        for (kind, typed, sent) in [
-            (FieldType::String, "", r#""""#),
-            (FieldType::String, " 12\r\n", r#"" 12\r\n""#),
-            (FieldType::Number, " 9007199254740993.10 ", "9007199254740993.10"),
-            (FieldType::Number, "4,250", r#""4,250""#),
-            (FieldType::Boolean, "yes", "true"),
-            (FieldType::Boolean, " no", "false"),
-            (FieldType::Boolean, "false", "false"),
-            (FieldType::Boolean, "perhaps", r#""perhaps""#),
-            (FieldType::Date, "2027-03-18 ", r#""2027-03-18""#),
-            (FieldType::List, "[1.0, 2]", "[1.0,2]"),
-            (FieldType::List, "1, 2", r#""1, 2""#),
-            (FieldType::Object, r#"{"b": 1.0, "a": 2}"#, r#"{"b":1.0,"a":2}"#),
-            (FieldType::Object, "town: Leipzig\nseats: 1.0", r#"{"town":"Leipzig","seats":1.0}"#),
-            (FieldType::Object, "a: 1\na: 2", r#""a: 1\na: 2""#),
-            (FieldType::Object, "{town: Leipzig}", r#""{town: Leipzig}""#),
-            (FieldType::Object, "", r#""""#),
-            (FieldType::Object, "null", "null"),
-        ] {
-            assert_eq!(value(kind, typed).to_string(), sent, "{kind:?} {typed:?}");
-        }
-    }
+/// The ASCII character for a wide one, as East Asian keyboards type them.
+fn narrow(c: char) -> char {
+    if matches!(c, '\u{ff01}'..='\u{ff5e}') { char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c) } else { c }
+}
+
+/// The text with ASCII for digits, dashes and spaces.
+fn plain(typed: &str) -> String {
+    // Arabic, Persian, Devanagari, Bengali and Thai.
+    const ZEROS: [u32; 5] = [0x660, 0x6f0, 0x966, 0x9e6, 0xe50];
+    let ascii = |c: char| match c {
+        '\u{2010}'..='\u{2013}' | '\u{2212}' => '-',
+        '\u{2019}' | '\u{66c}' => '\'',
+        // These separate values. They never group the digits of one.
+        '\t' | '\n' | '\r' => c,
+        _ if c.is_whitespace() => ' ',
+        _ => ZEROS.iter().find_map(|zero| char::from_digit(u32::from(c).checked_sub(*zero)?, 10)).unwrap_or(narrow(c)),
+    };
+    typed.chars().filter(|c| !is_invisible(*c)).map(ascii).collect::<String>().trim().to_owned()
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

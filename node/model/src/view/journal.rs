@@ -5,6 +5,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use super::{Record, exact_object, field, optional_field};
+use crate::admin::AssignedTo;
 
 /// One write with its consequences, or timers that fired together.
 #[derive(Clone, Debug, Deserialize)]
@@ -65,6 +66,17 @@ pub enum EventKind {
     HoldReleased {
         reason: String,
     },
+    Reassigned {
+        from: AssignedTo,
+        to: AssignedTo,
+        reason: String,
+    },
+    StopRequested {
+        reason: String,
+    },
+    StopDeclined {
+        reason: String,
+    },
     /// The name of an event that people are not shown, or that a newer node has sent.
     Other(String),
 }
@@ -114,6 +126,12 @@ impl Event {
             "cancelled" => of_run(EventKind::Cancelled { note: optional_field(event, "note")? }),
             "hold_set" => of_run(EventKind::HoldSet { reason: field(event, "reason")? }),
             "hold_released" => of_run(EventKind::HoldReleased { reason: field(event, "reason")? }),
+            "reassigned" => {
+                let (from, to) = (field(event, "assignedBefore")?, field(event, "assignedTo")?);
+                of_step(EventKind::Reassigned { from, to, reason: field(event, "reason")? })
+            }
+            "stop_requested" => of_run(EventKind::StopRequested { reason: field(event, "reason")? }),
+            "stop_declined" => of_run(EventKind::StopDeclined { reason: field(event, "reason")? }),
             _ => Ok(Self { step: optional_field(event, "step")?, kind: EventKind::Other(what) }),
         }
     }

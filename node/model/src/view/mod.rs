@@ -5,9 +5,12 @@
 //!
 //! Do not use serde's `flatten`, `tag` or `untagged` here. They convert the numbers of users to doubles.
 
+mod context;
 mod data;
+pub mod instruction;
 mod journal;
 mod run;
+pub mod shown;
 
 use std::fmt::Display;
 
@@ -16,6 +19,7 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
+pub use context::{INPUTS_SCHEME, RunContext, own_part};
 pub use data::{Evidence, Question, Record, RunData, StepData, Verdict};
 pub use journal::{Change, ClosedItem, Event, EventKind, NoticeDetails};
 pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};

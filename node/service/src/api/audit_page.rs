@@ -8,10 +8,11 @@ use futures_util::future::try_join_all;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::shard::search_terms::fold;
 
-use super::Api;
 use super::audit_log::{PAGE_ENTRIES, Position, ShowCatalogEntry, Source, read_position};
 use super::envelope::retry;
+use super::{Api, Names};
 
 /// One call reads no more entries, even if few of them match.
 const ENTRIES_READ_MAX: usize = 1000;
@@ -22,7 +23,7 @@ pub struct AuditSearch {
     pub since: Option<Timestamp>,
     pub until: Option<Timestamp>,
     pub about: Option<AuditSubject>,
-    /// A part of any text in the entry, in upper or lower case.
+    /// A part of any text in the entry, or of its person's name or address. Case and accents do not count.
     pub text: String,
 }
 
@@ -51,13 +52,14 @@ impl<G: Groups> Api<G> {
         (limit, show): (usize, ShowCatalogEntry),
     ) -> Result<AuditPage, Refusal> {
         let mut sources = self.sources(search, next)?;
-        let text = search.text.to_lowercase();
+        let text = fold(&search.text);
+        let names = Names::read(&*self.groups, org).await;
         let (mut page, mut read) = (AuditPage { entries: Vec::new(), next: None, read_to: None }, 0);
         while page.entries.len() < limit && read < ENTRIES_READ_MAX {
             let empty = sources.iter_mut().filter(|source| source.entries.is_empty() && source.has_more);
             try_join_all(empty.map(|source| self.read_before(org, source, show))).await?;
             let newest = sources.iter_mut().max_by_key(|source| source.entries.front().map(|(key, _)| key.at));
-            let Some((source, (key, entry))) = newest.and_then(|source| {
+            let Some((source, (key, mut entry))) = newest.and_then(|source| {
                 let entry = source.entries.pop_front()?;
                 Some((source, entry))
             }) else {
@@ -70,6 +72,9 @@ impl<G: Groups> Api<G> {
             }
             source.after = key;
             (read, page.read_to) = (read + 1, Some(key.at));
+            if let Some(name) = entry.get("by").and_then(Value::as_str).and_then(|by| names.find(by)) {
+                entry.set("byName", name);
+            }
             if text.is_empty() || contains(&entry, &text) {
                 page.entries.push(entry);
             }
@@ -116,10 +121,10 @@ impl<G: Groups> Api<G> {
     }
 }
 
-/// `text` is in lower case.
+/// `text` is folded.
 fn contains(entry: &Object, text: &str) -> bool {
     entry.iter().any(|(name, value)| match value {
-        Value::String(found) => found.to_lowercase().contains(text),
+        Value::String(found) => fold(found).contains(text),
         Value::Number(number) => format!("{name} {}", number.as_str()) == *text,
         Value::Object(object) => contains(object, text),
         Value::Null | Value::Bool(_) | Value::Array(_) => false,

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_proto::{Caller, Code, GroupId, Refusal, codec};
+use quorate_proto::{Caller, Code, GroupId, Refusal, WorkKey, codec};
 use quorate_raft::groups::{Changes, Groups, Leader, Unavailable};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -14,6 +14,7 @@ use tracing::Instrument as _;
 use super::arguments::Arguments;
 use super::changes::ChangesQuery;
 use super::envelope::{self, Envelope, ToolError, retry};
+use super::offers::OfferRequest;
 use super::query::{GroupsQuery, QueryResponse};
 use super::{Api, ToolId};
 
@@ -50,6 +51,8 @@ pub(super) enum PeerRequest {
     Call(Box<Call>),
     Query(Box<GroupsQuery>),
     Changes(ChangesQuery),
+    /// Since feature level 2.
+    Offer(OfferRequest),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -57,6 +60,7 @@ pub(super) enum PeerResponse {
     Call(CallResponse),
     Query(Box<QueryResponse>),
     Changes(Changes),
+    Offer(Option<WorkKey>),
 }
 
 /// A node's response to a call.
@@ -85,7 +89,10 @@ impl<G: Groups> Api<G> {
                 Err(_) => return envelope::refused(&retry(NO_LEADER)),
             };
             match response {
-                CallResponse::Done(envelope) => return envelope,
+                CallResponse::Done(envelope) => {
+                    self.offers.note_answer(&call, &envelope);
+                    return envelope;
+                }
                 CallResponse::RetryInShard(shard) => call.shard = Some(shard),
                 // This node has just lost the leadership.
                 CallResponse::NotLeader(_) => tokio::time::sleep(RETRY_DELAY).await,
@@ -118,7 +125,7 @@ impl<G: Groups> Api<G> {
                             }
                         }
                         Ok(PeerResponse::Call(response)) => return Some(response),
-                        Ok(PeerResponse::Query(_) | PeerResponse::Changes(_)) => {}
+                        Ok(PeerResponse::Query(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_)) => {}
                         Err(e) => tracing::debug!(
                             node,
                             tool = call.tool.name(),
@@ -143,6 +150,7 @@ impl<G: Groups> Api<G> {
             Ok(PeerRequest::Call(call)) => PeerResponse::Call(self.execute_forwarded(&call).await),
             Ok(PeerRequest::Query(query)) => PeerResponse::Query(Box::new(self.answer_query(*query).await)),
             Ok(PeerRequest::Changes(query)) => self.answer_changes(query).await,
+            Ok(PeerRequest::Offer(request)) => PeerResponse::Offer(self.offers.offer(&request.steps)),
             Err(e) => {
                 PeerResponse::Call(CallResponse::Done(envelope::refused(&retry(&format!("unreadable request: {e}")))))
             }

@@ -31,6 +31,7 @@ impl<G: Groups> Api<G> {
             biased;
             () = self.groups.removed() => self.subscriptions.close(),
             () = for_each_shard(&*self.groups, |shard| self.follow_shard(shard)) => {}
+            () = self.widen_waves() => {}
         }
     }
 
@@ -66,7 +67,7 @@ impl<G: Groups> Api<G> {
                         self.groups.learn_leader(group, leader);
                         Err(Unavailable(format!("node {node} does not lead it")))
                     }
-                    PeerResponse::Call(_) | PeerResponse::Query(_) => {
+                    PeerResponse::Call(_) | PeerResponse::Query(_) | PeerResponse::Offer(_) => {
                         Err(Unavailable(format!("node {node} sent an unexpected response")))
                     }
                 }

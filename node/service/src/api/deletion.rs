@@ -69,6 +69,7 @@ impl<G: Groups> Api<G> {
             }
             checked => checked?,
         };
+        crate::figures::count_before_deletion(&*self.groups, group_of(run), &caller.org, &[run]).await?;
         // The audit entry comes first, so that no failure leaves an erasure without one.
         let record =
             CatalogCommand::RecordErasure { org: caller.org.clone(), by: caller.id.clone(), process, run, reason };

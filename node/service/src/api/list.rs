@@ -5,16 +5,24 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_proto::{GroupId, PageSize, Query, Refusal};
-use quorate_raft::groups::Groups;
+use quorate_proto::shard::ShardCommand;
+use quorate_proto::{Command, GroupId, PageSize, Query, Refusal};
+use quorate_raft::groups::{GroupState, Groups};
+use quorate_statemachine::shard::due_timers;
+use quorate_statemachine::shard::tick::TIMERS_PER_ENTRY_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::Api;
-use super::envelope::retry;
+use super::envelope::{retry, storage_error};
 use super::page::{ListRow, merge};
+use super::query::TICKS_MAX;
 
 /// After this time, a list shows the rows of the shards that have answered (LIST-PARTIAL).
 pub(super) const LIST_LIMIT: Duration = Duration::from_millis(1700);
+
+/// If more timers are due, a list leaves them to the leader's timer task. The ticks of many lists would queue up in the log, and
+/// each list would wait for all of them.
+const DUE_TIMERS_MAX: usize = TICKS_MAX * TIMERS_PER_ENTRY_MAX;
 
 /// The position after a page, which a cursor stores.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +40,11 @@ impl<K> Default for Position<K> {
 }
 
 impl<K: Copy + Ord> Position<K> {
+    /// After this key in all shards.
+    pub(super) fn after(key: K) -> Self {
+        Self { after: Some(key), lagging: BTreeMap::new() }
+    }
+
     /// Whether some shards did not answer for an earlier page.
     pub(super) fn is_partial(&self) -> bool {
         !self.lagging.is_empty()
@@ -103,6 +116,20 @@ impl<G: Groups> Api<G> {
         let more = page.more.is_some() || !missing.is_empty();
         let next = more.then(|| from.advance(page.more.max(last_row), &missing, shards));
         Ok((page.rows, next))
+    }
+
+    /// The state of a shard after its due timers have fired, unless there are too many. Also returns whether some are still due.
+    pub(super) async fn state_for_list(&self, shard: GroupId) -> Result<(GroupState, bool), Refusal> {
+        let mut ticks = 0;
+        loop {
+            let state = self.groups.state(shard).await?;
+            let due = due_timers::count(&state, state.at, DUE_TIMERS_MAX + 1).map_err(|e| storage_error(&e))?;
+            if due == 0 || due > DUE_TIMERS_MAX || ticks == TICKS_MAX {
+                return Ok((state, due > 0));
+            }
+            self.groups.propose(shard, Command::Shard(ShardCommand::Tick { run: None })).await??;
+            ticks += 1;
+        }
     }
 }
 

@@ -10,10 +10,13 @@ mod audit_page;
 mod call;
 mod changes;
 mod cited_files;
+mod claim;
 mod cursor;
 mod deletion;
 pub mod envelope;
+mod escalation;
 mod evaluate;
+mod figures;
 mod file;
 mod hold;
 mod inbox;
@@ -21,9 +24,12 @@ mod item_page;
 mod join_token;
 mod keys;
 mod list;
+mod names;
 mod notices;
+mod offers;
 mod page;
 mod query;
+mod repair;
 pub mod resources;
 mod route;
 mod run_record;
@@ -41,6 +47,9 @@ mod tools;
 mod upload_store;
 mod url;
 mod usage_limits;
+mod version_inputs;
+mod waves;
+mod work_list;
 mod write;
 
 use std::sync::Arc;
@@ -59,8 +68,10 @@ pub use arguments::DEPTH_MAX;
 pub use audit_log::{AuditRange, ShowCatalogEntry};
 pub use audit_page::{AuditPage, AuditSearch, AuditSubject};
 pub use evaluate::Evaluate;
+pub use figures::FigureQueries;
 pub use file::{FileBody, FileError};
 pub use item_page::FileInfos;
+pub use names::Names;
 pub use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 pub use quorate_env::object_storage::{StoredPart, UploadStore};
 pub use search::{FoundRuns, RunQueries, StuckSteps};
@@ -89,8 +100,11 @@ pub struct Api<G> {
     key_ring: keys::KeyRing,
     definitions: Arc<Definitions>,
     attempts: write::AttemptHints,
+    homes: route::KnownHomes,
     has_members: HasMembers,
     subscriptions: Arc<Subscriptions>,
+    offers: offers::Offers,
+    claims: claim::RunningClaims,
     /// `None`: the profile `check-1` is not supported.
     evaluator: Option<Arc<dyn Evaluate>>,
     /// `None`: the shards store uploaded bytes.
@@ -112,7 +126,8 @@ const PERMIT_WAIT: Duration = Duration::from_secs(10);
 impl<G: Groups> Api<G> {
     pub fn new(groups: Arc<G>, settings: Settings, clock: Arc<Clock>) -> Self {
         Self {
-            attempts: write::AttemptHints::new(groups.shards().initial),
+            attempts: write::AttemptHints::default(),
+            homes: route::KnownHomes::default(),
             groups,
             settings,
             clock,
@@ -120,6 +135,8 @@ impl<G: Groups> Api<G> {
             definitions: Arc::default(),
             has_members: Box::new(|_, _| true),
             subscriptions: Arc::default(),
+            offers: offers::Offers::default(),
+            claims: claim::RunningClaims::default(),
             evaluator: None,
             upload_store: None,
             evaluations: evaluate::RunningEvaluations::default(),

@@ -13,6 +13,7 @@ use quorate_proto::{CallerKind, Command, GroupId, PageSize, Query, QueryAnswer, 
 use quorate_raft::groups::{GroupState, Groups, Leader, Unavailable, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::query::answer;
+use quorate_statemachine::shard::due_timers;
 use quorate_statemachine::shard::read::is_timer_due;
 use serde::{Deserialize, Serialize};
 
@@ -27,9 +28,8 @@ pub(super) const QUERY_LIMIT: Duration = Duration::from_secs(8);
 const RETRY_DELAY: Duration = Duration::from_millis(25);
 /// Shorter than the time that a list waits for a node.
 const GROUP_LIST_LIMIT: Duration = Duration::from_secs(1);
-/// How many ticks a read proposes at most. One tick fires all due timers of a run, but only some of a shard's. A list
-/// does not wait for all timers if very many are due.
-const TICKS_MAX: usize = 8;
+/// How many ticks a read proposes at most. One tick fires all due timers of a run, but only some of a shard's.
+pub(super) const TICKS_MAX: usize = 8;
 
 /// One query for several groups.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ impl<G: Groups> Api<G> {
         };
         match self.ask_peer(node, group, codec::encode(&PeerRequest::Query(Box::new(query)))).await? {
             PeerResponse::Query(response) => Ok(*response),
-            PeerResponse::Call(_) | PeerResponse::Changes(_) => {
+            PeerResponse::Call(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) => {
                 Err(Unavailable(format!("node {node} does not answer queries")))
             }
         }
@@ -155,8 +155,14 @@ impl<G: Groups> Api<G> {
             let shards = self.read(group, |state| catalog::shards(state)).await?;
             return Ok(GroupAnswer::Shards(shards.unwrap_or_else(|| self.groups.shards().total)));
         }
+        let mut has_due_timers = false;
         let state = if is_list(query) {
-            self.state_after_timers(group, None).await?
+            if matches!(**query, Query::Search { .. } | Query::SearchVersion { .. }) {
+                self.start_reindex(group).await?;
+            }
+            let state;
+            (state, has_due_timers) = self.state_for_list(group).await?;
+            state
         } else if matches!(**query, Query::Usage { .. }) {
             // The leader has counted all runs. It need not ask other nodes whether it still leads.
             self.groups.state_with_own_writes(group).await?
@@ -165,6 +171,7 @@ impl<G: Groups> Api<G> {
         };
         let _permit = if is_heavy(query) { Some(acquire_permit(&self.heavy_reads).await?) } else { None };
         let (definitions, shared_query) = (Arc::clone(&self.definitions), Arc::clone(query));
+        let answer = if has_due_timers { due_timers::answer } else { answer };
         let read = move || answer(&state, &definitions, state.at, &shared_query);
         let answer = if is_heavy(query) { run_blocking(read).await? } else { read() };
         answer.map(GroupAnswer::Answer).map_err(|e| storage_error(&e))
@@ -192,7 +199,14 @@ enum GroupAnswer {
 fn is_list(query: &Query) -> bool {
     matches!(
         query,
-        Query::Work { .. } | Query::Runs { .. } | Query::Inbox(_) | Query::Search { .. } | Query::Stuck { .. }
+        Query::Work { .. }
+            | Query::Runs { .. }
+            | Query::Inbox(_)
+            | Query::Search { .. }
+            | Query::SearchVersion { .. }
+            | Query::Stuck { .. }
+            | Query::Figures(_)
+            | Query::FigureRuns { .. }
     )
 }
 
@@ -208,17 +222,22 @@ fn is_heavy(query: &Query) -> bool {
         | Query::Journal { .. }
         | Query::Audit { .. }
         | Query::Search { .. }
+        | Query::SearchVersion { .. }
         | Query::Stuck { .. }
         | Query::LastChanges { .. }
         | Query::AuditBefore { .. }
         | Query::ClosedItem { .. }
+        | Query::Figures(_)
+        | Query::FigureRuns { .. }
         | Query::ExpiredRuns { .. } => true,
         Query::Runs { .. }
         | Query::Run { .. }
         | Query::GroupsWithWork { .. }
         | Query::RequestUsed { .. }
+        | Query::RequestUsedOrMoved { .. }
         | Query::RoleMap { .. }
         | Query::Clock
+        | Query::Starters { .. }
         | Query::Usage { .. }
         | Query::FilesInUse { .. }
         | Query::FileInfo { .. } => false,
@@ -232,7 +251,10 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         Query::Stuck { limit, .. } => {
             vec![QueryAnswer::Work(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
         }
-        Query::Runs { limit, .. } | Query::Search { limit, .. } => {
+        Query::Runs { limit, .. }
+        | Query::Search { limit, .. }
+        | Query::SearchVersion { limit, .. }
+        | Query::FigureRuns { limit, .. } => {
             vec![QueryAnswer::Runs(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
         }
         Query::Inbox(query) => vec![QueryAnswer::Inbox(inbox::merge(answers, query.limit))],
@@ -240,8 +262,10 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::Files { .. }
         | Query::File { .. }
         | Query::RequestUsed { .. }
+        | Query::RequestUsedOrMoved { .. }
         | Query::RoleMap { .. }
         | Query::Clock
+        | Query::Starters { .. }
         | Query::Usage { .. }
         | Query::Journal { .. }
         | Query::Audit { .. }
@@ -252,6 +276,7 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::FilesInUse { .. }
         | Query::ClosedItem { .. }
         | Query::FileInfo { .. }
+        | Query::Figures(_)
         | Query::ExpiredRuns { .. } => answers,
     }
 }

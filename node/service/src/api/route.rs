@@ -1,10 +1,12 @@
 //! Chooses the shard of a call.
 
-pub(super) use quorate_raft::groups::{home_shard, new_run_shard};
+use std::sync::{Mutex, PoisonError};
 
+use quorate_proto::homes::HomeMove;
 use quorate_proto::{GroupId, Refusal, RunId};
-use quorate_raft::groups::{Groups, Leader};
+use quorate_raft::groups::{Groups, Leader, new_run_shard};
 use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::layout::known_home;
 
 use super::call::Call;
 use super::{Api, ToolId, token};
@@ -14,7 +16,28 @@ pub(super) fn group_of(run: RunId) -> GroupId {
     GroupId::Shard(run.0.shard)
 }
 
+/// What this node knows about the homes of request ids. If it is outdated, a write needs more proposals.
+#[derive(Default)]
+pub(super) struct KnownHomes(Mutex<HomeMove>);
+
+impl KnownHomes {
+    pub(super) fn get(&self) -> HomeMove {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl<G: Groups> Api<G> {
+    /// `row` must come from the catalog.
+    pub(crate) fn learn_homes(&self, row: HomeMove) {
+        *self.homes.0.lock().unwrap_or_else(PoisonError::into_inner) = row;
+    }
+
+    /// The home of a request id, or an earlier one. A shard without a row for the id does not prove that it is free: only a command
+    /// finds out whether the id has left the shard.
+    pub(super) fn home_of(&self, org: &str, request: &str) -> u16 {
+        known_home(self.groups.shards().initial, self.homes.get(), org, request)
+    }
+
     /// The shard that must execute a call. `None` if any node can execute it, which includes refusing an invalid run id
     /// or token. The id or token is not verified here.
     pub(super) fn shard_of(&self, call: &Call) -> Option<u16> {
@@ -26,7 +49,7 @@ impl<G: Groups> Api<G> {
                 let shard = new_run_shard(org, request, shards);
                 // A shard that was just added has no leader for a moment.
                 let has_leader = self.groups.leader(GroupId::Shard(shard)) != Leader::Unknown;
-                Some(if has_leader { shard } else { home_shard(org, request, shards) })
+                Some(if has_leader { shard } else { self.home_of(org, request) })
             }
             ToolId::GetRun | ToolId::Claim | ToolId::Decide | ToolId::Cancel | ToolId::SendEvent => {
                 let run: RunId = call.arguments.str("runId")?.parse().ok()?;
@@ -51,7 +74,7 @@ impl<G: Groups> Api<G> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_raft::groups::Shards;
+    use quorate_raft::groups::{Shards, home_shard};
 
     use super::*;
 

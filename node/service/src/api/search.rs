@@ -7,15 +7,19 @@ use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::{BoxFuture, try_join_all};
+use quorate_model::admin::RunQuery;
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{
-    Caller, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, RunSearch, StuckCause, StuckList, WorkListItem,
-    codec,
+    Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
+    StuckList, WorkFilter, WorkListItem, codec,
 };
 use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_statemachine::shard::reindex;
 
 use super::Api;
-use super::envelope::{invalid, retry};
+use super::envelope::{invalid, retry, storage_error};
 use super::list::Position;
 use super::page::PAGE_BYTES_MAX;
 use super::query::QUERY_LIMIT;
@@ -27,13 +31,15 @@ const STUCK_PER_CAUSE_MAX: usize = 100;
 const GROUPS_MAX: usize = 20;
 /// After this time, a step that no agent has claimed is stuck.
 const UNCLAIMED_MS: i64 = 3_600_000;
+/// After this time, a work item without a due time is stuck. The operators are then reminded of it, too.
+const UNDECIDED_MS: i64 = 7 * 24 * 3_600_000;
 /// Changes of a run in one answer.
 const CHANGES_MAX: u64 = 1000;
 
-/// A page of the search.
+/// A page of runs, or of their work items.
 #[derive(Debug)]
 pub struct FoundRuns {
-    /// Each run as `list_runs` shows it, but only with small inputs, and with its open steps.
+    /// Each run as `list_runs` shows it, but only with small inputs, and with its open steps. Or each item as a stuck step.
     pub items: Vec<Object>,
     /// Continues the search after this page.
     pub next: Option<String>,
@@ -42,7 +48,7 @@ pub struct FoundRuns {
 /// Steps that do not go on for the same reason.
 #[derive(Debug)]
 pub struct StuckSteps {
-    /// `no_members`, `overdue`, `escalated`, `failing` or `unclaimed`.
+    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing` or `unclaimed`.
     pub cause: &'static str,
     /// The group without members.
     pub group: Option<String>,
@@ -51,16 +57,33 @@ pub struct StuckSteps {
     pub has_more: bool,
 }
 
-/// Queries about runs, independent of the groups. Every caller of `list_runs` may use them.
-pub trait RunQueries: Send + Sync {
-    /// Finds runs of an organization, newest start first. `cursor` is `next` of the previous page.
+/// Queries and repairs of runs, independent of the groups. Every caller of `list_runs` may use the queries.
+pub trait RunQueries: super::FigureQueries + Send + Sync {
+    /// Finds runs of an organization, newest start first.
     fn search<'a>(
         &'a self,
         org: &'a str,
-        search: &'a RunSearch,
+        query: &'a RunQuery,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>>;
+    /// Finds open work items, the oldest first. `cursor` is `next` of the previous page.
+    fn waiting<'a>(
+        &'a self,
+        org: &'a str,
+        filter: &'a WorkFilter,
         cursor: Option<&'a str>,
         limit: usize,
     ) -> BoxFuture<'a, Result<FoundRuns, Refusal>>;
+    /// See [`Api::repair_run`].
+    fn repair<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        action: Action,
+    ) -> BoxFuture<'a, Result<(), Refusal>>;
+    /// See [`Api::check_repair_level`].
+    fn can_repair(&self) -> Result<(), Refusal>;
     /// One run as the search shows it.
     fn find<'a>(&'a self, org: &'a str, run: RunId) -> BoxFuture<'a, Result<Object, Refusal>>;
     /// The last changes of a run, or the last ones before a revision.
@@ -86,11 +109,34 @@ impl<G: Groups> RunQueries for Api<G> {
     fn search<'a>(
         &'a self,
         org: &'a str,
-        search: &'a RunSearch,
+        query: &'a RunQuery,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>> {
+        Box::pin(self.search_runs(org, query, limit))
+    }
+
+    fn waiting<'a>(
+        &'a self,
+        org: &'a str,
+        filter: &'a WorkFilter,
         cursor: Option<&'a str>,
         limit: usize,
     ) -> BoxFuture<'a, Result<FoundRuns, Refusal>> {
-        Box::pin(self.search_runs(org, search, cursor, limit))
+        Box::pin(self.waiting_items(org, filter, cursor, limit))
+    }
+
+    fn repair<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        action: Action,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(self.repair_run(caller, id, run, action))
+    }
+
+    fn can_repair(&self) -> Result<(), Refusal> {
+        self.check_repair_level()
     }
 
     fn find<'a>(&'a self, org: &'a str, run: RunId) -> BoxFuture<'a, Result<Object, Refusal>> {
@@ -129,18 +175,50 @@ impl<G: Groups> RunQueries for Api<G> {
 }
 
 impl<G: Groups> Api<G> {
-    async fn search_runs(
-        &self,
-        org: &str,
-        search: &RunSearch,
-        cursor: Option<&str>,
-        limit: usize,
-    ) -> Result<FoundRuns, Refusal> {
-        let query = |after, limit| Query::Search { org: org.to_owned(), search: search.clone(), after, limit };
+    /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then indexes its old runs.
+    pub(super) async fn start_reindex(&self, group: GroupId) -> Result<(), Refusal> {
+        let state = self.groups.state_with_own_writes(group).await?;
+        let has_level = self.groups.feature_level() >= FeatureLevels::SEARCH_TERMS;
+        if has_level && reindex::needs_entry(&state).map_err(|e| storage_error(&e))? {
+            self.groups.propose(group, Command::Shard(ShardCommand::Tick { run: None })).await??;
+        }
+        Ok(())
+    }
+
+    async fn search_runs(&self, org: &str, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
+        let (search, version, cursor) = (given.search()?, given.version_number()?, given.cursor.as_deref());
+        if version.is_some() {
+            self.check_repair_level()?;
+        }
+        let query = |after, limit| {
+            let (org, search) = (org.to_owned(), search.clone());
+            match version {
+                Some(version) => Query::SearchVersion { org, search, version, after, limit },
+                None => Query::Search { org, search, after, limit },
+            }
+        };
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
         let (rows, next) = self.read_runs(query, from, limit).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
         Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
+    }
+
+    async fn waiting_items(
+        &self,
+        org: &str,
+        filter: &WorkFilter,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<FoundRuns, Refusal> {
+        self.check_repair_level()?;
+        let query =
+            |after| Query::Stuck { org: org.to_owned(), list: StuckList::Assigned(filter.clone()), after, limit };
+        let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
+        let size = PageSize { items: limit, bytes: PAGE_BYTES_MAX };
+        let (rows, next) = self.list::<WorkListItem>(query, &from, size).await?;
+        let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
+        let items = rows.into_iter().filter_map(|(_, row)| row.item.as_object().cloned());
+        Ok(FoundRuns { items: items.collect(), next })
     }
 
     async fn find_run(&self, org: &str, run: RunId) -> Result<Object, Refusal> {
@@ -166,15 +244,19 @@ impl<G: Groups> Api<G> {
     }
 
     async fn stuck_steps(&self, org: &str) -> Result<Vec<StuckSteps>, Refusal> {
-        let since = Timestamp(self.clock.now().0.saturating_sub(UNCLAIMED_MS));
-        let groups = self.groups_without_members(org).await?;
-        let lists = groups.into_iter().map(|group| ("no_members", StuckList::Group(group))).chain([
-            ("overdue", StuckList::Cause(StuckCause::Overdue)),
+        let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
+        let (groups, is_new_level) = (self.groups_without_members(org).await?, self.check_repair_level().is_ok());
+        let mut lists = Vec::new();
+        lists.extend(is_new_level.then_some(("stop_requested", StuckList::Cause(StuckCause::StopRequested))));
+        lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
+        lists.push(("overdue", StuckList::Cause(StuckCause::Overdue)));
+        lists.extend(is_new_level.then_some(("undecided", StuckList::Undecided { since: ago(UNDECIDED_MS) })));
+        lists.extend([
             ("escalated", StuckList::Cause(StuckCause::Escalated)),
             ("failing", StuckList::Cause(StuckCause::Failing)),
-            ("unclaimed", StuckList::Unclaimed { since }),
+            ("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }),
         ]);
-        let found = try_join_all(lists.map(async |(cause, list)| {
+        let found = try_join_all(lists.into_iter().map(async |(cause, list)| {
             let query =
                 |after| Query::Stuck { org: org.to_owned(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX };
             let size = PageSize { items: STUCK_PER_CAUSE_MAX, bytes: PAGE_BYTES_MAX };
@@ -199,7 +281,7 @@ impl<G: Groups> Api<G> {
     }
 }
 
-fn read_position<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, Refusal> {
+pub(super) fn read_position<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, Refusal> {
     let position = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| codec::decode(&bytes).ok());
     position.ok_or_else(|| invalid(vec!["cursor: must be next of the previous page".to_owned()]))
 }

@@ -1,17 +1,23 @@
 //! Signed cookies: sessions, and sign-ins in progress. Every node can check them.
 
+use std::collections::BTreeSet;
 use std::io::Read as _;
 
 use agentprocess::time::Timestamp;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
-use quorate_proto::{Caller, Code, Refusal, codec};
+use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Refusal, codec};
 use quorate_raft::groups::Groups;
+use quorate_statemachine::catalog::read::person;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use super::keys::KeyUse;
 use super::{Api, signed_text};
+
+/// A longer session leaves its groups in the catalog: nginx accepts only 4 KB of response headers by default.
+const COMPRESSED_BYTES_MAX: usize = 600;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
@@ -22,23 +28,44 @@ pub struct Session {
 }
 
 impl<G: Groups> Api<G> {
-    /// The text for the browser's cookies. It is compressed, since a person can be in hundreds of groups.
+    /// The text for the browser's cookies. For a person in many groups, it has only their digest.
     pub async fn sign_session(&self, session: &Session) -> Result<String, Refusal> {
-        let (session, mut bytes) = (codec::encode(session), Vec::new());
-        DeflateEncoder::new(&*session, Compression::best())
-            .read_to_end(&mut bytes)
-            .map_err(|error| Refusal::new(Code::Retry, error.to_string()))?;
+        let mut bytes = compress(&codec::encode(session))?;
+        if bytes.len() > COMPRESSED_BYTES_MAX && self.groups.feature_level() >= FeatureLevels::DIRECTORY_GROUPS {
+            match self.remember_person(&session.caller, None).await {
+                Ok(()) => {
+                    let mut short = session.clone();
+                    let groups = std::mem::take(&mut short.caller.groups);
+                    bytes = compress(&codec::encode(&(short, digest(&groups))))?;
+                }
+                // The catalog has no room for more people.
+                Err(refusal) if refusal.code == Code::Conflict => {}
+                Err(refusal) => return Err(refusal),
+            }
+        }
         Ok(signed_text::sign(&self.signing_key().await?, KeyUse::SESSION, &[], &bytes))
     }
 
-    /// The session of a cookie. `None` if it has ended, if this cluster has not signed it, or if an operator has withdrawn
-    /// its key.
+    /// The session of a cookie. `None` if it has ended, if this cluster has not signed it, if an operator has withdrawn its
+    /// key, or if its groups in the catalog have changed.
     pub async fn session(&self, text: &str) -> Result<Option<Session>, Refusal> {
         let Some(compressed) = self.open::<Vec<u8>>(text, KeyUse::SESSION).await? else { return Ok(None) };
         let mut bytes = Vec::new();
-        let read = DeflateDecoder::new(&*compressed).read_to_end(&mut bytes);
-        let session = read.ok().and_then(|_| codec::decode::<Session>(&bytes).ok());
+        if DeflateDecoder::new(&*compressed).read_to_end(&mut bytes).is_err() {
+            return Ok(None);
+        }
+        let session = match codec::decode::<(Session, [u8; 32])>(&bytes) {
+            Ok((session, groups)) => self.with_groups(session, groups).await?,
+            Err(_) => codec::decode::<Session>(&bytes).ok(),
+        };
         Ok(session.filter(|session| self.clock().now() < session.expires))
+    }
+
+    async fn with_groups(&self, mut session: Session, signed: [u8; 32]) -> Result<Option<Session>, Refusal> {
+        let known = self.read(GroupId::Catalog, |catalog| person(catalog, &session.caller.org, &session.caller.id));
+        let Some(known) = known.await?.filter(|known| digest(&known.groups) == signed) else { return Ok(None) };
+        session.caller.groups = known.groups;
+        Ok(Some(session))
     }
 
     /// Signs the state of a sign-in that is not complete.
@@ -58,4 +85,16 @@ impl<G: Groups> Api<G> {
             verified => verified,
         }
     }
+}
+
+fn compress(bytes: &[u8]) -> Result<Vec<u8>, Refusal> {
+    let mut compressed = Vec::new();
+    DeflateEncoder::new(bytes, Compression::best())
+        .read_to_end(&mut compressed)
+        .map_err(|error| Refusal::new(Code::Retry, error.to_string()))?;
+    Ok(compressed)
+}
+
+fn digest(groups: &BTreeSet<String>) -> [u8; 32] {
+    Sha256::digest(codec::encode(groups)).into()
 }

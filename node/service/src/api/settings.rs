@@ -6,6 +6,7 @@ use agentprocess::json::Number;
 use agentprocess::time::Span;
 use quorate_proto::shard::WriteContext;
 use quorate_proto::{Capacity, Thresholds};
+use quorate_statemachine::shard::repeated_leases;
 
 use super::usage_limits::AllUsageLimits;
 
@@ -14,6 +15,10 @@ use super::usage_limits::AllUsageLimits;
 pub struct Settings {
     /// How long a claim lasts (`describe.leaseSeconds`).
     pub lease: Span,
+    /// After how many leases that end in a row a step counts as failing (LEASE-REPEATED).
+    pub repeated_leases: u32,
+    /// Whether competing agents get different steps first (WORK-SPREAD).
+    pub spread_work: bool,
     /// `limits.runDataBytes` (CAP-MEASURE).
     pub run_data_bytes_max: u64,
     /// Largest upload in decoded bytes (`describe.maxUploadBytes`, UPLOAD-LIMIT).
@@ -26,6 +31,8 @@ pub struct Settings {
     pub operators: String,
     pub checks: CheckSettings,
     pub usage_limits: AllUsageLimits,
+    /// Only the benchmark of the figures turns their counting off.
+    pub counts_runs: bool,
 }
 
 /// Settings of the profile `check-1` (profile-check §5).
@@ -59,6 +66,8 @@ impl Settings {
     pub fn new(public_url: impl Into<String>) -> Self {
         Self {
             lease: Span(600_000),
+            repeated_leases: repeated_leases::LIMIT_DEFAULT,
+            spread_work: true,
             run_data_bytes_max: 1024 * 1024,
             upload_bytes_max: 10 * 1024 * 1024,
             public_url: public_url.into().trim_end_matches('/').to_owned(),
@@ -66,6 +75,7 @@ impl Settings {
             operators: "operators".to_owned(),
             checks: CheckSettings::default(),
             usage_limits: AllUsageLimits::default(),
+            counts_runs: true,
         }
     }
 

@@ -5,18 +5,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_proto::Caller;
+use quorate_proto::{Caller, WorkKey};
 use quorate_statemachine::shard::topics::Topic;
 use tokio::sync::Notify;
 use tokio::time::Instant;
+
+use super::waves::Wave;
+use super::work_list::WorkList;
 
 /// How many subscriptions a caller can have on a node.
 const SUBSCRIPTIONS_MAX: usize = 100;
 /// How many resources a subscription can have: one bit of [`PendingUpdate::resources`] for each.
 pub const RESOURCES_MAX: usize = 64;
 
-/// How many subscribers of a topic are notified at once. The others are notified later, one after another: if thousands of agents
-/// read their work at the same moment, they delay the one that claims it.
+/// How many subscribers of a run, or of people's work, are notified at once. The others are notified later, one after another:
+/// thousands of reads at the same moment would delay other calls. Agents are notified in waves instead ([`Wave`]).
 const AT_ONCE: usize = 4;
 /// Time between two of these later notifications.
 const INTERVAL: Duration = Duration::from_millis(5);
@@ -26,6 +29,8 @@ pub struct Subscriptions {
     table: Mutex<Table>,
     /// Notified when a subscription is added.
     added: Notify,
+    /// Notified when a wave starts.
+    wave_started: Notify,
     /// Whether this node was removed from the cluster.
     closed: AtomicBool,
 }
@@ -37,8 +42,32 @@ struct Table {
     next_start: usize,
     /// By topic and number of the subscription.
     by_topic: BTreeMap<(Topic, u64), Entry>,
+    /// For the topics that are work lists of agents.
+    waves: BTreeMap<Topic, Wave>,
     /// How many subscriptions each caller has.
     callers: BTreeMap<CallerKey, usize>,
+}
+
+impl Table {
+    /// Tells the next `count` agents of a wave. Ends the wave if all know of the last change.
+    fn tell_agents(&mut self, topic: Topic, count: usize) {
+        let Some(wave) = self.waves.get_mut(&topic) else { return };
+        let (last, now, mut told) = (wave.last_told, Instant::now(), 0);
+        for numbers in [(topic, last + 1)..=(topic, u64::MAX), (topic, 0)..=(topic, last)] {
+            for ((_, number), entry) in self.by_topic.range_mut(numbers) {
+                if entry.known_change == wave.change {
+                    continue;
+                }
+                if told == count {
+                    return;
+                }
+                entry.subscriber.wake(entry.resources, now);
+                (entry.known_change, wave.last_told) = (wave.change, *number);
+                told += 1;
+            }
+        }
+        wave.end();
+    }
 }
 
 /// Organization and identity id.
@@ -48,6 +77,8 @@ struct Entry {
     subscriber: Arc<Subscriber>,
     /// The bits of the resources with this topic.
     resources: u64,
+    /// The last [`Wave::change`] that the client knows.
+    known_change: u64,
 }
 
 #[derive(Default)]
@@ -83,6 +114,16 @@ impl Subscriber {
 impl Subscriptions {
     /// Each resource has a URI and its topics. Returns `None` if the caller has too many subscriptions.
     pub fn add(self: &Arc<Self>, caller: &Caller, resources: Vec<(String, BTreeSet<Topic>)>) -> Option<Subscription> {
+        self.add_with_lists(caller, resources, BTreeMap::new())
+    }
+
+    /// The same, if some topics are work lists of agents.
+    pub(super) fn add_with_lists(
+        self: &Arc<Self>,
+        caller: &Caller,
+        resources: Vec<(String, BTreeSet<Topic>)>,
+        mut lists: BTreeMap<Topic, WorkList>,
+    ) -> Option<Subscription> {
         let caller = (caller.org.clone(), caller.id.clone());
         let (subscriber, mut topics) = (Arc::new(Subscriber::default()), BTreeMap::<Topic, u64>::new());
         for (bit, (_, own)) in resources.iter().enumerate().take(RESOURCES_MAX) {
@@ -99,7 +140,11 @@ impl Subscriptions {
         table.last_number += 1;
         let number = table.last_number;
         for (topic, resources) in &topics {
-            let entry = Entry { subscriber: Arc::clone(&subscriber), resources: *resources };
+            if let Some(list) = lists.remove(topic) {
+                table.waves.entry(*topic).or_insert_with(|| Wave::new(list));
+            }
+            let known_change = table.waves.get(topic).map_or(0, |wave| wave.change);
+            let entry = Entry { subscriber: Arc::clone(&subscriber), resources: *resources, known_change };
             table.by_topic.insert((*topic, number), entry);
         }
         drop(table);
@@ -122,6 +167,12 @@ impl Subscriptions {
             return table.by_topic.values().for_each(|entry| entry.subscriber.wake(entry.resources, now));
         };
         for topic in topics {
+            if let Some(wave) = table.waves.get_mut(topic) {
+                (wave.change, wave.width) = (wave.change + 1, wave.width.max(1));
+                table.tell_agents(*topic, 1);
+                self.wave_started.notify_one();
+                continue;
+            }
             let entries = || table.by_topic.range((*topic, 0)..=(*topic, u64::MAX)).map(|(_, entry)| entry);
             let count = entries().count();
             for (position, entry) in entries().enumerate() {
@@ -130,6 +181,33 @@ impl Subscriptions {
                 entry.subscriber.wake(entry.resources, now + wait);
             }
             table.next_start = table.next_start.wrapping_add(AT_ONCE);
+        }
+    }
+
+    /// The waves that have not ended, each with its topic and last change.
+    pub(super) fn waves(&self) -> Vec<(Topic, u64, WorkList)> {
+        let table = self.table();
+        let running = table.waves.iter().filter(|(_, wave)| wave.width > 0);
+        running.map(|(topic, wave)| (*topic, wave.change, wave.list.clone())).collect()
+    }
+
+    /// Waits until there is such a wave.
+    pub(super) async fn any_wave(&self) {
+        while self.waves().is_empty() {
+            self.wave_started.notified().await;
+        }
+    }
+
+    /// Continues a wave. `ready`: the oldest steps of its list, as read after `change`.
+    pub(super) fn next_round(&self, topic: Topic, change: u64, ready: Option<&[WorkKey]>) {
+        let mut table = self.table();
+        let Some(wave) = table.waves.get_mut(&topic).filter(|wave| wave.width > 0) else { return };
+        if ready.is_none_or(|steps| !steps.is_empty()) {
+            wave.widen(ready);
+            let width = wave.width;
+            table.tell_agents(topic, width);
+        } else if wave.change == change {
+            wave.end();
         }
     }
 
@@ -206,6 +284,9 @@ impl Drop for Subscription {
         let mut table = self.subscriptions.table();
         for topic in &self.topics {
             table.by_topic.remove(&(*topic, self.number));
+            if table.by_topic.range((*topic, 0)..=(*topic, u64::MAX)).next().is_none() {
+                table.waves.remove(topic);
+            }
         }
         if let Some(count) = table.callers.get_mut(&self.caller) {
             *count -= 1;

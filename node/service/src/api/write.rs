@@ -1,7 +1,8 @@
 //! Proposes writes, and turns the replies into tool results. Replayed calls use the same code, so they get the same
 //! result (IDEM-ORIGINAL).
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Write};
@@ -15,7 +16,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use super::call::Call;
 use super::envelope::{ToolError, ToolResult, retry, storage_error};
 use super::keys::KeyUse;
-use super::route::{self, group_of};
+use super::route::group_of;
 use super::usage_limits::Admission;
 use super::{Api, token};
 
@@ -48,7 +49,9 @@ impl<G: Groups> Api<G> {
 
     /// Proposes what the [`Coordinator`] of a write asks for, until the write has an outcome.
     pub(super) async fn coordinate(&self, write: Write, target: u16) -> Result<Reply, ToolError> {
-        let home = route::home_shard(&write.caller.org, &write.request, self.groups.shards());
+        // An upload has looked for the home already.
+        let is_upload = matches!(write.action, Action::Upload { .. });
+        let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };
         let mut coordinator = Coordinator::new(write, home, target, self.attempts.last(home));
         // Held until the write has an outcome, so that a repeated call waits for this one.
         let mut evaluating = None;
@@ -72,7 +75,7 @@ impl<G: Groups> Api<G> {
                 }
                 NextAction::RetryInShard(shard) => return Err(ToolError::RetryInShard(shard)),
                 NextAction::Done(outcome) => {
-                    self.attempts.update(home, coordinator.last_attempt());
+                    self.attempts.update(coordinator.home(), coordinator.last_attempt());
                     return Ok(outcome?);
                 }
             }
@@ -84,6 +87,12 @@ impl<G: Groups> Api<G> {
         match reply {
             Reply::Run(revision) => return self.run_view(call, revision).await,
             Reply::Claimed { revision, claim } => return self.claim_view(call, revision, claim).await,
+            Reply::ClaimedAgain { revision, claim, leases_ended } => {
+                return Ok(super::claim::with_leases_ended(
+                    self.claim_view(call, revision, claim).await?,
+                    leases_ended,
+                ));
+            }
             Reply::Renewed { claim } => {
                 data.set("token", self.token(&call.caller.org, &claim).await?)
                     .set("expiresAt", claim.expires.to_string());
@@ -99,6 +108,7 @@ impl<G: Groups> Api<G> {
             | Reply::Ticked { .. }
             | Reply::Catalog(_)
             | Reply::Request(_)
+            | Reply::Leaving(_)
             | Reply::Reminded(_) => {
                 return Err(retry("unexpected reply of the shard").into());
             }
@@ -139,20 +149,17 @@ impl<G: Groups> Api<G> {
 }
 
 /// The last known attempt number of each home shard. With an old number, a write needs one more proposal.
-pub(crate) struct AttemptHints(Vec<AtomicU64>);
+#[derive(Default)]
+pub(crate) struct AttemptHints(Mutex<BTreeMap<u16, u64>>);
 
 impl AttemptHints {
-    pub(crate) fn new(initial_shards: u16) -> Self {
-        Self((0..initial_shards).map(|_| AtomicU64::new(0)).collect())
-    }
-
     fn last(&self, home: u16) -> u64 {
-        self.0.get(usize::from(home)).map_or(0, |last| last.load(Ordering::Relaxed))
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&home).copied().unwrap_or(0)
     }
 
     fn update(&self, home: u16, last: u64) {
-        if let Some(known) = self.0.get(usize::from(home)) {
-            known.fetch_max(last, Ordering::Relaxed);
-        }
+        let mut hints = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = hints.entry(home).or_default();
+        *known = last.max(*known);
     }
 }

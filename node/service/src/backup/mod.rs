@@ -1,4 +1,4 @@
-//! Backups of a running cluster in a folder or an S3-compatible store
+//! Backups of a running cluster in a folder or an object store
 //! (`docs/adr/backup-and-recovery.md`).
 //!
 //! The leader of each group regularly stores the new log entries ([`log`]), and sometimes the whole state ([`base`]). A restore
@@ -31,7 +31,7 @@ pub use storage::{GroupProgress, Storage, StorageError, clusters, folder};
 /// Settings of the backup.
 #[derive(Clone)]
 pub struct BackupOptions {
-    /// `file:///folder` or `s3://bucket/prefix`.
+    /// A folder or an object store, such as `s3://bucket/prefix`.
     pub url: String,
     pub seal: Arc<Seal>,
     /// How often new log entries are stored.

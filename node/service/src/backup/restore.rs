@@ -6,10 +6,11 @@ use agentprocess::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
 use quorate_env::engine::{Batch, Engine, flush};
 use quorate_proto::{FeatureLevels, GroupId};
-use quorate_raft::groups::{Shards, Unavailable, home_shard, run_blocking};
+use quorate_raft::groups::{Unavailable, run_blocking};
 use quorate_raft::raft::{GroupRestore, OpenError, Restored, StoreInfo, force_single_voter};
-use quorate_statemachine::catalog::restore::{add_installed_versions, forget_nodes, total_shards};
-use quorate_statemachine::shard::restore::repair_request_ids;
+use quorate_statemachine::catalog::read::home_move;
+use quorate_statemachine::catalog::restore::{add_installed_versions, forget_nodes, settle_homes, total_shards};
+use quorate_statemachine::shard::restore::{finish_move, repair_request_ids, restored_layout};
 use quorate_statemachine::store::{Fatal, Overlay};
 
 use super::is_in_future;
@@ -116,17 +117,21 @@ fn group_error(group: GroupId) -> impl Fn(Fatal) -> RestoreError {
 
 /// Makes the groups consistent with each other, and with their new node.
 fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<(), Fatal> {
-    let rows = catalog.rows();
+    let (rows, states) = (catalog.rows(), shards.iter().map(Restored::rows).collect::<Vec<_>>());
+    let layout = restored_layout(&states, initial, home_move(&rows)?.to)?;
     let mut overlay = Overlay::new(&rows);
+    settle_homes(&mut overlay, layout.shards);
     forget_nodes(&mut overlay, NODE)?;
     for shard in &shards {
         add_installed_versions(&mut overlay, &shard.rows())?;
     }
     catalog.write(overlay.into_writes().0)?;
     catalog.finish()?;
-    let all = Shards { initial, total: u16::try_from(shards.len()).unwrap_or(u16::MAX) };
+    for (shard, changes) in shards.iter().zip(finish_move(&states, layout)?) {
+        shard.write(changes)?;
+    }
     let rows: Vec<_> = shards.iter().map(Restored::rows).collect();
-    let repaired = repair_request_ids(&rows, |_, used| home_shard(&used.org, &used.id, all))?;
+    let repaired = repair_request_ids(&rows, |_, used| layout.home(&used.org, &used.id))?;
     for (shard, changes) in shards.into_iter().zip(repaired) {
         shard.write(changes)?;
         shard.finish()?;

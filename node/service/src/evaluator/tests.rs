@@ -1,6 +1,7 @@
 //! Tests with a local HTTP server that answers as the test says.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod hosted;
 mod unclear;
 
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -47,7 +47,7 @@ const GAUGES: [ShardGauge; 6] = [
     }),
 ];
 
-fn age_s(since: Option<Timestamp>, now: Timestamp) -> i64 {
+pub(super) fn age_s(since: Option<Timestamp>, now: Timestamp) -> i64 {
     since.map_or(0, |since| now.0.saturating_sub(since.0).max(0) / 1000)
 }
 

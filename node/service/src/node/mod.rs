@@ -14,6 +14,7 @@ mod status;
 mod store;
 mod tasks;
 mod warnings;
+mod work_metrics;
 
 use std::sync::Arc;
 
@@ -112,12 +113,16 @@ impl Node {
             member: cluster.as_ref().map(|cluster| cluster.member.clone()),
             unfit,
             upgrade_after: options.upgrade_after,
+            adds_shards: options.shards.is_none(),
         };
         let mut tasks = Vec::from_iter(backup_task);
         tasks.push(spawn_until(&stop, control.run()));
         tasks.push(spawn_until(&stop, check_consistency(Arc::clone(&groups), limits.digest_every_s)));
         tasks.push(spawn_until(&stop, scrub(Arc::clone(&groups), limits.scrub_every_s)));
+        tasks.push(spawn_until(&stop, crate::homes::run(Arc::clone(&api))));
         tasks.extend(start_tasks(&api, &ports, rules, &stop));
+        tasks
+            .extend(options.settings.counts_runs.then(|| spawn_until(&stop, crate::figures::run(Arc::clone(&groups)))));
         tasks.push(start_notices(&api, &ports, options.settings, options.organizations, &stop));
         let warnings =
             warnings::warnings(peers.clone(), backup.as_ref().map(|backup| backup.monitor.clone()), problems);

@@ -22,7 +22,7 @@ use crate::organization::Organization;
 use crate::retention::Rules;
 
 pub struct NodeOptions {
-    /// Number of shards of a new single node. Default: 1.
+    /// Number of shards of a new single node. `None`: one, and a cluster gets one for each node.
     pub shards: Option<u16>,
     /// `None` for a single node.
     pub cluster: Option<MemberOptions>,

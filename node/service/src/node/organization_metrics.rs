@@ -15,7 +15,7 @@ use super::metrics::{encode_gauges, saturate};
 use crate::api::AllUsageLimits;
 
 /// The label of all organizations that the settings do not name, since there can be any number of them.
-const OTHERS: &str = "others";
+pub(super) const OTHERS: &str = "others";
 
 pub(super) struct OrganizationMetrics {
     pub(super) groups: Arc<RaftGroups>,

@@ -33,6 +33,7 @@ pub(super) fn cluster(
         let (api, peers) = (Arc::clone(&api), peers.clone());
         Box::pin(async move {
             let mut status = ask_all_nodes(Arc::clone(api.groups()), peers, upgrade_after, behind_max).await;
+            status.request_id_move = crate::homes::status(api.groups());
             status.problems.extend(retention::problems(api.groups(), api.clock()));
             status
         })
@@ -135,6 +136,7 @@ fn cluster_status(
         nodes,
         groups: groups.collect(),
         feature_level: None,
+        request_id_move: None,
         problems: Vec::new(),
     }
 }

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::backlog_metrics::BacklogMetrics;
 use super::backup::NodeBackup;
 use super::cluster_node::ClusterNode;
+use super::work_metrics::WorkMetrics;
 use super::{Ports, key_ring};
 use crate::api::{Api, Settings};
 use crate::backup::BackupOptions;
@@ -26,9 +27,10 @@ pub(super) fn start_tasks(
     ports: &Ports,
     rules: Rules,
     stop: &CancellationToken,
-) -> [AbortOnDropHandle<()>; 5] {
+) -> [AbortOnDropHandle<()>; 6] {
     let (metrics, archive) = (&ports.metrics, ports.archive.clone());
     metrics.register(Box::new(BacklogMetrics(Arc::clone(api))));
+    metrics.register(Box::new(WorkMetrics(Arc::clone(api))));
     let leader = Arc::clone(api.groups());
     let leads = move |group| leader.leads(group);
     let (destination, outbox_metrics) = (ports.notifications.clone(), OutboxMetrics::default());
@@ -44,9 +46,14 @@ pub(super) fn start_tasks(
         retention.metrics.clone(),
     );
     let followed = Arc::clone(api);
+    let (deputies, deputies_leads) = (Arc::clone(api), leads.clone());
     [
         AbortOnDropHandle::new(tokio::spawn(outbox)),
         spawn_until(stop, watch.run()),
+        spawn_until(
+            stop,
+            async move { crate::deputies::run(&**deputies.groups(), deputies.clock(), deputies_leads).await },
+        ),
         spawn_until(stop, async move { retention.run(leads).await }),
         spawn_until(stop, async move { followed.follow_changes().await }),
         spawn_until(stop, key_ring::follow(Arc::clone(api))),

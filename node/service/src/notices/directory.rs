@@ -74,7 +74,7 @@ impl Directory<'_> {
 
     /// The address of a person, who is named by it or by an identity id. Run data can name any address. So a stranger gets mail only in
     /// the domains of the settings.
-    fn person(&self, org: &str, person: &str) -> Option<String> {
+    pub(super) fn person(&self, org: &str, person: &str) -> Option<String> {
         if !is_valid_person(person) {
             let (_, known) = self.known(org).iter().find(|(id, _)| id == person)?;
             return known.address.as_deref().map(normal_form);

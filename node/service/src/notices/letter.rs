@@ -10,12 +10,16 @@ use askama::Template;
 use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 use quorate_env::delivery::{Item, Letter};
-use quorate_model::sentence::after;
-use quorate_model::view::{self, NoticeDetails, Record, RunData, RunView, WorkItem};
+use quorate_model::sentence::{after, quantity, subject_name, title};
+use quorate_model::view::instruction::{Values, plain, quoted};
+use quorate_model::view::shown::{self, TimeText, one_line as cut};
+use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem};
 use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
-use quorate_statemachine::shard::{Definitions, read};
+use quorate_statemachine::shard::{Definitions, read, repeated_leases};
 use quorate_statemachine::store::Fatal;
+
+use crate::api::Names;
 
 /// Further items of a message are only counted.
 const ITEMS_MAX: usize = 50;
@@ -24,7 +28,9 @@ const FACTS_MAX: usize = 8;
 const NOTES_MAX: usize = 8;
 /// In characters.
 const TEXT_MAX: usize = 300;
-const SUBJECT_MAX: usize = 150;
+const SUBJECT_MAX: usize = 250;
+/// Of the run and of its requester, so that a subject has room for both.
+const NAME_MAX: usize = 70;
 
 #[derive(Template)]
 #[template(path = "notice.txt")]
@@ -47,7 +53,7 @@ pub(super) fn write_letter(
     state: &GroupState,
     definitions: &Definitions,
     notices: &[Notification],
-    (public_url, zone): (&str, Option<&str>),
+    (public_url, zone, names): (&str, Option<&str>, &Names),
 ) -> Result<Option<Letter>, Fatal> {
     let zone = zone.and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC);
     let (mut items, mut more, mut seen, mut is_reminder) = (Vec::new(), 0, BTreeSet::new(), true);
@@ -56,8 +62,8 @@ pub(super) fn write_letter(
         if !seen.insert((notice.run, details.item.as_ref().unwrap_or(&notice.step).clone())) {
             continue;
         }
-        let Some(item) = item(state, definitions, notice, &details, (public_url, &zone))? else { continue };
-        is_reminder &= notice.kind != "work_opened";
+        let Some(item) = item(state, definitions, notice, &details, (public_url, &zone, names))? else { continue };
+        is_reminder &= notice.kind != "work_opened" && notice.kind != repeated_leases::KIND;
         if items.len() < ITEMS_MAX { items.push(item) } else { more += 1 }
     }
     if items.is_empty() {
@@ -74,10 +80,10 @@ fn subject(items: &[Item], more: usize, is_reminder: bool) -> String {
     let count = items.len() + more;
     let overdue = items.iter().filter(|item| item.is_overdue).count();
     let subject = match items {
-        [Item { ask, due: Some(due), is_overdue: true, .. }] => format!("Overdue since {due}: {ask}"),
-        [Item { ask, due: Some(due), .. }] => format!("Until {due}: {ask}"),
-        [Item { ask, .. }] if is_reminder => format!("Reminder: {ask}"),
-        [Item { ask, .. }] => ask.clone(),
+        [Item { title, due: Some(due), is_overdue: true, .. }] => format!("Overdue since {due}: {title}"),
+        [Item { title, due: Some(due), .. }] => format!("{title}, until {due}"),
+        [Item { title, .. }] if is_reminder => format!("Reminder: {title}"),
+        [Item { title, .. }] => title.clone(),
         _ if overdue > 0 => format!("{count} decisions wait for you, {overdue} of them overdue"),
         _ => format!("{count} decisions wait for you"),
     };
@@ -90,15 +96,19 @@ fn item(
     definitions: &Definitions,
     notice: &Notification,
     details: &NoticeDetails,
-    (public_url, zone): (&str, &TimeZone),
+    (public_url, zone, names): (&str, &TimeZone, &Names),
 ) -> Result<Option<Item>, Fatal> {
     let Notification { org, run, process, step, .. } = notice;
     let Some(view) = read::get_run(state, definitions, org, *run, state.at)? else { return Ok(None) };
     let view: RunView = view::read(&view).map_err(|error| unreadable(notice, &error))?;
+    let is_failing = notice.kind == repeated_leases::KIND;
+    let needs_help = |step: &view::Step| {
+        if is_failing { matches!(step.state.as_deref(), Some("ready" | "claimed")) } else { step.overdue }
+    };
     let found = match &details.item {
         Some(id) => view.work_item(id).map(|item| (Some(item), &item.due)),
         // A step of an agent.
-        None => view.steps.iter().find(|found| found.id == *step && found.overdue).map(|step| (None, &step.due)),
+        None => view.steps.iter().find(|found| found.id == *step && needs_help(found)).map(|step| (None, &step.due)),
     };
     let Some((item, due)) = found else { return Ok(None) };
     let definition = definitions.get(state, org, process, view.run.version)?;
@@ -107,51 +117,72 @@ fn item(
     let is_escalated = item.is_some_and(WorkItem::is_escalated);
     let due = due.as_deref().and_then(Timestamp::parse);
     let path = item.map_or(String::new(), |item| format!("/items/{}", item.id));
-    let waits_for = item.and_then(WorkItem::assignee);
+    let person = item.and_then(|item| item.assigned_to.person.as_deref()).map(|person| names.of(person));
+    let waits_for = person.as_deref().or(item.and_then(WorkItem::assignee));
+    let (time, asked) = (|at: Timestamp| moment(at, zone), &definition.process.steps[step]);
+    let verb = verb(asked, item.is_some(), is_escalated);
+    let text = Values { data: &view.data.json, time: &time }.plain(asked.text().unwrap_or(&asked.id));
     Ok(Some(Item {
-        ask: ask(&definition.process.steps[step], item.is_some(), is_escalated),
+        title: format!("{verb}: {}", case(&definition.process, &view, names)),
+        ask: cut(&format!("{verb}: {text}"), TEXT_MAX),
         process: process.clone(),
         run: run.to_string(),
         url: format!("{public_url}/runs/{run}{path}"),
         waits_for: cut(waits_for.unwrap_or("an agent"), TEXT_MAX),
         due: due.map(|due| moment(due, zone)),
         is_overdue: due.is_some_and(|due| due <= state.at),
-        facts: facts(&view.data.inputs),
-        notes: notes(&view.data, item, details.by.as_deref()),
-        then: consequences(&definition.process, step, is_escalated),
+        facts: facts(&view.data.inputs, &time),
+        notes: notes(&view.data, item, details.by.as_deref(), names),
+        then: if is_failing { repair(notice) } else { consequences(&definition.process, step, is_escalated) },
     }))
 }
 
-fn ask(step: &Step, is_for_person: bool, is_escalated: bool) -> String {
-    let verb = match (is_escalated, is_for_person, step.kind_name()) {
+fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
+    match (is_escalated, is_for_person, step.kind_name()) {
         (true, ..) => "Help with",
         (_, false, _) => "No agent has finished",
         (_, _, "approve") => "Approve",
         _ => "Do",
-    };
-    cut(&format!("{verb}: {}", step.text().unwrap_or(&step.id)), TEXT_MAX)
+    }
 }
 
-fn facts(inputs: &Object) -> Vec<(String, String)> {
-    let shown = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let facts = inputs.iter().filter(|(_, value)| !value.is_null());
-    facts.take(FACTS_MAX).map(|(name, value)| (cut(name, TEXT_MAX), cut(&shown(value), TEXT_MAX))).collect()
+/// Such as `Expense claim “Trip to Riga” from Mira Lee (mira@example.com)`.
+fn case(process: &Process, view: &RunView, names: &Names) -> String {
+    let name = quorate_statemachine::shard::subject::subject(process, &view.data.inputs);
+    let name = name.map(|(field, value)| format!(" {}", quoted(&cut(&subject_name(&field, &value), NAME_MAX))));
+    let requester = cut(&names.of(&view.run.started_by), NAME_MAX);
+    format!("{}{} from {requester}", title(&process.name), name.unwrap_or_default())
+}
+
+fn facts(inputs: &Object, time: TimeText<'_>) -> Vec<(String, String)> {
+    let text = |name: &str, value: &Value| match shown::table(value, time) {
+        Some(table) => format!("a table with {}, on the page", quantity(table.rows.len() as u64, "row")),
+        None if value.as_str().is_some() => shown::text(name, value, time),
+        None => shown::text(name, value, time).replace('\n', "; "),
+    };
+    let given: Vec<_> = inputs.iter().filter(|(_, value)| !value.is_null()).collect();
+    let more = (given.len() > FACTS_MAX)
+        .then(|| ("More inputs on the page".to_owned(), (given.len() - FACTS_MAX).to_string()));
+    let facts = given.into_iter().take(FACTS_MAX);
+    facts.map(|(name, value)| (cut(&title(name), TEXT_MAX), cut(&text(name, value), TEXT_MAX))).chain(more).collect()
 }
 
 /// The notes of earlier decisions, the latest summary of work, why the item was escalated or returned, and who reminds.
-fn notes(data: &RunData, item: Option<&WorkItem>, reminded_by: Option<&str>) -> Vec<String> {
-    let said = |text: fn(&Record) -> &Option<String>| {
-        data.records().filter_map(move |(step, record)| {
-            Some((&record.at, format!("{} ({step}): {}", record.by, text(record).as_ref()?)))
-        })
-    };
-    let earlier: BTreeSet<_> = said(|record| &record.note).chain(said(|record| &record.summary).max()).collect();
+fn notes(data: &RunData, item: Option<&WorkItem>, reminded_by: Option<&str>, names: &Names) -> Vec<String> {
+    let said = |by: &str, step: &str, text: &str| format!("{} at {}: {text}", names.of(by), title(step));
+    let notes =
+        data.records().filter_map(|(step, record)| Some((&record.at, said(&record.by, step, record.note.as_ref()?))));
+    let summaries = data
+        .records()
+        .filter_map(|(step, record)| Some((&record.at, said(&record.by, step, &plain(record.summary.as_ref()?)))));
+    let earlier: BTreeSet<_> = notes.chain(summaries.max()).collect();
     let left_out = earlier.len().saturating_sub(NOTES_MAX);
     let more = (left_out > 0).then(|| format!("Earlier notes on the page: {left_out}."));
     let returned = item.and_then(|item| item.handoff.as_ref()?.returned.as_ref());
-    let returned = returned.map(|said| format!("{}: {}", said.by, said.note));
-    let escalation = item.and_then(|item| item.escalation.as_ref()).map(|said| format!("{}: {}", said.by, said.note));
-    let reminder = reminded_by.map(|by| format!("{by} reminds you."));
+    let returned = returned.map(|said| format!("{}: {}", names.of(&said.by), said.note));
+    let escalation =
+        item.and_then(|item| item.escalation.as_ref()).map(|said| format!("{}: {}", names.of(&said.by), said.note));
+    let reminder = reminded_by.map(|by| format!("{} reminds you.", names.of(by)));
     more.into_iter()
         .chain(earlier.into_iter().skip(left_out).map(|(_, said)| said))
         .chain([returned, escalation, reminder].into_iter().flatten())
@@ -173,19 +204,17 @@ fn consequences(process: &Process, step: StepIndex, is_escalated: bool) -> Vec<S
     vec![line("After that", "completed")]
 }
 
+/// For a step whose lease ends again and again (LEASE-REPEATED).
+fn repair(Notification { run, step, .. }: &Notification) -> Vec<String> {
+    vec![
+        "Agents claimed this step several times, and each lease ended without a result. It may crash them.".to_owned(),
+        format!("To give it to people: quorate runs escalate {run} {step} --reason TEXT"),
+    ]
+}
+
 fn moment(at: Timestamp, zone: &TimeZone) -> String {
     let local = ZonedDateTime::new(jiff::Timestamp::from_millisecond(at.0).unwrap_or_default(), zone.clone());
     local.strftime("%a %-d %b %Y, %H:%M %Z").to_string()
-}
-
-/// One line of at most `max` characters.
-fn cut(text: &str, max: usize) -> String {
-    let is_space = |c: char| c.is_whitespace() || c.is_control();
-    let line = text.split(is_space).filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
-    if line.chars().count() <= max {
-        return line;
-    }
-    line.chars().take(max - 1).chain(['…']).collect()
 }
 
 fn unreadable(notice: &Notification, error: &serde_json::Error) -> Fatal {

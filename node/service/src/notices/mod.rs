@@ -12,6 +12,7 @@ mod plan;
 mod sending;
 #[cfg(test)]
 mod tests;
+mod updates;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,7 @@ use std::time::Duration;
 
 use agentprocess::time::Timestamp;
 use futures_util::stream::FuturesUnordered;
-use quorate_env::delivery::NoticeSender;
+use quorate_env::delivery::{ChannelFormat, NoticeSender};
 use quorate_env::live::Live;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification, ShardCommand};
@@ -36,7 +37,6 @@ use crate::outbox::Backoff;
 
 pub use metrics::{NoticeMetrics, unsent_since};
 pub use plan::QUIET_TIME;
-pub use quorate_env::delivery::parse_channel;
 
 use directory::{Directory, KnownPeople};
 use plan::{Audience, Changes, plan};
@@ -191,12 +191,18 @@ impl<'a, G: Groups> Notices<'a, G> {
         let mut by_address: BTreeMap<_, Vec<u64>> = BTreeMap::new();
         for (sequence, notice) in &self.waiting {
             let Notification { org, groups, people, kind, .. } = notice;
-            by_address.entry((org, groups, people, kind == "work_opened")).or_default().push(*sequence);
+            by_address.entry((org, groups, people, kind)).or_default().push(*sequence);
         }
-        let audience = |((org, groups, people, is_new), notices): ((&String, &Vec<String>, &Vec<String>, bool), _)| {
-            Audience { receivers: directory.receivers(org, groups, people, is_new), notices }
-        };
-        Ok(by_address.into_iter().map(audience).collect())
+        let mut audiences = Vec::new();
+        for ((org, groups, people, kind), notices) in by_address {
+            let is_new = matches!(kind.as_str(), "work_opened" | "work_reassigned" | "run_ended");
+            // The operators get work that reaches nobody, but not what only concerns a requester.
+            let is_lost =
+                updates::is_for_requester(kind) && people.iter().all(|person| directory.person(org, person).is_none());
+            let receivers = if is_lost { BTreeSet::new() } else { directory.receivers(org, groups, people, is_new) };
+            audiences.push(Audience { receivers, notices });
+        }
+        Ok(audiences)
     }
 
     async fn read_people(&mut self) -> Result<(), String> {
@@ -228,7 +234,9 @@ impl<'a, G: Groups> Notices<'a, G> {
         }
         if self.context.delivery.get().has_mail() {
             let unreachable = audiences.iter().filter(|audience| audience.receivers.is_empty());
-            self.context.metrics.no_receiver.inc_by(unreachable.map(|audience| audience.notices.len() as u64).sum());
+            let unreachable = unreachable.flat_map(|audience| &audience.notices).filter_map(|n| self.waiting.get(n));
+            let work = unreachable.filter(|notice| !updates::is_for_requester(&notice.kind));
+            self.context.metrics.no_receiver.inc_by(work.count() as u64);
         }
         let excess = self.waiting.len().saturating_sub(changes.delivered.len() + NOTICES_MAX);
         let dropped: Vec<_> =
@@ -258,4 +266,9 @@ impl<'a, G: Groups> Notices<'a, G> {
         }
         Ok(())
     }
+}
+
+/// The URL of a channel, and whether it takes Slack's messages. `None` if this is no URL.
+pub fn parse_channel(address: &str) -> Option<(&str, bool)> {
+    quorate_env::delivery::parse_channel(address).map(|(url, format)| (url, format == ChannelFormat::Slack))
 }

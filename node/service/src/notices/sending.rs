@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_env::delivery::{DeliveryError, is_channel};
+use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX, is_channel};
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::GroupId;
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
@@ -17,12 +17,13 @@ use tokio::time::{Instant, timeout};
 use super::directory::is_address_of;
 use super::letter::write_letter;
 use super::plan::Audience;
-use super::{BACKOFF, Notices, POLL_INTERVAL};
+use super::{BACKOFF, Notices, POLL_INTERVAL, updates};
+use crate::api::Names;
 
 /// How many e-mails, and how many messages to channels, are started before their outcomes are stored.
 const MESSAGES_MAX: usize = 50;
 /// Connections to the mail server. Channels do not count: each has at most one attempt at a time.
-pub(super) const CONCURRENT_MAX: usize = 8;
+pub(super) const CONCURRENT_MAX: usize = MAIL_CONNECTIONS_MAX;
 /// An address that the mail server refuses is given up after this time. It may be a mistake in the settings.
 const GIVE_UP_AFTER: Span = Span(3_600_000);
 
@@ -44,10 +45,12 @@ impl<G: Groups> Notices<'_, G> {
         if channels.is_empty() && (mails.is_empty() || !self.may_start_mail()) {
             return Ok(());
         }
+        // Each message chooses its organization.
+        let names = Names::read(self.groups, "").await;
         // Right before sending, so that nobody is asked for something that was decided.
         let state = self.groups.state(GroupId::Shard(self.shard)).await.map_err(|e| e.0)?;
         for (receiver, message) in channels.into_iter().take(MESSAGES_MAX) {
-            self.start(&state, audiences, receiver, message);
+            self.start((&state, &names), audiences, receiver, message);
         }
         let deadline = Instant::now() + POLL_INTERVAL;
         for (receiver, message) in mails.into_iter().take(MESSAGES_MAX) {
@@ -56,7 +59,7 @@ impl<G: Groups> Notices<'_, G> {
                     return Ok(());
                 }
             }
-            self.start(&state, audiences, receiver, message);
+            self.start((&state, &names), audiences, receiver, message);
         }
         Ok(())
     }
@@ -80,16 +83,25 @@ impl<G: Groups> Notices<'_, G> {
         at <= Instant::now() && running < if delay.is_zero() { CONCURRENT_MAX } else { 1 }
     }
 
-    fn start(&mut self, state: &GroupState, audiences: &[Audience], receiver: NoticeReceiver, message: LastMessage) {
+    fn start(
+        &mut self,
+        (state, names): (&GroupState, &Names),
+        audiences: &[Audience],
+        receiver: NoticeReceiver,
+        message: LastMessage,
+    ) {
         let mine = audiences.iter().filter(|audience| audience.receivers.contains(&receiver));
         let sequences: BTreeSet<_> =
             mine.flat_map(|audience| &audience.notices).filter(|n| (message.from..message.until).contains(n)).collect();
         let notices: Vec<_> = sequences.into_iter().filter_map(|n| self.waiting.get(n)).cloned().collect();
+        let (news, notices): (Vec<_>, Vec<_>) = notices.into_iter().partition(updates::is_update);
         let people = self.people.get(&receiver.org).map_or(&[][..], |(_, people)| people);
         let person = people.iter().find(|(_, person)| is_address_of(person, &receiver.address));
         let zone = person.and_then(|(_, person)| person.choices.zone.as_deref());
         let (public_url, delivery) = (self.context.public_url.clone(), self.context.delivery.get());
-        let letter = write_letter(state, self.definitions, &notices, (&public_url, zone));
+        let names = names.in_organization(&receiver.org);
+        let letter = write_letter(state, self.definitions, &notices, (&public_url, zone, &names));
+        let letter = letter.and_then(|letter| updates::add_to(letter, state, self.definitions, &news, &public_url));
         let id = message_id(self.shard, &receiver, message);
         self.in_flight.insert(receiver.clone());
         let attempt = tokio::spawn(async move {
@@ -138,7 +150,7 @@ impl<G: Groups> Notices<'_, G> {
                 tracing::warn!(self.shard, address, %error, gives_up, "cannot send a notice");
                 let (_, delay) = self.retries.get(&receiver).copied().unwrap_or((Instant::now(), Duration::ZERO));
                 let delay = if error.is_refusal() { BACKOFF.max } else { BACKOFF.next(delay) };
-                self.retries.insert(receiver.clone(), (Instant::now() + delay, delay));
+                self.retries.insert(receiver.clone(), (Instant::now() + delay.max(error.retry_after()), delay));
                 if error.is_server_unavailable() && is_mail {
                     // Attempts that fail together count once.
                     if self.mail_retry.0 <= Instant::now() {

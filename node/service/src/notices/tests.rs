@@ -1,6 +1,9 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod quiet_shard;
+mod requester;
+mod services;
+mod shown;
 mod silence;
 
 use std::sync::Mutex;
@@ -133,10 +136,11 @@ impl World {
 
     /// The letter about all notices so far.
     async fn letter(&self) -> Option<Letter> {
+        let names = crate::api::Names::read(&self.groups, "demo").await;
         let state = self.groups.state(SHARD).await.unwrap();
         let notices = read::notices(&state, 0, 100).unwrap();
         let notices: Vec<_> = notices.into_iter().map(|(_, notice)| notice).collect();
-        write_letter(&state, &Definitions::new(), &notices, (PUBLIC_URL, Some("Europe/Berlin"))).unwrap()
+        write_letter(&state, &Definitions::new(), &notices, (PUBLIC_URL, Some("Europe/Berlin"), &names)).unwrap()
     }
 }
 
@@ -199,9 +203,13 @@ async fn a_letter_says_what_to_decide_until_when_and_what_happens_then() {
     let mut world = World::new().await;
     let run = world.start("Acme <b>&amp;</b>\r\nBcc: all@example.com").await;
     let letter = world.letter().await.unwrap();
-    assert_eq!(letter.subject, "Until Sun 17 Jan 2027, 09:00 CET: Approve: Pay the supplier");
+    assert_eq!(
+        letter.subject,
+        "Approve: Pay “Acme <b>&amp;</b> Bcc: all@example.com” from u_fin, until Sun 17 Jan 2027, 09:00 CET"
+    );
     for text in [
-        "supplier: Acme <b>&amp;</b> Bcc: all@example.com\n",
+        "Approve: Pay the supplier\n",
+        "Supplier: Acme <b>&amp;</b> Bcc: all@example.com\n",
         "Waits for: g_finance\n",
         "If you approve: an agent does Pay\n",
         "If you reject: an agent does Fix\n",
@@ -232,7 +240,7 @@ async fn a_letter_has_the_notes_of_all_approvals() {
         world.approve_with(run, Some(note)).await;
     }
     let Letter { text, html, .. } = world.letter().await.unwrap();
-    for note in ["u_fin (check): Only 450 EUR", "u_fin (pay): In May"] {
+    for note in ["u_fin at Check: Only 450 EUR", "u_fin at Pay: In May"] {
         assert!(text.matches(note).count() == 1 && html.contains(note), "{note:?} is not in {text}");
     }
 }
@@ -364,8 +372,8 @@ async fn a_real_mail_server_accepts_letters() {
         delivery.send(address, "0.1.2", &letter, PUBLIC_URL).await
     };
     send("secret", "fin@example.com").await.unwrap();
-    for (password, address) in [("secret", "nobody@example.com"), ("wrong", "fin@example.com")] {
-        let error = send(password, address).await.unwrap_err();
-        assert!(error.is_refusal() && !error.is_server_unavailable(), "{error}");
-    }
+    let error = send("secret", "nobody@example.com").await.unwrap_err();
+    assert!(error.is_refusal(), "{error}");
+    let error = send("wrong", "fin@example.com").await.unwrap_err();
+    assert!(error.is_server_unavailable(), "{error}");
 }

@@ -160,6 +160,7 @@ impl<'a, G: Groups> Outbox<'a, G> {
                     last_error = Some(format!("{}: {error}", message_id(self.shard, sequence)));
                     if unavailable {
                         self.pause();
+                        self.paused_until = self.paused_until.max(Instant::now() + error.retry_after());
                         break;
                     }
                 }
@@ -184,7 +185,7 @@ impl<'a, G: Groups> Outbox<'a, G> {
 
     fn pause(&mut self) {
         self.pause = self.backoff.next(self.pause);
-        self.paused_until = Instant::now() + self.pause;
+        self.paused_until = self.paused_until.max(Instant::now() + self.pause);
     }
 
     /// Reads notifications of the queue. Removes those from the queue that are no longer in the shard.

@@ -8,6 +8,8 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use quorate_adapters::outbox::{Destination, Webhook};
 use quorate_env::clock::Clock;
@@ -124,6 +126,11 @@ async fn requests_are_signed_and_retried() {
         let byte = |at: usize| u8::from_str_radix(&sent[at..at + 2], 16).unwrap();
         let sent: Vec<u8> = (0..sent.len()).step_by(2).map(byte).collect();
         mac.verify_slice(&sent).unwrap();
+        let header = |name: &str| headers[name].to_str().unwrap();
+        assert_eq!(header("webhook-id"), header("x-quorate-id"));
+        let mut mac = Hmac::<Sha256>::new_from_slice(SECRET).unwrap();
+        mac.update(format!("{}.{}.{body}", header("webhook-id"), header("webhook-timestamp")).as_bytes());
+        mac.verify_slice(&STANDARD.decode(header("webhook-signature").strip_prefix("v1,").unwrap()).unwrap()).unwrap();
         assert!(body.contains(r#""kind":"step_overdue""#) && body.contains(r#""organization":"demo""#), "{body}");
     }
 }
@@ -198,4 +205,16 @@ async fn a_former_leader_clears_its_queue() {
     assert_eq!(outbox.queue.len(), 2);
     drop(tokio::time::timeout(Duration::from_millis(50), outbox.run(&|_| false)).await);
     assert_eq!((outbox.queue.len(), outbox.queue.next_unread()), (0, 0));
+}
+
+#[tokio::test]
+async fn a_webhook_gets_the_pause_that_it_asks_for() {
+    let busy = post(async || (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "30")], "slow down"));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/hook?code=1", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, Router::new().route("/hook", busy)).await });
+    let (groups, destination, metrics) = (groups(2), webhook(&url), OutboxMetrics::default());
+    let (mut outbox, start) = (Outbox::new(&groups, 0, &destination, &metrics, SHORT), Instant::now());
+    assert_eq!(outbox.poll().await, Ok(false));
+    assert!(outbox.paused_until >= start + Duration::from_secs(30));
 }

@@ -16,10 +16,13 @@ use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_env::object_storage::RecordArchive;
+use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{ReservedRequest, ShardCommand};
 use quorate_proto::{Command, FeatureLevels, FileId, GroupId, RunId};
 use quorate_raft::groups::{GroupState, Groups, for_each_shard, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::layout::Layout;
+use quorate_statemachine::shard::homes::freed_requests;
 use quorate_statemachine::shard::retention as rows;
 use quorate_statemachine::shard::rows::DeletedRun;
 use quorate_statemachine::store::Fatal;
@@ -98,6 +101,9 @@ impl<G: Groups> Retention<G> {
                 continue;
             }
             let due = rows::ended_runs(&state, (&org, &process), until, RUNS_MAX).map_err(text)?;
+            let counted =
+                crate::figures::count_before_deletion(&**self.api.groups(), GroupId::Shard(shard), &org, &due);
+            counted.await.map_err(|unavailable| unavailable.0)?;
             let runs = self.store_records(&org, &process, &due).await;
             // After a failure, the next call waits.
             more |= due.len() == RUNS_MAX && runs.len() == due.len();
@@ -154,6 +160,12 @@ impl<G: Groups> Retention<G> {
     async fn finish_deletions(&self, shard: u16) -> Result<(), String> {
         loop {
             let state = self.state(shard).await?;
+            let freed = freed_requests(&state, ITEMS_MAX).map_err(text)?;
+            if !freed.is_empty() {
+                self.release_requests(freed.clone()).await?;
+                self.propose(shard, ShardCommand::Homes(HomesCommand::ForgetFreed(freed))).await?;
+                continue;
+            }
             let deleted = rows::deleted_runs(&state, RUNS_MAX).map_err(text)?;
             if deleted.is_empty() {
                 return Ok(());
@@ -178,10 +190,15 @@ impl<G: Groups> Retention<G> {
         Ok(left.iter().any(|(run, _)| runs.contains(run)))
     }
 
+    /// Fails while one of the ids is moving: a copy on its way would bring it back.
     async fn release_requests(&self, requests: Vec<ReservedRequest>) -> Result<(), String> {
+        let groups = self.api.groups();
+        let state = groups.state(GroupId::Catalog).await.map_err(|unavailable| unavailable.0)?;
+        let layout =
+            Layout { initial: groups.shards().initial, shards: catalog::home_move(&state).map_err(text)?.from };
         let mut by_home: BTreeMap<u16, Vec<ReservedRequest>> = BTreeMap::new();
         for request in requests {
-            by_home.entry(request.attempt.home).or_default().push(request);
+            by_home.entry(layout.home(&request.org, &request.request)).or_default().push(request);
         }
         for (home, requests) in by_home {
             for requests in requests.chunks(ITEMS_MAX) {

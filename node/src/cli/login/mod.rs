@@ -44,9 +44,9 @@ pub(super) struct Login {
     /// The id that this command has at the token issuer
     #[arg(long, value_name = "ID", default_value = "quorate-cli")]
     client_id: String,
-    /// What to ask the token issuer for
-    #[arg(long, value_name = "SCOPES", default_value = "openid email offline_access")]
-    scope: String,
+    /// What to ask the token issuer for (default: "openid email offline_access" and the scopes that the server names)
+    #[arg(long, value_name = "SCOPES")]
+    scope: Option<String>,
     /// PEM file with the authorities to trust for HTTPS, instead of those of the system
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
@@ -66,6 +66,16 @@ struct Metadata {
     resource: String,
     #[serde(default)]
     authorization_servers: Vec<String>,
+    #[serde(default)]
+    scopes_supported: Vec<String>,
+}
+
+impl Metadata {
+    fn default_scope(&self) -> String {
+        const OWN: [&str; 3] = ["openid", "email", "offline_access"];
+        let named = self.scopes_supported.iter().map(String::as_str).filter(|scope| !OWN.contains(scope));
+        OWN.into_iter().chain(named).collect::<Vec<_>>().join(" ")
+    }
 }
 
 impl Login {
@@ -128,7 +138,8 @@ impl Login {
                 anyhow::bail!("the server has several token issuers; set --issuer to one of {}", several.join(", "))
             }
         };
-        let request = Request { client_id: &self.client_id, scope: &self.scope, resource: &metadata.resource };
+        let scope = self.scope.clone().unwrap_or_else(|| metadata.default_scope());
+        let request = Request { client_id: &self.client_id, scope: &scope, resource: &metadata.resource };
         Issuer::find(http, issuer).await?.sign_in(http, &request).await
     }
 }
@@ -169,5 +180,17 @@ fn token(file: &Path) -> anyhow::Result<String> {
     }
     let mut token = String::new();
     std::io::stdin().read_to_string(&mut token).context("cannot read the token from standard input")?;
-    Ok(token.trim().to_owned())
+    Ok(quorate_model::input::token(&token))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_asks_for_the_scopes_of_the_server() {
+        let scopes_supported = vec!["openid".to_owned(), "processes".to_owned()];
+        let metadata = Metadata { resource: String::new(), authorization_servers: Vec::new(), scopes_supported };
+        assert_eq!(metadata.default_scope(), "openid email offline_access processes");
+    }
 }

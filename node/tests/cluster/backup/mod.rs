@@ -1,6 +1,7 @@
 //! Backup and restore of clusters.
 
 mod mistakes;
+mod stores;
 
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -16,18 +17,18 @@ struct Answered {
 }
 
 impl Cluster {
-    /// The nodes have a backup in a folder, or in the S3-compatible store of `scripts/backup-proof`.
+    /// The nodes have a backup in a folder, or in the object store of a proof.
     fn with_backup(nodes: usize, interval_s: u64) -> Self {
         let cluster = Self::new(nodes);
-        let url = match std::env::var("TEST_BACKUP_URL") {
-            Ok(store) => format!("{store}/{}", uuid::Uuid::new_v4()),
-            Err(_) => format!("file://{}", cluster.backup().display()),
-        };
-        let backup = json!({ "url": url, "interval_s": interval_s, "key_env": "BACKUP_KEY" });
-        for index in 0..nodes {
-            cluster.set(index, "backup", &backup);
-        }
+        cluster.set_backup(interval_s);
         cluster
+    }
+
+    fn set_backup(&self, interval_s: u64) {
+        let backup = json!({ "url": stores::url(&self.folder), "interval_s": interval_s, "key_env": "BACKUP_KEY" });
+        for index in 0..self.size() {
+            self.set(index, "backup", &backup);
+        }
     }
 
     fn backup(&self) -> PathBuf {
@@ -190,18 +191,20 @@ async fn damaged_and_missing_files_of_a_backup_are_named() {
     if std::env::var_os("TEST_BACKUP_URL").is_some() {
         return eprintln!("skipped: it changes files in a folder");
     }
-    let mut cluster = Cluster::with_backup(1, 3600);
+    let mut cluster = Cluster::new(1);
     cluster.start_first(1).await;
-    for round in 0..2 {
+    for round in ["base", "log"] {
         // Both shards get some.
-        for request in 0..6 {
+        for request in 0..12 {
             cluster.start_run(0, &format!("{round}-{request}")).await;
         }
-        cluster.back_up_now(0);
-        // The first base was that of an empty shard.
-        while cluster.backup_files("shard-0/base-").len() < 4 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
+        if round == "base" {
+            cluster.stop(0);
+            cluster.set_backup(3600);
+            cluster.start(0);
+            cluster.wait_until_ready(0).await;
         }
+        cluster.back_up_now(0);
     }
     cluster.destroy();
     cluster.command(&["backup", "drill"], 0).unwrap();

@@ -77,6 +77,21 @@ fn entries(page: &str) -> usize {
 }
 
 #[tokio::test]
+async fn people_with_opaque_ids_are_shown_and_found_by_name_and_address() {
+    let (browser, id) = (Browser::new().await, "5e81c7d2-93af-4b06-8d4c-f27a60b9e513");
+    browser.start_run(id, "named").await;
+    let someone = browser.server.authenticator.get().authenticate(browser.server.token(Person)).await.unwrap();
+    let caller = Caller { id: id.to_owned(), person: Some("z@example.com".to_owned()), ..someone };
+    browser.server.api.name_person(&caller, Some("Zoë Berg".to_owned())).await.unwrap();
+    for text in ["zoe", "z%40example.com", id] {
+        let log = browser.show(&format!("/audit?q={text}")).await;
+        assert!(entries(&log) == 1 && log.contains("<td>Zoë Berg (z@example.com)</td>"), "{log}");
+    }
+    let export = browser.show("/audit/export").await;
+    assert!(export.contains(id) && !export.contains("Berg"), "{export}");
+}
+
+#[tokio::test]
 async fn only_operators_see_their_own_organization() {
     let browser = Browser::new().await;
     for path in ["/cluster", "/cluster/nodes/1/drain", "/audit", "/audit/export"] {

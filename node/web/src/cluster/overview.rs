@@ -191,6 +191,7 @@ mod tests {
             nodes,
             groups: vec![group],
             feature_level: None,
+            request_id_move: None,
             problems: Vec::new(),
         }
     }

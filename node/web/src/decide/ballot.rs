@@ -86,7 +86,7 @@ impl Ballot {
             let routes = routes(run, item, posted);
             let has_routes = !routes.is_empty();
             let complete = Way {
-                is_chosen: chosen.is_none_or(|chosen| chosen != "failed"),
+                is_chosen: chosen.is_none_or(|chosen| !matches!(chosen, "failed" | "")),
                 ..way("completed", "yes", "Complete", "c", "on")
             };
             let heading = if has_routes { "Where does it go next?" } else { "When you are done" };

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use agentprocess::Step;
 use quorate_model::sentence::title;
+use quorate_model::view::instruction::plain;
 use quorate_model::view::{self, StepData};
 
 use super::record::{Reader, Record};
@@ -94,7 +95,7 @@ fn rows(record: &Record) -> Vec<(String, String)> {
     let others = [
         ("Evidence", files.join("\n")),
         ("Decision", title(&record.decision)),
-        ("In words", record.summary.clone()),
+        ("In words", if record.is_agent { plain(&record.summary) } else { record.summary.clone() }),
         ("Goes on to", record.next.clone()),
     ];
     rows.extend(others.into_iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| (label.to_owned(), text)));

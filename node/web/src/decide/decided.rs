@@ -104,8 +104,8 @@ pub(super) async fn page(
 ) -> Result<Response, PageError> {
     let closed = Closed::read(web, &visitor.caller, item).await?;
     let closed = closed.ok_or_else(|| PageError::not_found("This run has no such item."))?;
-    let who = if closed.0.by == visitor.caller.id { "You" } else { closed.0.by.as_str() };
-    let has = if who == "You" { "have" } else { "has" };
+    let name = web.tools.names(&visitor.caller.org).await.of(&closed.0.by);
+    let (who, has) = if closed.0.by == visitor.caller.id { ("You", "have") } else { (name.as_str(), "has") };
     let heading = match closed.0.what.as_str() {
         "withdrawn" => "This is no longer needed".to_owned(),
         "cancelled" => format!("{who} {has} cancelled this run"),
@@ -119,7 +119,7 @@ pub(super) async fn page(
         who: who.to_owned(),
         act,
         what: format!("{} for {}", title(closed.0.step.as_str()), run.name()),
-        when: at.map(|at| visitor.clock.moment(at).text).unwrap_or_default(),
+        when: at.map(|at| visitor.clock.exact(at).text).unwrap_or_default(),
         then,
         note: closed.0.note.clone().unwrap_or_default(),
         unused_note: unused_note.map(str::to_owned),

@@ -11,8 +11,10 @@ mod page;
 mod record;
 mod run;
 mod send;
+mod start_form;
 #[cfg(test)]
 mod tests;
+mod upload;
 mod watch;
 
 use std::sync::Arc;
@@ -21,7 +23,7 @@ use axum::Router;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use quorate_model::admin::ErrorDetails;
 use serde::de::IgnoredAny;
 
@@ -40,6 +42,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .route("/runs/{run}/items/{item}", get(show).post(decide))
         .route("/runs/{run}/items/{item}/changes", get(watch::changes))
         .route("/runs/{run}/files/{file}", get(files::get))
+        .route("/uploads", post(upload::post))
 }
 
 async fn show(
@@ -63,12 +66,13 @@ async fn decide(
 ) -> Result<Response, PageError> {
     let caller = &visitor.caller;
     let mut run = Run::read(&web, caller, &run_id).await?;
-    let (posted, issues) = send::receive(&web, caller, &bodies, request).await?;
+    let (mut posted, issues) = send::receive(&web, caller, &bodies, request).await?;
     let mut refused = ErrorDetails { code: "not_accepted".to_owned(), message: String::new(), issues };
     if let Some(item) = run.item(&id).filter(|_| !posted.asks_to_show()) {
         if send::decision(&posted).is_none() {
             refused.issues.push("decision: missing".to_owned());
         }
+        refused.issues.extend(send::warnings(&web, &visitor, (&run, &item), &mut posted).await?);
         if refused.issues.is_empty() {
             let arguments = send::arguments(&run_id, &item, &posted, &visitor.clock);
             match web.call::<IgnoredAny>(caller, "decide", &arguments).await {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use agentprocess::time::Timestamp;
 use askama::Template;
 use quorate_model::sentence::{after, title};
-use quorate_model::view::{self, RunData};
+use quorate_model::view::{self, RunData, own_part};
 use uuid::Uuid;
 
 use super::ballot::{Ballot, Way, deciders, routes};
@@ -13,10 +14,13 @@ use super::decided::Done;
 use super::files::texts;
 use super::record::{Datum, Reader, Record, read_check, size};
 use super::run::{Item, Run};
+use super::start_form::start_form;
+use super::upload::Limit;
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section};
+use crate::processes::prose;
 use crate::time::Moment;
 use crate::visitor::Visitor;
 
@@ -37,6 +41,23 @@ pub(super) struct Note {
     text: String,
     by: String,
     at: Option<Moment>,
+    /// Whether an agent wrote it.
+    is_report: bool,
+}
+
+impl Note {
+    /// For templates: as safe HTML.
+    fn report(&self) -> String {
+        prose::report(&self.text)
+    }
+}
+
+/// The title of the page. The name of the run is apart, since it is no text of the process's author.
+struct Heading {
+    before: String,
+    name: String,
+    is_data: bool,
+    after: String,
 }
 
 #[derive(Template)]
@@ -53,7 +74,13 @@ pub(super) struct Page {
     /// The id of the control that each issue is about, and its text.
     issues: Vec<(String, String)>,
     is_test: bool,
+    title: Heading,
+    /// What the visitor has done in this run.
+    own_part: Vec<String>,
+    /// Safe HTML.
     asked: String,
+    /// Safe HTML.
+    body: String,
     notes: Vec<Note>,
     rejection: Option<(Note, Vec<StepChanges>)>,
     /// Newest first. The first one may wait for this decision.
@@ -67,12 +94,16 @@ pub(super) struct Page {
     ballot: Option<Ballot>,
     deciders: String,
     due: Option<Moment>,
+    /// For paper.
+    exact_due: Option<Moment>,
     is_overdue: bool,
     request: String,
     snapshot: String,
     seen: String,
     people: BTreeSet<String>,
     posted: Posted,
+    /// Whose answers the browser keeps.
+    keeper: String,
 }
 
 /// The form for the result of a step.
@@ -83,6 +114,7 @@ struct Work {
     /// Ids, names and sizes of the files that were uploaded already.
     files: Vec<(String, String, String)>,
     needs_file: bool,
+    limit: Limit,
     needs_link: bool,
     routes: Vec<Way>,
 }
@@ -97,15 +129,18 @@ impl Page {
     ) -> Result<Self, PageError> {
         let (clock, step) = (&visitor.clock, run.step(item));
         let is_first = draft.posted.one("request").is_none();
-        let posted = if is_first { candidate_form(item, visitor) } else { draft.posted };
+        let posted = if is_first { start_form(run, item, clock, done.is_some()) } else { draft.posted };
         let mut cited: BTreeSet<String> = run.files().into_iter().map(|(file, _)| file).collect();
         cited.extend(posted.all("uploaded").iter().cloned());
         let files = web.tools.file_infos(&visitor.caller.org, &cited).await?;
-        let reader = Reader { run, clock, files: &files };
+        let names = web.tools.names(&visitor.caller.org).await;
+        let reader = Reader { run, clock, files: &files, names: &names };
 
         let fields = form::fields(&item.view.output, &posted, ("output", &draft.issues), clock);
         let issues = issue_lines(&fields, &draft.issues);
-        let work = step.work().map(|_| Work {
+        let limit = if step.work().is_some() { Some(Limit::read(web, visitor).await?) } else { None };
+        let work = limit.map(|limit| Work {
+            limit,
             class: if item.view.is_escalated() { "on-third" } else { "" },
             fields,
             files: posted
@@ -121,8 +156,9 @@ impl Page {
             routes: if item.view.is_escalated() { routes(run, item, &posted) } else { Vec::new() },
         });
         let (records, is_unsure) = records(&reader, item);
+        let heading = heading(run, item);
         let mut page = Self {
-            frame: visitor.frame(&heading(run, item), Section::Inbox),
+            frame: visitor.frame(&format!("{}{}{}", heading.before, heading.name, heading.after), Section::Inbox),
             run: run.view.run.id.clone(),
             item: item.view.id.clone(),
             process: title(&run.process.name),
@@ -132,24 +168,29 @@ impl Page {
             message: draft.message,
             issues,
             is_test: run.view.run.mode == "test",
-            asked: run.with_values(&item.view.text),
+            title: heading,
+            own_part: own_part(&run.view, &visitor.caller.id),
+            asked: run.with_values(&item.view.text, clock),
+            body: run.with_values(prose::without_title(&run.body), clock),
             notes: notes(&reader, item),
             rejection: rejection(&reader),
             records,
             is_unsure,
             inputs: reader.data(&run.process.inputs, &run.view.data.inputs),
-            started_by: run.view.run.started_by.clone(),
+            started_by: names.of(&run.view.run.started_by),
             started: reader.moment(&run.view.run.started_at),
             work,
             ballot: item.may_decide(&visitor.caller).then(|| Ballot::new(run, item, &posted)),
-            deciders: deciders(run, item),
-            due: item.view.due.as_deref().and_then(|due| reader.moment(due)),
+            deciders: named_deciders(&reader, item),
+            due: item.view.due.as_deref().and_then(Timestamp::parse).map(|due| clock.moment(due)),
+            exact_due: item.view.due.as_deref().and_then(|due| reader.moment(due)),
             is_overdue: run.is_overdue(item),
             request: Uuid::new_v4().to_string(),
             snapshot: item.view.snapshot.clone(),
             seen: seen(run),
             people: people(run, visitor),
             posted,
+            keeper: visitor.caller.id.clone(),
         };
         if draft.is_repeat {
             let sent = |name| page.posted.one(name).unwrap_or_default().to_owned();
@@ -171,6 +212,11 @@ impl Page {
         self.posted.one(name).unwrap_or_default()
     }
 
+    /// For templates: whether the instruction contains values of the run.
+    fn has_values(&self) -> bool {
+        self.asked.contains(prose::VALUE_START)
+    }
+
     /// For templates.
     fn is_wrong(&self, id: &str) -> bool {
         self.issues.iter().any(|(control, _)| control == id)
@@ -181,37 +227,25 @@ fn files_of(files: &[String], infos: &quorate_service::api::FileInfos) -> quorat
     files.iter().filter_map(|file| Some((file.clone(), infos.get(file)?.clone()))).collect()
 }
 
-/// The form starts with the work that a check was unsure about.
-fn candidate_form(item: &Item, visitor: &Visitor) -> Posted {
-    let Some(candidate) = item.view.candidate() else { return Posted::default() };
-    let mut posted = form::posted(&item.view.output, &candidate.output, &visitor.clock);
-    for (name, text) in [("summary", &candidate.summary), ("next", &candidate.next), ("reason", &candidate.reason)] {
-        posted.add(name.to_owned(), text.clone().unwrap_or_default());
-    }
-    let evidence = |kind: &str| {
-        let items = candidate.evidence.iter().filter(|item| item.kind == kind);
-        items.map(|item| item.reference.clone()).collect::<Vec<_>>()
+fn heading(run: &Run, item: &Item) -> Heading {
+    let step = title(&run.step(item).id);
+    let (before, after) = if item.view.candidate().is_some() {
+        (format!("A check is unsure of {step} for "), String::new())
+    } else if item.view.is_escalated() {
+        (format!("{step} for "), " needs help".to_owned())
+    } else if run.step(item).work().is_some() {
+        (format!("{step} for "), String::new())
+    } else {
+        let then = after(&run.process, item.step, "approved").map(|then| format!(", and {then}"));
+        ("Approve ".to_owned(), then.unwrap_or_default())
     };
-    for file in evidence("file") {
-        posted.add("uploaded".to_owned(), file);
-    }
-    posted.add("links".to_owned(), evidence("link").join("\n"));
-    posted
+    Heading { before, name: run.name(), is_data: run.has_own_name(), after }
 }
 
-fn heading(run: &Run, item: &Item) -> String {
-    let (name, step) = (run.name(), title(&run.step(item).id));
-    if item.view.candidate().is_some() {
-        return format!("A check is unsure of {step} for {name}");
-    }
-    if item.view.is_escalated() {
-        return format!("{step} for {name} needs help");
-    }
-    if run.step(item).work().is_some() {
-        return format!("{step} for {name}");
-    }
-    let then = after(&run.process, item.step, "approved").map(|then| format!(", and {then}")).unwrap_or_default();
-    format!("Approve {name}{then}")
+fn named_deciders(reader: &Reader, item: &Item) -> String {
+    let mut named = Item { view: item.view.clone(), step: item.step };
+    named.view.assigned_to.person = item.view.assigned_to.person.as_deref().map(|person| reader.names.of(person));
+    deciders(reader.run, &named)
 }
 
 fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
@@ -220,19 +254,23 @@ fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
         (!text.trim().is_empty()).then(|| Note {
             heading,
             text: text.to_owned(),
-            by: by.to_owned(),
+            by: reader.names.of(by),
             at: reader.moment(at),
+            is_report: false,
         })
     };
     let escalation = item.view.escalation.as_ref().filter(|escalation| escalation.candidate.is_none());
     let returned = handoff.and_then(|handoff| handoff.returned.as_ref());
-    let plain = |heading, text: String| (!text.is_empty()).then(|| Note { heading, text, by: String::new(), at: None });
+    let plain = |heading, text: String| {
+        (!text.is_empty()).then(|| Note { heading, text, by: String::new(), at: None, is_report: false })
+    };
+    let report = |note: Note| Note { is_report: true, ..note };
     let issues = handoff.map(|handoff| handoff.issues.join("\n")).unwrap_or_default();
     let progress = handoff.and_then(|handoff| handoff.progress.clone()).unwrap_or_default();
     [
-        escalation.and_then(|said| note("Why it is here", &said.note, &said.by, &said.at)),
+        escalation.and_then(|said| note("Why it is here", &said.note, &said.by, &said.at)).map(report),
         returned.and_then(|said| note("Given back to you", &said.note, &said.by, &said.at)),
-        plain("Done so far", progress),
+        plain("Done so far", progress).map(report),
         plain("Not accepted before", issues).filter(|_| item.view.candidate().is_none()),
     ]
     .into_iter()
@@ -250,7 +288,8 @@ fn last_rejection(data: &RunData) -> Option<(&str, &view::Record)> {
 fn rejection(reader: &Reader) -> Option<(Note, Vec<StepChanges>)> {
     let (_, rejected) = last_rejection(&reader.run.view.data)?;
     let (text, at) = (rejected.note.clone().unwrap_or_default(), reader.moment(&rejected.at));
-    let note = Note { heading: "Since it was sent back", text, by: rejected.by.clone(), at };
+    let note =
+        Note { heading: "Since it was sent back", text, by: reader.names.of(&rejected.by), at, is_report: false };
     Some((note, since_rejection(reader, &rejected.at)))
 }
 
@@ -289,6 +328,9 @@ fn issue_lines(fields: &[Field], issues: &[String]) -> Vec<(String, String)> {
         .iter()
         .flat_map(|field| field.issues.iter().map(|issue| (field.id.clone(), format!("{}: {issue}", field.label))));
     let others = issues.iter().filter(|issue| !issue.starts_with("output.")).map(|issue| {
+        if let Some((name @ ("note" | "reason" | "summary"), limit)) = issue.split_once(": over ") {
+            return (name.to_owned(), format!("{}: at most {limit} are possible; shorten the text", title(name)));
+        }
         let (control, text) = match issue.split_once(':').map_or("", |(name, _)| name) {
             "note" => ("note", "Note: say why"),
             "reason" => ("reason", "Reason: say why you chose this way"),

@@ -6,11 +6,13 @@ use agentprocess::{FieldType, Fields, Step, StepKind};
 use quorate_http::http::files::preview_type;
 use quorate_model::input::Declared;
 use quorate_model::sentence::title;
-use quorate_model::view::{self, Question, Verdict};
+use quorate_model::view::{self, Question, Verdict, shown};
 use quorate_proto::FileInfo;
-use quorate_service::api::FileInfos;
+use quorate_service::api::{FileInfos, Names};
 
 use super::run::Run;
+use crate::processes::prose;
+use crate::table::table;
 use crate::time::{Clock, Moment};
 
 /// A name and its value.
@@ -19,6 +21,8 @@ pub(super) struct Datum {
     pub(super) label: String,
     pub(super) text: String,
     pub(super) help: String,
+    /// A list of objects as safe HTML.
+    pub(super) table: Option<String>,
 }
 
 /// What somebody did in a step.
@@ -44,6 +48,11 @@ impl Record {
     /// Whether this is a decision with a note. A note can limit an approval, so pages never collapse it.
     pub(super) fn has_note(&self) -> bool {
         !self.decision.is_empty() && !self.summary.is_empty()
+    }
+
+    /// For templates: the summary of an agent as safe HTML.
+    pub(super) fn report(&self) -> String {
+        prose::report(&self.summary)
     }
 }
 
@@ -83,22 +92,24 @@ pub(super) struct Reader<'a> {
     pub(super) run: &'a Run,
     pub(super) clock: &'a Clock,
     pub(super) files: &'a FileInfos,
+    pub(super) names: &'a Names,
 }
 
 impl Reader<'_> {
     pub(super) fn moment(&self, time: &str) -> Option<Moment> {
-        Timestamp::parse(time).map(|at| self.clock.moment(at))
+        Timestamp::parse(time).map(|at| self.clock.exact(at))
     }
 
     /// `record` is the present record of a step, an earlier one, or submitted work.
     pub(super) fn record(&self, step: &Step, record: &view::Record) -> Record {
         let nothing = Fields::default();
         let declared = step.work().map_or(&nothing, |work| &work.output);
+        let person = self.names.find(&record.by);
         Record {
             step: title(&step.id),
-            // People have an address, unless their identity provider does not tell it.
-            is_agent: matches!(step.kind, StepKind::Agent(_)) && !record.by.contains('@'),
-            by: record.by.clone(),
+            // A person can do an escalated step.
+            is_agent: matches!(step.kind, StepKind::Agent(_)) && person.is_none() && !record.by.contains('@'),
+            by: person.unwrap_or_else(|| record.by.clone()),
             at: self.moment(&record.at),
             summary: record.note.as_ref().or(record.summary.as_ref()).cloned().unwrap_or_default(),
             decision: record.decision.clone().unwrap_or_default(),
@@ -114,10 +125,12 @@ impl Reader<'_> {
     pub(super) fn data(&self, declared: &Fields, values: &Object) -> Vec<Datum> {
         let source = declared.source.clone().unwrap_or_default();
         let datum = |(name, value): (&str, &Value)| {
-            let kind = declared.declared.iter().find(|field| field.name == name).map(|field| field.schema.kind);
             let help = source.get(name).map(|source| Declared::parse(source).help).unwrap_or_default();
-            let time = value.as_str().filter(|_| kind == Some(FieldType::Datetime)).and_then(|time| self.moment(time));
-            Datum { label: title(name), text: time.map_or_else(|| shown(value), |time| time.text), help }
+            let is_person =
+                declared.declared.iter().any(|field| field.name == name && field.schema.kind == FieldType::Person);
+            let person = value.as_str().filter(|_| is_person).map(|person| self.names.of(person));
+            let (label, text) = (title(name), person.unwrap_or_else(|| shown::text(name, value, &self.clock.writer())));
+            Datum { table: table(&label, value, self.clock), label, text, help }
         };
         values.iter().map(datum).collect()
     }
@@ -145,9 +158,10 @@ impl Reader<'_> {
 }
 
 pub(super) fn read_check(check: &Verdict) -> Check {
+    // As it is, since a `<meter>` reads it.
+    let raw = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let answer = |question: &Question| {
-        let (answer, confidence) =
-            (shown(&question.answer), question.confidence.as_ref().map(shown).unwrap_or_default());
+        let (answer, confidence) = (raw(&question.answer), question.confidence.as_ref().map(raw).unwrap_or_default());
         let (text, sure) = match &*question.kind {
             "yes_no" => (String::new(), answer),
             "rubric" => (format!("Level {answer}"), confidence),
@@ -156,24 +170,6 @@ pub(super) fn read_check(check: &Verdict) -> Check {
         Answer { ask: question.ask.clone(), result: question.result.clone(), text, sure }
     };
     Check { model: check.model.clone(), answers: check.questions.iter().map(answer).collect() }
-}
-
-/// A value as text. Each element of a list has a line.
-fn shown(value: &Value) -> String {
-    match value {
-        Value::Null => "Nothing".to_owned(),
-        Value::Bool(true) => "Yes".to_owned(),
-        Value::Bool(false) => "No".to_owned(),
-        Value::Number(number) => number.as_str().to_owned(),
-        Value::String(text) => text.clone(),
-        Value::Array(items) if items.is_empty() => "None".to_owned(),
-        Value::Array(items) => items.iter().map(|item| shown(item).replace('\n', ", ")).collect::<Vec<_>>().join("\n"),
-        Value::Object(members) => {
-            let members =
-                members.iter().map(|(name, value)| format!("{}: {}", title(name), shown(value).replace('\n', ", ")));
-            members.collect::<Vec<_>>().join("\n")
-        }
-    }
 }
 
 pub(super) fn size(info: &FileInfo) -> String {

@@ -1,8 +1,9 @@
 //! A run as `get_run` returns it, with its process.
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::{Process, Step, StepIndex};
 use quorate_model::sentence::{subject_name, title};
+use quorate_model::view::instruction::Values;
 use quorate_model::view::{RunView, WorkItem};
 use quorate_proto::Caller;
 use quorate_service::api::envelope::retry;
@@ -12,10 +13,14 @@ use quorate_statemachine::shard::subject::subject;
 
 use crate::Web;
 use crate::error::PageError;
+use crate::processes::prose;
+use crate::time::Clock;
 
 pub(super) struct Run {
     pub(super) view: RunView,
     pub(super) process: Process,
+    /// The Markdown of the process after its front matter.
+    pub(super) body: String,
 }
 
 /// An open work item.
@@ -32,7 +37,7 @@ impl Run {
         let version = catalog::version(&catalog, &caller.org, &view.run.process, view.run.version);
         let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
         let version = version.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        Ok(Self { view, process: version.process })
+        Ok(Self { view, process: version.process, body: version.body })
     }
 
     pub(super) fn name(&self) -> String {
@@ -60,28 +65,14 @@ impl Run {
         cited.filter_map(|item| Some((item.reference.clone(), item.url.clone()?))).collect()
     }
 
-    /// A text of the process with the values of its paths, such as `inputs.vendorName`.
-    pub(super) fn with_values(&self, text: &str) -> String {
-        let is_in_path = |c: char| c.is_alphanumeric() || matches!(c, '.' | '_' | '-');
-        let words = text.split_inclusive(|c| !is_in_path(c)).map(|word| {
-            let path = word.trim_end_matches(|c| !is_in_path(c) || matches!(c, '.' | '-'));
-            format!("{}{}", self.value_at(path).as_deref().unwrap_or(path), &word[path.len()..])
-        });
-        words.collect()
+    /// A text of the process as safe HTML, with the values of its paths, such as `inputs.vendorName`.
+    pub(super) fn with_values(&self, text: &str, clock: &Clock) -> String {
+        prose::with_values(text, Values { data: &self.view.data.json, time: &clock.writer() })
     }
 
-    /// The value at a path of run data, if it is short.
-    fn value_at(&self, path: &str) -> Option<String> {
-        let mut value = self.view.data.json.clone();
-        let is_path = path.starts_with("inputs.") || path.starts_with("steps.");
-        for name in path.split('.').filter(|_| is_path) {
-            value = value.as_object()?.get(name)?.clone();
-        }
-        match value {
-            Value::String(text) => Some(text).filter(|text| is_path && !text.is_empty() && !text.contains('\n')),
-            Value::Number(number) => Some(number.as_str().to_owned()),
-            Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
-        }
+    /// Whether its name is a text of the requester.
+    pub(super) fn has_own_name(&self) -> bool {
+        subject(&self.process, &self.view.data.inputs).is_some()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use agentprocess::IssueList;
 use agentprocess::json::{Object, Value};
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Form, FromRequest as _, Multipart, Request};
@@ -16,11 +17,12 @@ use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
 use super::ballot::ROUTE;
-use super::run::Item;
+use super::run::{Item, Run};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Posted};
 use crate::time::Clock;
+use crate::visitor::Visitor;
 
 /// Reads a form, and stores its files with the tool `upload`. Returns the issues of files that were refused.
 ///
@@ -109,13 +111,31 @@ pub(super) fn decision(posted: &Posted) -> Option<&str> {
     Some(if completes { "completed" } else { chosen })
 }
 
+/// Warns of addresses in the result that the server has never seen. The tool is not called then, so the other issues of the
+/// result come along.
+pub(super) async fn warnings(
+    web: &Web,
+    visitor: &Visitor,
+    (run, item): (&Run, &Item),
+    posted: &mut Posted,
+) -> Result<Vec<String>, PageError> {
+    let has_result = decision(posted) == Some("completed") && posted.one("decision") != Some("accepted");
+    let Some(work) = run.step(item).work().filter(|_| has_result) else { return Ok(Vec::new()) };
+    let warnings = form::warn_of_strangers(web, visitor, ("output", &item.view.output), posted).await?;
+    let mut issues = IssueList::default();
+    if !warnings.is_empty() {
+        work.output.validate("output", &form::read(&item.view.output, posted, &visitor.clock), &mut issues);
+    }
+    Ok([issues.into_vec(), warnings].concat())
+}
+
 /// The arguments of `decide`.
 pub(super) fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
     let (mut arguments, chosen) = (Object::new(), posted.one("decision").unwrap_or_default());
     arguments.set("runId", run).set("workItemId", item.view.id.as_str());
     arguments.set("snapshot", posted.one("snapshot").unwrap_or_default());
     arguments.set("decision", decision(posted).unwrap_or_default());
-    arguments.set("requestId", posted.one("request").unwrap_or_default());
+    arguments.set("requestId", posted.filled("request").map(|id| format!("{run}:{id}")).unwrap_or_default());
     if decision(posted) != Some("completed") {
         set_if_filled(&mut arguments, "note", posted.filled("note"));
         return arguments;

@@ -11,6 +11,10 @@ impl Posted {
         self.0.entry(name).or_default().push(text);
     }
 
+    pub(super) fn set(&mut self, name: String, text: String) {
+        self.0.insert(name, vec![text]);
+    }
+
     /// The texts of all controls with this name.
     pub(crate) fn all(&self, name: &str) -> &[String] {
         self.0.get(name).map(Vec::as_slice).unwrap_or_default()

@@ -107,6 +107,32 @@ fn what_cannot_be_read_is_sent_as_text_so_that_the_tool_refuses_it() {
 }
 
 #[test]
+fn rows_pasted_from_a_spreadsheet_become_a_table() {
+    let declared = object(DECLARED);
+    let rooms = |posted: &Posted| read(&declared, posted, &clock()).get("rooms").unwrap().to_string();
+    for control in ["column.0.rooms", "paste.rooms"] {
+        let posted = pairs(&[(control, "Name\tSeats\tOpen\r\nHall\t1 200\tTRUE\r\nAttic\t12\t\r\n")]);
+        let expected = r#"[{"name":"Hall","seats":1200,"open":true},{"name":"Attic","seats":12}]"#;
+        assert_eq!(rooms(&posted), expected);
+        let shown: Posted = browser::controls(&page(&declared, &posted, &[])).into_iter().collect();
+        assert_eq!(shown.all("column.0.rooms"), ["Hall", "Attic"]);
+        assert_eq!(rooms(&shown), expected);
+    }
+    // The tool takes any object, so a row with an unclear cell is sent as text.
+    let unclear = pairs(&[("column.0.rooms", "Hall"), ("column.1.rooms", "1.200")]);
+    assert_eq!(rooms(&unclear), r#"["Hall\t1.200\t"]"#);
+    let html = page(&declared, &unclear, &["output.rooms[0]: expected object"]);
+    assert!(html.contains("Row 1, Seats: “1.200” has more than one meaning"), "{html}");
+    let html = page(&declared, &pairs(&[("paste.rooms", "a\t1\tyes\tmore")]), &["output.rooms[0]: expected object"]);
+    assert!(html.contains("too many cells") && html.contains("a\t1\tyes\tmore"), "{html}");
+
+    let declared = object(r#"{"lines":{"type":"list","items":"object"}}"#);
+    assert!(page(&declared, &Posted::default(), &[]).contains("paste a table from a spreadsheet"));
+    let lines = read(&declared, &pairs(&[("field.lines", "what\tcost\r\nTaxi\t30\r\nBus\t2.5")]), &clock());
+    assert_eq!(lines.to_string(), r#"{"lines":[{"what":"Taxi","cost":30},{"what":"Bus","cost":2.5}]}"#);
+}
+
+#[test]
 fn issues_stand_at_their_fields() {
     let issues = [
         "output.price: expected number",
@@ -210,9 +236,10 @@ fn values() -> impl Strategy<Value = Object> {
     let optional = |item: BoxedStrategy<Value>| prop::option::of(item);
     let first = (typed(), number(), any::<bool>(), optional(any::<bool>().prop_map(Value::from).boxed()), date());
     // Times between one and three at night can exist twice.
-    let time = "20[0-9]{2}-0[1-9]-1[0-9]T1[0-9]:[0-5][0-9]:[0-5][0-9]\\.[0-9][1-9]Z"
-        .prop_map(|time| Clock::local(&clock(), &time));
-    let time = time.prop_map(|local| clock().with_offset(&local.unwrap()).unwrap());
+    let time = "20[0-9]{2}-0[1-9]-1[0-9]T1[0-9]:[0-5][0-9]:[0-5][0-9]\\.[0-9][1-9]Z".prop_map(|time| {
+        let at = jiff::Timestamp::from_millisecond(Timestamp::parse(&time).unwrap().0).unwrap();
+        jiff::ZonedDateTime::new(at, clock().zone().clone()).strftime("%Y-%m-%dT%H:%M:%S%.f%:z").to_string()
+    });
     let second = (
         time,
         optional(Just(Value::from("a+b@example.com")).boxed()),

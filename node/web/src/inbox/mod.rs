@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use quorate_model::sentence::quantity;
-use quorate_proto::{Inbox, InboxItem, InboxQuery, Refusal};
+use quorate_proto::{Inbox, InboxItem, InboxQuery, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read;
 use serde::Deserialize;
@@ -91,6 +91,7 @@ async fn show(
     let is_cut = inbox.items.len() == ITEMS_MAX;
     let saved = SavedFilters::of(&headers, &visitor.caller).views(&filter);
     let shown: Vec<_> = inbox.items.iter().filter(|item| filter.show.has(item, &processes)).collect();
+    let requesters = requesters(&web, &visitor.caller.org, &shown).await;
     let mut frame = visitor.frame(&format!("Inbox ({})", count(inbox.open)), Section::Inbox);
     frame.set_inbox(&inbox, clock);
     let sample = if inbox.open == 0 && !inbox.is_partial { sample::offer(&web, &catalog, &visitor)? } else { None };
@@ -101,7 +102,7 @@ async fn show(
         views: Show::ALL.map(|show| filter.view(show, (!is_cut).then_some(inbox.items.as_slice()), &processes)).into(),
         is_saved: saved.iter().any(|view| view.is_chosen),
         saved,
-        parts: parts(&shown, &processes, clock),
+        parts: parts(&shown, (&processes, &requesters), clock),
         filter,
         open: count(inbox.open),
         has_items: inbox.open > 0,
@@ -110,6 +111,18 @@ async fn show(
         seen: inbox.latest.0,
         sample,
     }))
+}
+
+/// The names of those who started the items' runs, as far as they are known.
+type Requesters = BTreeMap<RunId, String>;
+
+async fn requesters(web: &Web, org: &str, items: &[&InboxItem]) -> Requesters {
+    if items.is_empty() {
+        return Requesters::new();
+    }
+    let runs: Vec<_> = items.iter().map(|item| item.id.run).collect();
+    let (starters, names) = tokio::join!(web.tools.starters(org, runs), web.tools.names(org));
+    starters.into_iter().map(|(run, id)| (run, names.of(&id))).collect()
 }
 
 /// The definitions of the items' processes, by name and version.

@@ -4,7 +4,7 @@ use agentprocess::{Assignee, Process, Step, StepIndex, StepKind};
 use quorate_model::sentence::{after, title};
 use quorate_proto::{InboxEscalation, InboxItem};
 
-use super::Processes;
+use super::{Processes, Requesters};
 use crate::next_item::{address, name};
 use crate::time::{Clock, Moment};
 
@@ -98,6 +98,7 @@ pub(super) struct Row {
     pub(super) name: String,
     pub(super) sentence: Vec<Phrase>,
     pub(super) process: String,
+    pub(super) requester: Option<String>,
     /// Who may decide. `None`: only the person.
     pub(super) group: Option<String>,
     pub(super) due: Option<Due>,
@@ -117,17 +118,21 @@ pub(super) struct Due {
 }
 
 /// `items` must be sorted by urgency.
-pub(super) fn parts(items: &[&InboxItem], processes: &Processes, clock: &Clock) -> Vec<Part> {
+pub(super) fn parts(
+    items: &[&InboxItem],
+    (processes, requesters): (&Processes, &Requesters),
+    clock: &Clock,
+) -> Vec<Part> {
     let sections = items.chunk_by(|a, b| Urgency::of(a, clock) == Urgency::of(b, clock));
     let part = |items: &[&InboxItem]| {
         let urgency = Urgency::of(items.first()?, clock);
-        let rows = items.iter().map(|item| row(item, processes, clock)).collect();
+        let rows = items.iter().map(|item| row(item, (processes, requesters), clock)).collect();
         Some(Part { title: urgency.title(), note: urgency.note(clock), rows })
     };
     sections.filter_map(part).collect()
 }
 
-fn row(item: &InboxItem, processes: &Processes, clock: &Clock) -> Row {
+fn row(item: &InboxItem, (processes, requesters): (&Processes, &Requesters), clock: &Clock) -> Row {
     let kind = Kind::of(item, processes);
     Row {
         address: address(item),
@@ -137,6 +142,7 @@ fn row(item: &InboxItem, processes: &Processes, clock: &Clock) -> Row {
         name: name(item),
         sentence: sentence(item, processes),
         process: title(&item.process),
+        requester: requesters.get(&item.id.run).cloned(),
         group: item.group.as_ref().map(|group| role(item, processes).unwrap_or_else(|| group.clone())),
         due: item.due.map(|due| Due {
             moment: clock.moment(due),

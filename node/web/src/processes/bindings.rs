@@ -1,22 +1,29 @@
-//! Binds roles to groups: for the next version of a process, or for its latest one.
+//! Binds roles to groups: for the next version of a process, or for a published one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use agentprocess::{Assignee, Process};
+use askama::Template;
 use axum::extract::{Form, Path, State};
 use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
-use quorate_model::admin::{GroupList, Version};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::admin::{GroupList, RunQuery, Version, WorkQuery};
+use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde_json::json;
 
-use super::{admin_path, catalog, version, words};
+use super::{admin_path, catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
+use crate::frame::{Frame, Section, html};
+use crate::runs::work::{address, waiting};
 use crate::visitor::Visitor;
 
 /// The names of the form's fields begin with this.
 const FIELD: &str = "role.";
+/// After a change, so many of the newest versions are searched for the former group.
+const VERSIONS_MAX: usize = 50;
 
 /// The fields of `roles.html`.
 pub(super) struct RoleForm {
@@ -75,17 +82,100 @@ pub(super) fn chosen(form: &BTreeMap<String, String>) -> BTreeMap<String, String
     roles.filter(|(_, group)| !group.is_empty()).map(|(role, group)| (role.to_owned(), group.to_owned())).collect()
 }
 
-/// Binds the roles of the latest version to other groups.
+/// What still goes to the former groups after roles were bound anew.
+#[derive(Template)]
+#[template(path = "rebound.html")]
+struct Rebound {
+    frame: Frame,
+    name: String,
+    work: Vec<OpenWork>,
+    versions: Vec<OtherVersion>,
+    request: String,
+}
+
+/// The open work items of a role.
+struct OpenWork {
+    role: String,
+    from: String,
+    to: String,
+    count: usize,
+    /// The page that reassigns them.
+    address: String,
+}
+
+/// A version with open runs, in which a role still has the former group.
+struct OtherVersion {
+    number: u32,
+    role: String,
+    from: String,
+    to: String,
+}
+
+impl Rebound {
+    async fn add(
+        &mut self,
+        web: &Web,
+        visitor: &Visitor,
+        others: &[VersionRow],
+        [role, from, to]: [&String; 3],
+    ) -> Result<(), PageError> {
+        let (group, process) = (Some(from.clone()), Some(self.name.clone()));
+        let query = WorkQuery { group, process, role: Some(role.clone()), ..WorkQuery::default() };
+        let count = waiting(web, visitor, &query).await?.items.len();
+        if count > 0 {
+            let address =
+                format!("{}&kind=group&to={}", address("/reassign", &query), utf8_percent_encode(to, NON_ALPHANUMERIC));
+            self.work.push(OpenWork { role: words::title(role), from: from.clone(), to: to.clone(), count, address });
+        }
+        for other in others {
+            if other.roles.get(role) == Some(from) && may_have_open_runs(web, visitor, other).await? {
+                self.versions.push(OtherVersion {
+                    number: other.number,
+                    role: role.clone(),
+                    from: from.clone(),
+                    to: to.clone(),
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn may_have_open_runs(web: &Web, visitor: &Visitor, row: &VersionRow) -> Result<bool, PageError> {
+    let (process, version) = (Some(row.process.name.clone()), Some(row.number.to_string()));
+    let query = RunQuery { process, version, state: Some("open".to_owned()), ..RunQuery::default() };
+    let found = web.tools.runs().search(&visitor.caller.org, &query, 1).await?;
+    Ok(!found.items.is_empty() || found.next.is_some())
+}
+
+/// Binds the roles of a version to other groups, by default those of the latest one. Then offers to move what the former groups keep.
 pub(super) async fn bind(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
     visitor: Visitor,
     Form(form): Form<BTreeMap<String, String>>,
 ) -> Result<Response, PageError> {
-    let number = version(&catalog(&web).await?, &visitor, &name, None)?.number;
-    let path = admin_path(&name, &format!("/versions/{number}/roles"));
+    let number = form.get("version").map(|text| text.parse()).transpose();
+    let number = number.map_err(|_| PageError::refused("invalid", "The version must be a number, such as 1."))?;
+    let before = version(&catalog(&web).await?, &visitor, &name, number)?;
+    let path = admin_path(&name, &format!("/versions/{}/roles", before.number));
     let request = form.get("request").map_or("", String::as_str);
     let body = json!({ "roles": chosen(&form) }).to_string();
-    let _: Version = web.change(&visitor.caller, (Method::PUT, &path), request, body).await?;
-    Ok(Redirect::to(&format!("/processes/{name}#roles")).into_response())
+    let after: Version = web.change(&visitor.caller, (Method::PUT, &path), request, body).await?;
+    let frame = visitor.frame("The groups are saved", Section::Processes);
+    let mut page =
+        Rebound { frame, name: name.clone(), work: Vec::new(), versions: Vec::new(), request: new_request() };
+    if web.tools.runs().can_repair().is_ok() {
+        let others = read::versions(&catalog(&web).await?, &visitor.caller.org, &name, None, VERSIONS_MAX);
+        let others = others.map_err(|fatal| damaged(&fatal))?;
+        for (role, from) in &before.roles {
+            if let Some(to) = after.roles.get(role).filter(|to| *to != from) {
+                page.add(&web, &visitor, &others, [role, from, to]).await?;
+            }
+        }
+    }
+    if page.work.is_empty() && page.versions.is_empty() {
+        return Ok(Redirect::to(&format!("/processes/{name}#roles")).into_response());
+    }
+    Ok(html(&page))
 }

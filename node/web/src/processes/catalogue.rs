@@ -77,7 +77,7 @@ async fn drafts(web: &Web, visitor: &Visitor) -> Result<Vec<DraftItem>, PageErro
     let item = |draft: Draft| DraftItem {
         title: words::title(&draft.process),
         name: draft.process,
-        imported_by: draft.imported_by,
+        imported_by: draft.imported_by_name.unwrap_or(draft.imported_by),
     };
     // A published draft stays.
     Ok(page.items.into_iter().filter(|draft| !draft.identical).map(item).collect())

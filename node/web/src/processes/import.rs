@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use agentprocess::Document;
 use askama::Template;
 use axum::extract::State;
 use axum::extract::multipart::{Multipart, MultipartError};
@@ -46,7 +47,7 @@ pub(super) async fn show(visitor: Visitor) -> Result<Response, PageError> {
 struct Sent {
     request: String,
     text: String,
-    file: String,
+    file: Vec<u8>,
 }
 
 pub(super) async fn import(
@@ -56,6 +57,14 @@ pub(super) async fn import(
 ) -> Result<Response, PageError> {
     for_operators(&visitor)?;
     let Sent { request, text, file } = read(form).await?;
+    let file = match String::from_utf8(file) {
+        Ok(file) => file,
+        Err(error) => {
+            // The library says what kind of file this is.
+            let issues = Document::read(error.as_bytes()).err().unwrap_or_default();
+            return Ok(not_imported(&visitor, text, issues.iter().map(|found| issue(&found.to_string())).collect()));
+        }
+    };
     // Browsers send the line ends of a text field as CR LF.
     let text = if file.is_empty() { text.replace("\r\n", "\n") } else { file };
     let imported =
@@ -65,8 +74,11 @@ pub(super) async fn import(
         Err(PageError::Refused(error)) if !error.issues.is_empty() => error,
         Err(error) => return Err(error),
     };
-    let issues = error.issues.iter().map(|text| issue(text)).collect();
-    Ok((StatusCode::UNPROCESSABLE_ENTITY, html(&Import::new(&visitor, text, issues))).into_response())
+    Ok(not_imported(&visitor, text, error.issues.iter().map(|text| issue(text)).collect()))
+}
+
+fn not_imported(visitor: &Visitor, text: String, issues: Vec<Issue>) -> Response {
+    (StatusCode::UNPROCESSABLE_ENTITY, html(&Import::new(visitor, text, issues))).into_response()
 }
 
 async fn read(mut form: Multipart) -> Result<Sent, PageError> {
@@ -77,13 +89,10 @@ async fn read(mut form: Multipart) -> Result<Sent, PageError> {
     while let Some(field) = form.next_field().await.map_err(unreadable)? {
         let name = field.name().unwrap_or_default().to_owned();
         let bytes = field.bytes().await.map_err(unreadable)?;
-        let text = String::from_utf8(bytes.to_vec()).map_err(|_| {
-            refused(Code::Invalid, "The file is not text in UTF-8. Save it as UTF-8 and import it again.")
-        })?;
         match &*name {
-            "request" => sent.request = text,
-            "text" => sent.text = text,
-            "file" => sent.file = text,
+            "request" => sent.request = String::from_utf8_lossy(&bytes).into_owned(),
+            "text" => sent.text = String::from_utf8_lossy(&bytes).into_owned(),
+            "file" => sent.file = bytes.to_vec(),
             _ => {}
         }
     }

@@ -4,9 +4,13 @@ mod bindings;
 mod catalogue;
 mod changes;
 mod draft;
+mod editor;
+mod examples;
+mod figures;
 mod import;
 mod lines;
-mod prose;
+pub(crate) mod prose;
+mod rehearsal;
 mod show;
 mod start;
 mod steps;
@@ -19,8 +23,9 @@ mod workflow;
 use std::sync::Arc;
 
 use agentprocess::Process;
-use agentprocess::map::{MapOptions, svg};
+use agentprocess::map::{MapOptions, RunMarks, svg};
 use axum::Router;
+use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
@@ -35,16 +40,22 @@ use super::error::PageError;
 use super::time::Moment;
 use super::visitor::Visitor;
 
+pub use examples::EXAMPLES;
+
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
         .route("/processes", get(catalogue::show))
+        .merge(figures::routes())
         .route("/processes/{name}", get(show::show))
         .route("/processes/{name}/retire", post(show::retire))
         .route("/processes/{name}/restore", post(show::restore))
         .route("/processes/{name}/roles", post(bindings::bind))
         .route("/processes/{name}/versions", get(versions::show))
+        .route("/processes/{name}/versions/{version}/retire", post(versions::retire))
+        .route("/processes/{name}/versions/{version}/restore", post(versions::restore))
         .route("/processes/{name}/versions/{version}/PROCESS.md", get(versions::file))
         .route("/processes/{name}/start", get(start::show).post(start::start))
+        .route("/editor", get(editor::show).post(editor::send).layer(DefaultBodyLimit::max(editor::FORM_BYTES_MAX)))
         .route("/import", get(import::show).post(import::import))
         .route("/drafts/{name}", get(draft::show).post(draft::publish))
 }
@@ -83,7 +94,12 @@ struct Maps {
 
 impl Maps {
     fn of(process: &Process) -> Self {
-        let map = |narrow| svg(process, &MapOptions { narrow, standalone: false, run: None });
+        Self::of_run(process, None)
+    }
+
+    fn of_run(process: &Process, run: Option<&RunMarks>) -> Self {
+        let process = &prose::without_markdown(process);
+        let map = |narrow| svg(process, &MapOptions { narrow, standalone: false, run });
         Self { usual: map(false), narrow: map(true) }
     }
 }

@@ -3,25 +3,91 @@
 //! HTML in the text is shown as text. Links lead only to web pages and e-mail addresses. Images are replaced by their
 //! description, since a page may load nothing from other hosts.
 
-use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, LinkType, Options, Parser, Tag, TagEnd, html};
+use agentprocess::{Process, StepKind};
+use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, LinkType, Tag, TagEnd, html};
+use quorate_model::view::instruction::{Part, Values, parse, plain};
 
 const LEVELS: [HeadingLevel; 6] =
     [HeadingLevel::H1, HeadingLevel::H2, HeadingLevel::H3, HeadingLevel::H4, HeadingLevel::H5, HeadingLevel::H6];
 
+/// Starts a value of a run in a text of its process.
+pub(crate) const VALUE_START: &str = "<q class=\"value\">";
+
 /// Returns safe HTML. Its highest heading has the level `top`.
 pub(super) fn prose(text: &str, top: usize) -> String {
-    let parser = Parser::new_ext(text, Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH);
-    let events = Filter { top, above: Vec::new(), links: Vec::new() }.filter(parser);
-    let mut html = String::with_capacity(text.len() * 2);
-    html::push_html(&mut html, events.into_iter());
-    html
+    to_html(safe(parse(text), top))
 }
 
 /// The same without a title at the start, since the page has one.
 pub(super) fn body(text: &str, top: usize) -> String {
+    prose(without_title(text), top)
+}
+
+pub(crate) fn without_title(text: &str) -> &str {
     let text = text.trim_start();
     let rest = text.strip_prefix("# ").map(|rest| rest.split_once('\n').map_or("", |(_, rest)| rest));
-    prose(rest.unwrap_or(text), top)
+    rest.unwrap_or(text)
+}
+
+/// A text of a process in a section of a page, with the values of a run marked as data.
+pub(crate) fn with_values(text: &str, values: Values<'_>) -> String {
+    let mut events = Vec::new();
+    for event in safe(parse(text), 3) {
+        let parts = if let Event::Text(text) | Event::Code(text) = &event { values.parts(text) } else { Vec::new() };
+        if parts.len() < 2 {
+            events.push(event.clone());
+            continue;
+        }
+        for part in parts {
+            match part {
+                Part::Text(text) => events.push(Event::Text(text.to_owned().into())),
+                Part::Value(value) => events.extend([
+                    Event::InlineHtml(VALUE_START.into()),
+                    Event::Text(value.into()),
+                    Event::InlineHtml("</q>".into()),
+                ]),
+            }
+        }
+    }
+    to_html(events)
+}
+
+/// What an agent wrote, in a section of a page. Its lines stay, and no link hides where it leads.
+pub(crate) fn report(text: &str) -> String {
+    let (mut events, mut addresses) = (Vec::new(), Vec::<Option<String>>::new());
+    for event in parse(text) {
+        if let Event::Start(Tag::Link { link_type, dest_url, .. }) = &event {
+            let is_visible = matches!(link_type, LinkType::Autolink | LinkType::Email);
+            addresses.push((!is_visible).then(|| format!(" ({dest_url})")));
+        }
+        let address = if event == Event::End(TagEnd::Link) { addresses.pop().flatten() } else { None };
+        events.push(if event == Event::SoftBreak { Event::HardBreak } else { event });
+        events.extend(address.map(|address| Event::Text(address.into())));
+    }
+    to_html(safe(events.into_iter(), 3))
+}
+
+/// For maps, whose cards show the start of each text, and cannot format it.
+pub(crate) fn without_markdown(process: &Process) -> Process {
+    let mut process = process.clone();
+    for step in &mut process.steps {
+        if let StepKind::Approve { text, .. } = &mut step.kind {
+            *text = plain(text);
+        } else if let StepKind::Agent(work) | StepKind::Task { work, .. } = &mut step.kind {
+            work.instructions = plain(&work.instructions);
+        }
+    }
+    process
+}
+
+fn safe<'a>(events: impl Iterator<Item = Event<'a>>, top: usize) -> Vec<Event<'a>> {
+    Filter { top, above: Vec::new(), links: Vec::new() }.filter(events)
+}
+
+fn to_html(events: Vec<Event<'_>>) -> String {
+    let mut html = String::new();
+    html::push_html(&mut html, events.into_iter());
+    html
 }
 
 struct Filter {
@@ -121,6 +187,14 @@ mod tests {
             "<p>Intro.</p>\n<h3>Purpose</h3>\n<p><code>done</code> means:</p>\n<ul>\n<li>one</li>\n<li>two</li>\n</ul>\n\
              <h4>Deep</h4>\n<p><a href=\"https://a.example\">page</a> <a href=\"mailto:a@b.example\">a@b.example</a></p>\n\
              <h3>Next</h3>\n"
+        );
+    }
+
+    #[test]
+    fn a_report_keeps_its_lines_and_shows_where_links_lead() {
+        assert_eq!(
+            report("One\n[the bank](https://a.example)"),
+            "<p>One<br />\n<a href=\"https://a.example\">the bank</a> (https://a.example)</p>\n"
         );
     }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use agentprocess::Target;
 use agentprocess::json::Object;
+use agentprocess::{IssueList, Target};
 use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::http::StatusCode;
@@ -36,6 +36,10 @@ struct Start {
     /// Issues that belong to no field.
     issues: Vec<String>,
     has_issues: bool,
+    /// Whose answers the browser keeps.
+    keeper: String,
+    /// Whether the page shows a form that was sent.
+    is_sent: bool,
 }
 
 /// A link can fill in the form, such as `?mode=test`.
@@ -66,6 +70,8 @@ fn page(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String])
         due: process.steps.first().and_then(due).map(words::span),
         issues: issues.iter().filter(|issue| !is_shown(issue)).cloned().collect(),
         has_issues: !issues.is_empty(),
+        keeper: visitor.caller.id.clone(),
+        is_sent: posted.one("request").is_some(),
         fields,
     }
 }
@@ -76,14 +82,21 @@ pub(super) async fn start(
     visitor: Visitor,
     Form(pairs): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let posted: Posted = pairs.into_iter().collect();
+    let mut posted: Posted = pairs.into_iter().collect();
     // The version that the person saw. Its fields may differ from those of a newer one.
     let number = posted.one("version").and_then(|text| text.parse().ok());
     let row = version(&catalog(&web).await?, &visitor, &name, number)?;
     if posted.changes_rows() {
         return Ok(html(&page(&visitor, &row, &posted, &[])));
     }
-    let inputs = form::read(&row.process.inputs.source.clone().unwrap_or_default(), &posted, &visitor.clock);
+    let declared = row.process.inputs.source.clone().unwrap_or_default();
+    let inputs = form::read(&declared, &posted, &visitor.clock);
+    let warnings = form::warn_of_strangers(&web, &visitor, ("inputs", &declared), &mut posted).await?;
+    if !warnings.is_empty() {
+        let mut issues = IssueList::default();
+        row.process.inputs.validate("inputs", &inputs, &mut issues);
+        return Ok(not_started(&visitor, &row, &posted, &[issues.into_vec(), warnings].concat()));
+    }
     let mode = if posted.one("mode") == Some("test") { "test" } else { "live" };
     let mut arguments = Object::new();
     arguments.set("process", name).set("version", u64::from(row.number)).set("inputs", inputs).set("mode", mode);
@@ -95,8 +108,12 @@ pub(super) async fn start(
         Ok(started) => Ok(Redirect::to(&format!("/runs/{}", started.run.id)).into_response()),
         Err(PageError::Refused(error)) if error.code == "invalid" => {
             let issues = if error.issues.is_empty() { vec![error.message] } else { error.issues };
-            Ok((StatusCode::UNPROCESSABLE_ENTITY, html(&page(&visitor, &row, &posted, &issues))).into_response())
+            Ok(not_started(&visitor, &row, &posted, &issues))
         }
         Err(error) => Err(error),
     }
+}
+
+fn not_started(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String]) -> Response {
+    (StatusCode::UNPROCESSABLE_ENTITY, html(&page(visitor, row, posted, issues))).into_response()
 }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{Path, Query, State};
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::extract::{Form, Path, Query, State};
+use axum::http::{Method, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use quorate_model::admin::Version;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
@@ -13,7 +14,7 @@ use serde::Deserialize;
 use super::changes::{Change, compare, compare_bindings};
 use super::lines::{Line, difference};
 use super::workflow::compare_workflows;
-use super::{Head, catalog, damaged, version, words};
+use super::{ChangeForm, Head, admin_path, catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -39,6 +40,7 @@ struct Versions {
     /// The `before` of the next page.
     older: Option<u32>,
     comparison: Option<Comparison>,
+    request: String,
 }
 
 struct Item {
@@ -46,6 +48,7 @@ struct Item {
     published: Moment,
     by: String,
     hash: String,
+    is_retired: bool,
 }
 
 struct Comparison {
@@ -66,11 +69,13 @@ pub(super) async fn show(
     let rows = read::versions(&catalog, &visitor.caller.org, &name, options.before, PER_PAGE + 1)
         .map_err(|fatal| damaged(&fatal))?;
     let older = (rows.len() > PER_PAGE).then(|| rows[PER_PAGE - 1].number);
+    let names = web.tools.names(&visitor.caller.org).await;
     let item = |row: VersionRow| Item {
         number: row.number,
-        published: visitor.clock.moment(row.published_at),
-        by: row.by,
+        published: visitor.clock.exact(row.published_at),
+        by: names.of(&row.by),
         hash: row.hash.chars().take(8).collect(),
+        is_retired: row.retired,
     };
     let items: Vec<Item> = rows.into_iter().take(PER_PAGE).map(item).collect();
     let to = options.to.unwrap_or(latest.number);
@@ -78,7 +83,37 @@ pub(super) async fn show(
     let comparison = if from == 0 { None } else { Some(comparison(&catalog, &visitor, &name, (from, to))?) };
     let frame = visitor.frame(&format!("Versions of {}", words::title(&name)), Section::Processes);
     let process = Head::new(&latest, &visitor, "versions");
-    Ok(html(&Versions { frame, process, items, older, comparison }))
+    Ok(html(&Versions { frame, process, items, older, comparison, request: new_request() }))
+}
+
+pub(super) async fn retire(
+    web: State<Arc<Web>>,
+    Path((name, number)): Path<(String, u32)>,
+    visitor: Visitor,
+    change: Form<ChangeForm>,
+) -> Result<Redirect, PageError> {
+    set_retired(&web, &visitor, &name, &format!("/versions/{number}/retire"), &change).await
+}
+
+pub(super) async fn restore(
+    web: State<Arc<Web>>,
+    Path((name, number)): Path<(String, u32)>,
+    visitor: Visitor,
+    change: Form<ChangeForm>,
+) -> Result<Redirect, PageError> {
+    set_retired(&web, &visitor, &name, &format!("/versions/{number}/restore"), &change).await
+}
+
+async fn set_retired(
+    web: &Web,
+    visitor: &Visitor,
+    name: &str,
+    action: &str,
+    change: &ChangeForm,
+) -> Result<Redirect, PageError> {
+    let path = admin_path(name, action);
+    let _: Version = web.change(&visitor.caller, (Method::POST, &path), &change.request, String::new()).await?;
+    Ok(Redirect::to(&format!("/processes/{name}/versions")))
 }
 
 fn comparison(

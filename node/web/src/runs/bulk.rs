@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use futures_util::future::join_all;
 use quorate_http::admin::typed;
-use quorate_model::admin::{CancelledRuns, Reminders, RunReminder};
+use quorate_model::admin::{CancelledRuns, Reminders, RunPage, RunReminder, WorkQuery};
 use quorate_proto::RunId;
 use serde::Deserialize;
 use serde_json::json;
@@ -22,7 +22,13 @@ use super::super::error::{PageError, no_page};
 use super::super::form::Posted;
 use super::super::frame::{Frame, Section, html};
 use super::super::visitor::Visitor;
+use super::work::{address, read_query};
 use super::{name, new_request};
+
+/// The administration API cancels at most this many runs at once.
+const RUNS_PER_REQUEST: usize = 100;
+/// One page cancels the runs of this many requests.
+const REQUESTS_MAX: usize = 10;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/stuck/{change}", get(try_change).post(change))
@@ -51,11 +57,38 @@ impl Change {
             return Ok(found.runs.into_iter().map(result).collect());
         }
         let reason = form.one("reason").unwrap_or_default();
-        let body = json!({ "runs": runs, "reason": reason, "dryRun": dry_run });
-        let path = "/admin/v1/runs/cancel";
-        let found: CancelledRuns = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
-        Ok(found.runs.into_iter().map(|result| (result.run, result.error.map(|error| error.message))).collect())
+        let (path, mut results) = ("/admin/v1/runs/cancel", Vec::new());
+        if runs.is_empty() || runs.len() > RUNS_PER_REQUEST * REQUESTS_MAX {
+            return Err(PageError::refused(
+                "invalid",
+                format!("Choose 1 to {} runs.", RUNS_PER_REQUEST * REQUESTS_MAX),
+            ));
+        }
+        for runs in runs.chunks(RUNS_PER_REQUEST) {
+            let body = json!({ "runs": runs, "reason": reason, "dryRun": dry_run });
+            let found: CancelledRuns = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
+            results.extend(found.runs.into_iter().map(|result| (result.run, result.error.map(|error| error.message))));
+        }
+        Ok(results)
     }
+}
+
+/// Adds the open runs of the version that the form names. Returns whether there may be more.
+async fn add_version(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<bool, PageError> {
+    let WorkQuery { process, version, .. } = read_query(form)?;
+    let mut query = WorkQuery { process, version, limit: Some(RUNS_PER_REQUEST), ..WorkQuery::default() };
+    for _ in 0..REQUESTS_MAX {
+        let path = format!("{}&state=open", address("/admin/v1/runs", &query));
+        let page: RunPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+        for run in page.items {
+            form.add("run".to_owned(), run.id);
+        }
+        query.cursor = page.next;
+        if query.cursor.is_none() {
+            break;
+        }
+    }
+    Ok(query.cursor.is_some())
 }
 
 #[derive(Template)]
@@ -66,6 +99,8 @@ struct BulkPage {
     is_done: bool,
     good: Vec<Run>,
     bad: Vec<Run>,
+    /// Whether the chosen version may have more open runs.
+    has_more: bool,
     request: String,
 }
 
@@ -103,6 +138,7 @@ impl BulkPage {
             is_done,
             good: good.into_iter().map(|(_, run)| run).collect(),
             bad: bad.into_iter().map(|(_, run)| run).collect(),
+            has_more: false,
             request: new_request()?,
         })
     }
@@ -115,12 +151,16 @@ async fn try_change(
     Query(chosen): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
     let Ok(Path(change)) = change else { return Err(no_page().await) };
-    let chosen: Posted = chosen.into_iter().collect();
-    if chosen.all("run").is_empty() {
-        return Ok(Redirect::to("/stuck").into_response());
-    }
-    let results = change.send(&web, &visitor, &chosen, true).await?;
-    Ok(html(&BulkPage::new(&web, &visitor, change, results, false).await?))
+    let mut chosen: Posted = chosen.into_iter().collect();
+    let is_version = chosen.filled("version").is_some();
+    let has_more = is_version && add_version(&web, &visitor, &mut chosen).await?;
+    let results = match chosen.all("run") {
+        [] if is_version => Vec::new(),
+        [] => return Ok(Redirect::to("/stuck").into_response()),
+        _ => change.send(&web, &visitor, &chosen, true).await?,
+    };
+    let page = BulkPage::new(&web, &visitor, change, results, false).await?;
+    Ok(html(&BulkPage { has_more, ..page }))
 }
 
 async fn change(

@@ -7,7 +7,7 @@ use agentprocess::{Process, StepKind};
 use quorate_model::view::{Change, EventKind, RunView};
 
 /// `view` is the answer of `get_run`, and `changes` are those of the run's journal.
-pub(super) fn marks(process: &Process, view: &RunView, changes: &[Change]) -> RunMarks {
+pub(crate) fn marks(process: &Process, view: &RunView, changes: &[Change]) -> RunMarks {
     let mut steps = BTreeMap::new();
     for step in &view.steps {
         let times_before =

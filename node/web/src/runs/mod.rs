@@ -1,15 +1,19 @@
 //! The pages of runs: the search, one run, and the runs that are stuck.
 
 mod bulk;
-mod marks;
+mod deputies;
+pub(crate) mod marks;
 mod moves;
+mod reassign;
 mod run;
 mod search;
+mod stop;
 mod stuck;
 #[cfg(test)]
 mod tests;
 mod timeline;
 mod values;
+pub(crate) mod work;
 
 use std::sync::Arc;
 
@@ -23,7 +27,15 @@ use super::Web;
 use super::error::PageError;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
-    Router::new().merge(search::routes()).merge(stuck::routes()).merge(bulk::routes()).merge(run::routes())
+    Router::new()
+        .merge(search::routes())
+        .merge(stuck::routes())
+        .merge(bulk::routes())
+        .merge(run::routes())
+        .merge(work::routes())
+        .merge(reassign::routes())
+        .merge(deputies::routes())
+        .merge(stop::routes())
 }
 
 /// The name of a run, or that of its process.

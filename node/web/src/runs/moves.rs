@@ -4,6 +4,7 @@ use agentprocess::time::Timestamp;
 use quorate_model::admin::{FoundRun, OpenStep};
 use quorate_model::sentence::title;
 use quorate_proto::Caller;
+use quorate_service::api::Names;
 
 use super::super::time::Clock;
 
@@ -18,6 +19,18 @@ pub(super) struct Who {
 impl Who {
     pub(super) fn new(class: &'static str, name: &str) -> Self {
         Self { class, name: name.to_owned() }
+    }
+
+    /// Shows a person by name and address.
+    pub(super) fn use_name(&mut self, names: &Names) {
+        if self.class.is_empty() {
+            self.name = names.of(&self.name);
+        }
+    }
+
+    pub(super) fn named(mut self, names: &Names) -> Self {
+        self.use_name(names);
+        self
     }
 
     /// Who is to act on an open step.
@@ -81,6 +94,8 @@ pub(super) struct Move {
     pub(super) hint: Option<String>,
     /// The page on which the visitor can decide.
     pub(super) link: Option<String>,
+    /// Id of the work item, if the visitor may reassign it.
+    pub(super) reassignable: Option<String>,
 }
 
 /// Those who are late come first, and the server last.
@@ -88,12 +103,14 @@ pub(super) fn moves(run: &FoundRun, caller: &Caller, clock: &Clock) -> Vec<Move>
     let mut open: Vec<_> = run.open.iter().collect();
     open.sort_by_key(|step| (!step.overdue, step.assigned_to.is_none(), step.kind.starts_with("wait")));
     let moves = open.into_iter().map(|step| {
-        let time = |text: &Option<String>| Some(clock.moment(Timestamp::parse(text.as_deref()?)?).text);
+        let time = |text: &Option<String>| Some(clock.exact(Timestamp::parse(text.as_deref()?)?).text);
         let until = time(&step.fires).map(|time| format!("Until {time}"));
         let hint = until.or_else(|| time(&step.due).map(|time| format!("Due {time}")));
         let item = step.work_item.as_ref().filter(|_| is_asked(step, caller));
         let link = item.map(|item| format!("/runs/{}/items/{item}", run.id));
-        Move { tag: Tag::of_step(step), step: title(&step.id), who: Who::of(step), hint, link }
+        let is_own = link.is_some() && step.assigned_to.as_ref().is_some_and(|assigned| assigned.group.is_none());
+        let reassignable = step.work_item.clone().filter(|_| caller.operator || is_own);
+        Move { tag: Tag::of_step(step), step: title(&step.id), who: Who::of(step), hint, link, reassignable }
     });
     moves.collect()
 }

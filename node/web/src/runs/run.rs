@@ -57,6 +57,7 @@ struct RunPage {
     process: String,
     tag: Tag,
     started: Moment,
+    started_by: String,
     note: String,
     moves: Vec<Move>,
     /// SVG, which escapes its texts itself. None if the process is unknown.
@@ -69,6 +70,7 @@ struct RunPage {
     evidence: Vec<Evidence>,
     snapshot: String,
     is_open: bool,
+    is_requester: bool,
     is_printed: bool,
     printed: Moment,
     request: String,
@@ -100,34 +102,43 @@ async fn show(
     let process = web.process(&caller.org, &found).await?;
     let maps = process.as_ref().map_or_else(Vec::new, |process| {
         let marks: RunMarks = marks(process, &view, &changes);
+        let process = &crate::processes::prose::without_markdown(process);
         let map = |narrow| map::svg(process, &MapOptions { narrow, standalone: false, run: Some(&marks) });
         vec![map(false), map(true)]
     });
-    let timeline = rows(entries(&changes, found.started_by_agent), &visitor.clock);
+    let names = web.tools.names(&caller.org).await;
+    let mut timeline = rows(entries(&changes, found.started_by_agent, &names), &visitor.clock);
+    let mut moves = moves(&found, caller, &visitor.clock);
+    let actors = timeline.iter_mut().filter_map(|row| row.entry.who.as_mut());
+    for who in actors.chain(moves.iter_mut().map(|next| &mut next.who)) {
+        who.use_name(&names);
+    }
     let shown: BTreeSet<_> = timeline.iter().filter_map(|row| row.anchor.clone()).collect();
     let steps = process.iter().flat_map(|process| &process.steps).filter(|step| !shown.contains(&step.id));
     let files = web.tools.file_infos(&caller.org, &files(&view.data)).await?;
     let ended = view.run.ended.as_ref();
     let name = name(&found);
-    let moment = |text: &str| visitor.clock.moment(Timestamp::parse(text).unwrap_or(Timestamp(0)));
+    let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(html(&RunPage {
         frame: visitor.frame(&name, Section::Runs),
         name,
         process: title(&found.process),
         tag: Tag::of_run(&found),
         started: moment(&found.started_at),
+        started_by: names.of(&found.started_by),
         note: ended.and_then(|ended| ended.note.clone()).unwrap_or_default(),
-        moves: moves(&found, caller, &visitor.clock),
+        moves,
         maps,
         timeline,
         other_steps: steps.map(|step| (step.id.clone(), title(&step.id))).collect(),
         earlier: journal.next,
         data: data(&view.data, &visitor.clock),
-        evidence: evidence(&view.data, &files),
+        evidence: evidence(&view.data, &files, &names),
         snapshot: quorate_statemachine::shard::data::snapshot(&view.data.json),
         is_open: ended.is_none(),
+        is_requester: !found.started_by_agent && view.run.started_by == caller.id,
         is_printed: choice.print.is_some(),
-        printed: visitor.clock.moment(web.tools.now()),
+        printed: visitor.clock.exact(web.tools.now()),
         request: new_request()?,
         run: found,
     }))
@@ -136,7 +147,7 @@ async fn show(
 fn rows(entries: Vec<Entry>, clock: &Clock) -> Vec<TimelineRow> {
     let (mut seen, mut last_day) = (BTreeSet::new(), String::new());
     let rows = entries.into_iter().map(|entry| {
-        let Moment { datetime, text } = clock.moment(entry.at);
+        let Moment { datetime, text } = clock.exact(entry.at);
         let (day, time) = text.rsplit_once(", ").unwrap_or((&text, ""));
         let is_new = last_day != day;
         day.clone_into(&mut last_day);
@@ -164,7 +175,7 @@ async fn cancel(
     Path(run): Path<String>,
     Form(form): Form<Cancel>,
 ) -> Result<Redirect, PageError> {
-    let arguments = json!({ "runId": run, "reason": form.reason, "requestId": form.request });
+    let arguments = json!({ "runId": run, "reason": form.reason, "requestId": format!("{run}:{}", form.request) });
     let _: serde::de::IgnoredAny = web.call(&visitor.caller, "cancel", &arguments).await?;
     Ok(Redirect::to(&format!("/runs/{run}")))
 }

@@ -12,8 +12,9 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_http::admin::typed;
 use quorate_model::admin::{FoundRun, RunQuery};
 use quorate_model::sentence::title;
-use quorate_proto::{Refusal, RunId};
+use quorate_proto::{FeatureLevels, Refusal, RunId};
 use quorate_service::api::envelope::invalid;
+use quorate_statemachine::shard::search_terms::TERMS_PER_RUN_MAX;
 
 use super::super::Web;
 use super::super::error::PageError;
@@ -39,6 +40,10 @@ struct RunsPage {
     runs: Vec<Row>,
     /// The address of the next page.
     next: Option<String>,
+    /// What a text can find.
+    limit: String,
+    /// The address at which an operator cancels the open runs of the searched version.
+    cancel: Option<String>,
 }
 
 impl RunsPage {
@@ -93,17 +98,37 @@ async fn show(
     if text.is_none_or(|text| text.is_empty()) {
         query.state = Some("open".to_owned());
     }
-    let search = query.search()?;
     let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT);
-    let found = web.tools.runs().search(&visitor.caller.org, &search, query.cursor.as_deref(), limit).await?;
+    let found = web.tools.runs().search(&visitor.caller.org, &query, limit).await?;
     let runs = found.items.iter().map(|item| Ok(Row::new(typed(item)?, &visitor.clock)));
+    let mut runs = runs.collect::<Result<Vec<_>, Refusal>>()?;
+    let names = web.tools.names(&visitor.caller.org).await;
+    for who in runs.iter_mut().flat_map(|run| &mut run.who) {
+        who.use_name(&names);
+    }
     Ok(html(&RunsPage {
         frame: visitor.frame("Runs", Section::Runs),
-        runs: runs.collect::<Result<_, Refusal>>()?,
+        runs,
+        limit: text_limit(web.tools.feature_level()),
         next: found.next.map(|cursor| address(&query, &cursor)),
+        cancel: cancel_address(&query).filter(|_| visitor.caller.operator),
         mine: format!("/runs?person={}", utf8_percent_encode(visitor.name(), NON_ALPHANUMERIC)),
         query,
     }))
+}
+
+fn text_limit(level: u32) -> String {
+    if level < FeatureLevels::SEARCH_TERMS {
+        return "Until the upgrade of the server is complete, it covers the first 8 words of each input, and accents count.".to_owned();
+    }
+    format!(
+        "It covers {TERMS_PER_RUN_MAX} different words of a run, from the start of each input. In Chinese and similar scripts, each letter counts as a word."
+    )
+}
+
+fn cancel_address(query: &RunQuery) -> Option<String> {
+    let (process, version) = (query.process.as_deref()?, query.version_number().ok()??);
+    Some(format!("/stuck/cancel?process={}&version={version}", utf8_percent_encode(process, NON_ALPHANUMERIC)))
 }
 
 /// The address of the page after a cursor.
@@ -112,6 +137,7 @@ fn address(query: &RunQuery, cursor: &str) -> String {
     let given = [
         ("q", &query.q),
         ("process", &query.process),
+        ("version", &query.version),
         ("state", &query.state),
         ("outcome", &query.outcome),
         ("person", &query.person),

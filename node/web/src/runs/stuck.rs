@@ -11,6 +11,7 @@ use axum::response::Response;
 use axum::routing::get;
 use quorate_model::admin::{StuckCause, StuckRuns, StuckStep};
 use quorate_model::sentence::title;
+use quorate_service::api::Names;
 use serde::Deserialize;
 
 use super::super::Web;
@@ -18,7 +19,9 @@ use super::super::error::PageError;
 use super::super::frame::{Frame, Section, html};
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
+use super::moves::Who;
 use super::name;
+use super::work::address_of;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/stuck", get(show))
@@ -51,17 +54,30 @@ struct Row {
     since: Moment,
     /// Where an operator can decide about the step.
     link: String,
+    /// Who is to act.
+    who: Option<Who>,
+    /// The address of all work of this person or group.
+    work: Option<String>,
+    /// Id of the work item.
+    item: Option<String>,
 }
 
 impl Cause {
-    fn new(found: StuckCause, clock: &Clock) -> Self {
+    fn new(found: StuckCause, clock: &Clock, names: &Names) -> Self {
         let group = found.group.unwrap_or_default();
         let (title, advice) = match &*found.cause {
             "no_members" => (
                 "Nobody can do it",
-                format!("The group “{group}” has no members. Add people to it at your identity provider: they see this work at once."),
+                format!("The group “{group}” has no members. Add people to it at your identity provider, or reassign its work."),
             ),
-            "overdue" => ("Overdue", "People and operators were told. Ask those who are late, or cancel the run.".to_owned()),
+            "stop_requested" => {
+                ("Asked to stop", "Those who started these runs ask you to cancel them. To decline, open the run.".to_owned())
+            }
+            "overdue" => ("Overdue", "People and operators were told. Remind those who are late, or reassign the work.".to_owned()),
+            "undecided" => (
+                "Open for long",
+                "These have no due time, and have waited for a week or more. Remind people, or reassign the work.".to_owned(),
+            ),
             "escalated" => {
                 ("Agents need help", "Open a run to give the step back with a note, or to do it yourself.".to_owned())
             }
@@ -72,13 +88,32 @@ impl Cause {
             ),
             _ => ("No agent takes it", "These steps have been ready for more than an hour. Check that your agents run.".to_owned()),
         };
-        let rows = found.steps.into_iter().map(|step| Row::new(step, clock)).collect();
+        let row = if found.cause == "stop_requested" { Row::of_request } else { Row::new };
+        let rows = found.steps.into_iter().map(|step| row(step, clock, names)).collect();
         Self { title, advice, rows, has_more: found.has_more }
     }
 }
 
 impl Row {
-    fn new(step: StuckStep, clock: &Clock) -> Self {
+    /// A request to stop is about the whole run.
+    fn of_request(StuckStep { run, since, .. }: StuckStep, clock: &Clock, names: &Names) -> Self {
+        let (request, requester) = (run.stop_request.as_ref(), names.of(&run.started_by));
+        Self {
+            name: name(&run),
+            step: title(&run.process),
+            reason: request.map(|request| format!("{requester}: “{}”", request.reason)).unwrap_or_default(),
+            since: clock.moment(
+                Timestamp::parse(request.map_or(since.as_str(), |request| request.at.as_str())).unwrap_or_default(),
+            ),
+            link: format!("/runs/{}", run.id),
+            who: None,
+            work: None,
+            item: None,
+            run: run.id,
+        }
+    }
+
+    fn new(step: StuckStep, clock: &Clock, names: &Names) -> Self {
         let issues = step.handoff.map(|handoff| handoff.issues.join("; ")).filter(|issues| !issues.is_empty());
         let mut reason: Vec<_> =
             step.escalation.map(|escalation| format!("“{}”", escalation.note)).into_iter().collect();
@@ -89,7 +124,8 @@ impl Row {
             reason.push(format!("{}× refused", step.refused));
         }
         reason.extend(issues);
-        let item = step.run.open.iter().find(|open| open.id == step.step_id).and_then(|open| open.work_item.as_ref());
+        let open = step.run.open.iter().find(|open| open.id == step.step_id);
+        let item = open.and_then(|open| open.work_item.as_ref());
         Self {
             name: name(&step.run),
             step: format!("{}, {}", title(&step.run.process), title(&step.step_id)),
@@ -97,6 +133,9 @@ impl Row {
             since: clock.moment(Timestamp::parse(&step.since).unwrap_or(Timestamp(0))),
             link: item
                 .map_or_else(|| format!("/runs/{}", step.run.id), |item| format!("/runs/{}/items/{item}", step.run.id)),
+            who: open.map(|open| Who::of(open).named(names)),
+            work: open.and_then(|open| open.assigned_to.clone()).map(address_of),
+            item: item.cloned(),
             run: step.run.id,
         }
     }
@@ -111,7 +150,8 @@ struct Done {
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor, Query(done): Query<Done>) -> Result<Response, PageError> {
     let found: StuckRuns = web.admin(&visitor.caller, Method::GET, "/admin/v1/runs/stuck", None).await?;
-    let causes: Vec<_> = found.causes.into_iter().map(|cause| Cause::new(cause, &visitor.clock)).collect();
+    let names = web.tools.names(&visitor.caller.org).await;
+    let causes: Vec<_> = found.causes.into_iter().map(|cause| Cause::new(cause, &visitor.clock, &names)).collect();
     let runs: std::collections::BTreeSet<_> = causes.iter().flat_map(|cause| &cause.rows).map(|row| &row.run).collect();
     Ok(html(&StuckPage {
         frame: visitor.frame("Stuck runs", Section::Runs),

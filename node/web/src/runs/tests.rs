@@ -1,6 +1,8 @@
 //! Uses the pages of runs as a browser does, with groups in memory.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod repairs;
+
 use std::sync::Arc;
 
 use axum::Router;

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use agentprocess::time::Timestamp;
 use quorate_model::sentence::title;
 use quorate_model::view::{Change, Event, EventKind, Record};
+use quorate_service::api::Names;
 
 use super::moves::Who;
+use crate::processes::prose;
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -28,11 +30,16 @@ impl Entry {
     pub(super) fn step_title(&self) -> String {
         self.step.as_deref().map(title).unwrap_or_default()
     }
+
+    /// For templates: what an agent said, as safe HTML.
+    pub(super) fn report(&self) -> Option<String> {
+        self.said.as_deref().filter(|_| self.mark == "agent").map(prose::report)
+    }
 }
 
 /// Latest first. `is_agent` says whether an agent started the run.
-pub(super) fn entries(changes: &[Change], is_agent: bool) -> Vec<Entry> {
-    let mut timeline = Timeline { is_agent, ..Timeline::default() };
+pub(super) fn entries(changes: &[Change], is_agent: bool, names: &Names) -> Vec<Entry> {
+    let mut timeline = Timeline { is_agent, names: names.clone(), ..Timeline::default() };
     for change in changes {
         let at = Timestamp::parse(&change.at).unwrap_or(Timestamp(0));
         timeline.last = None;
@@ -54,6 +61,7 @@ struct Timeline {
     /// The entry of the present change.
     last: Option<usize>,
     is_agent: bool,
+    names: Names,
 }
 
 impl Timeline {
@@ -85,6 +93,12 @@ impl Timeline {
             entry.who = Some(Who::new("agent", by));
         }
         entry
+    }
+
+    /// Whether this agent was the last to work on a step. An operator can escalate a step, too.
+    fn holds(&self, agent: &str, step: &str) -> bool {
+        let who = self.work.get(step).and_then(|(index, _)| self.entries[*index].who.as_ref());
+        who.is_some_and(|who| who.name == agent)
     }
 
     /// Adds a consequence to the entry of this change.
@@ -123,6 +137,10 @@ impl Timeline {
                 let failed = format!("A try did not pass its check: {}", issues.join("; "));
                 self.work(at, by, event).details.push(failed);
             }
+            EventKind::Escalated { note } if !self.holds(by, step) => {
+                self.push(at, person, "escalated", event).said = said(note);
+                self.work.remove(step);
+            }
             EventKind::Escalated { note } => {
                 let entry = self.work(at, by, event);
                 (entry.verb, entry.said) = ("needs help with".into(), said(note));
@@ -156,6 +174,19 @@ impl Timeline {
             EventKind::HoldSet { reason } => self.push(at, person, "set a legal hold", event).said = said(reason),
             EventKind::HoldReleased { reason } => {
                 self.push(at, person, "released the legal hold", event).said = said(reason);
+            }
+            EventKind::Reassigned { from, to, reason } => {
+                let who = person.filter(|_| by != "server");
+                let verb = if who.is_some() { "reassigned" } else { "The server reassigned" };
+                let rest = format!(" from {} to {}", self.names.of(from.name()), self.names.of(to.name()));
+                let entry = self.push(at, who, verb, event);
+                (entry.rest, entry.said) = (rest, said(reason));
+            }
+            EventKind::StopRequested { reason } => {
+                self.push(at, person, "asked to stop the run", event).said = said(reason);
+            }
+            EventKind::StopDeclined { reason } => {
+                self.push(at, person, "declined to stop the run", event).said = said(reason);
             }
             EventKind::Refused { .. } | EventKind::Passed | EventKind::Joined | EventKind::Other(_) => {}
         }

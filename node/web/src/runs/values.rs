@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::{Object, Value};
-use agentprocess::time::Timestamp;
+use agentprocess::json::Object;
 use quorate_model::sentence::title;
-use quorate_model::view::RunData;
-use quorate_service::api::FileInfos;
+use quorate_model::view::{RunData, shown};
+use quorate_service::api::{FileInfos, Names};
 
+use super::super::table::table;
 use super::super::time::Clock;
 
 /// An input, or a field of a result.
@@ -16,8 +16,10 @@ pub(super) struct Datum {
     /// The step with this result.
     pub(super) step: Option<String>,
     pub(super) text: String,
-    /// Whether the value has several parts, which are shown on demand.
+    /// Whether the text is shown on demand.
     pub(super) is_long: bool,
+    /// A list of objects as safe HTML.
+    pub(super) table: Option<String>,
 }
 
 /// A file or link that somebody gave as evidence.
@@ -32,11 +34,12 @@ pub(super) struct Evidence {
 /// The inputs, and then the present results of the steps.
 pub(super) fn data(data: &RunData, clock: &Clock) -> Vec<Datum> {
     let fields = |fields: &Object, step: Option<&str>| {
-        let shown = fields.iter().map(|(name, value)| {
-            let text = show(value, clock);
-            Datum { name: title(name), step: step.map(title), is_long: text.len() > 300 || is_nested(value), text }
+        let data = fields.iter().map(|(name, value)| {
+            let (text, name) = (shown::text(name, value, &clock.writer()), title(name));
+            let table = table(&name, value, clock);
+            Datum { name, step: step.map(title), is_long: text.len() > 300, text, table }
         });
-        shown.collect::<Vec<_>>()
+        data.collect::<Vec<_>>()
     };
     let mut all = fields(&data.inputs, None);
     for (step, record) in data.records() {
@@ -52,7 +55,7 @@ pub(super) fn files(data: &RunData) -> BTreeSet<String> {
 }
 
 /// The evidence of all steps, also of earlier tries.
-pub(super) fn evidence(data: &RunData, files: &FileInfos) -> Vec<Evidence> {
+pub(super) fn evidence(data: &RunData, files: &FileInfos, names: &Names) -> Vec<Evidence> {
     let mut all = Vec::new();
     for (step, record) in data.all_records() {
         all.extend(record.evidence.iter().map(|item| {
@@ -65,36 +68,9 @@ pub(super) fn evidence(data: &RunData, files: &FileInfos) -> Vec<Evidence> {
                 url: is_web.then(|| url.to_owned()),
                 is_file,
                 step: title(step),
-                by: record.by.clone(),
+                by: names.of(&record.by),
             }
         }));
     }
     all
-}
-
-fn is_nested(value: &Value) -> bool {
-    match value {
-        Value::Object(_) => true,
-        Value::Array(values) => values.iter().any(|value| matches!(value, Value::Array(_) | Value::Object(_))),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
-    }
-}
-
-fn show(value: &Value, clock: &Clock) -> String {
-    match value {
-        Value::Null => "None given".to_owned(),
-        Value::Bool(true) => "Yes".to_owned(),
-        Value::Bool(false) => "No".to_owned(),
-        Value::Number(number) => number.as_str().to_owned(),
-        Value::String(text) => Timestamp::parse(text).map_or_else(|| text.clone(), |at| clock.moment(at).text),
-        Value::Array(values) if values.is_empty() => "None given".to_owned(),
-        Value::Array(values) if is_nested(value) => {
-            values.iter().map(|value| show(value, clock)).collect::<Vec<_>>().join("\n")
-        }
-        Value::Array(values) => values.iter().map(|value| show(value, clock)).collect::<Vec<_>>().join(", "),
-        Value::Object(fields) => {
-            let fields = fields.iter().map(|(name, value)| format!("{}: {}", title(name), show(value, clock)));
-            fields.collect::<Vec<_>>().join(", ")
-        }
-    }
 }

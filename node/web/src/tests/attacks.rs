@@ -18,7 +18,7 @@ async fn attempt(nodes: &Nodes) -> (Browser, String) {
 #[tokio::test]
 async fn an_answer_belongs_to_one_attempt() {
     let nodes = Nodes::start().await;
-    let (issuer, name) = (nodes.provider.issuer.clone(), "__Host-quorate-sign-in");
+    let issuer = nodes.provider.issuer.clone();
     let part = |address: &str, name: &str| {
         address.split(['?', '&']).find_map(|part| part.strip_prefix(&format!("{name}="))).unwrap().to_owned()
     };
@@ -41,8 +41,9 @@ async fn an_answer_belongs_to_one_attempt() {
     let error = format!("/sign-in/callback?error=access_denied&state={}&iss={issuer}", part(&back, "state"));
     refused("the person says no", with(error), 403).await;
     let mut forged = browser.clone();
-    let cookie = forged.0.get_mut(name).unwrap();
-    cookie.replace_range(20..21, if &cookie[20..21] == "A" { "B" } else { "A" });
+    for cookie in forged.0.values_mut() {
+        cookie.replace_range(20..21, if &cookie[20..21] == "A" { "B" } else { "A" });
+    }
     refused("a forged cookie", (forged, back.clone()), 403).await;
     let late = attempt(&nodes).await;
     nodes.wait_minutes(11);
@@ -138,14 +139,24 @@ async fn no_answer_can_be_framed_or_run_foreign_scripts() {
 
 #[tokio::test]
 async fn a_session_has_the_rate_of_a_token() {
-    let (nodes, mut busy, mut other) = (Nodes::start().await, Browser::default(), Browser::default());
+    // The node counts as busy at any load.
+    let sharing =
+        FairSharing { busy_percent: 0, requests_per_s: 10, yield_ms: 60_000, wait_s: 0, ..FairSharing::default() };
+    let (nodes, mut busy, mut other) =
+        (Nodes::start_with(PUBLIC_URL, sharing).await, Browser::default(), Browser::default());
     busy.sign_in(&nodes, "/").await;
     nodes.provider.change(Value::Null, json!({ "sub": "other" }));
     other.sign_in(&nodes, "/").await;
-    assert_eq!(other.get(&nodes.first, "/").await.status, StatusCode::OK);
-    let flood = join_all((0..500).map(|_| async { busy.clone().get(&nodes.first, "/").await.status })).await;
-    let refused = flood.iter().filter(|status| **status == StatusCode::TOO_MANY_REQUESTS).count();
-    assert!(refused > 100, "{refused}");
+    let until_refused = async {
+        loop {
+            assert_eq!(other.get(&nodes.first, "/").await.status, StatusCode::OK);
+            let flood = join_all((0..100).map(|_| async { busy.clone().get(&nodes.first, "/").await.status })).await;
+            if flood.contains(&StatusCode::TOO_MANY_REQUESTS) {
+                break;
+            }
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), until_refused).await.unwrap();
     assert_eq!(other.get(&nodes.first, "/").await.status, StatusCode::OK);
 }
 

@@ -4,6 +4,7 @@
 
 mod attacks;
 mod provider;
+mod proxy;
 mod sign_in;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_http::auth::Authenticator;
 use quorate_http::http::body::BodyReader;
+use quorate_http::http::rate_limit::{FairSharing, RateLimit};
 use quorate_raft::memory::MemoryGroups;
 use quorate_service::api::{Api, Settings};
 use tower::ServiceExt as _;
@@ -46,17 +48,25 @@ struct Nodes {
 
 impl Nodes {
     async fn start() -> Self {
+        Self::start_at(PUBLIC_URL).await
+    }
+
+    async fn start_at(public_url: &str) -> Self {
+        Self::start_with(public_url, FairSharing::default()).await
+    }
+
+    async fn start_with(public_url: &str, sharing: FairSharing) -> Self {
         let provider = Provider::start().await;
         let clock = Arc::new(Clock::test(Timestamp(i64::try_from(provider::now_s() * 1000).unwrap())));
         let groups = Arc::new(MemoryGroups::new(1, Arc::clone(&clock)));
-        let api = || Arc::new(Api::new(Arc::clone(&groups), Settings::new(PUBLIC_URL), Arc::clone(&clock)));
+        let api = || Arc::new(Api::new(Arc::clone(&groups), Settings::new(public_url), Arc::clone(&clock)));
         let web = |api: &Arc<Api<MemoryGroups>>| Web {
             tools: Arc::clone(api) as _,
             admin: Router::new(),
             authenticator: Live::fixed(Authenticator::new(&provider.settings()).unwrap()),
-            public_url: PUBLIC_URL.to_owned(),
+            public_url: public_url.to_owned(),
             dev_people: Vec::new(),
-            rate_limit: Arc::default(),
+            rate_limit: Arc::new(RateLimit::new(sharing)),
             metrics: Arc::default(),
             stall_timeout: Duration::from_millis(200),
         };
@@ -96,6 +106,7 @@ impl Browser {
 
     async fn send(&mut self, node: &Router, method: Method, path: &str, form: &str) -> Page {
         let cookies: Vec<_> = self.0.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assert!(cookies.join("; ").len() < 8000, "nginx refuses the request");
         let request = Request::builder()
             .method(method)
             .uri(path)
@@ -106,9 +117,11 @@ impl Browser {
             .header(header::COOKIE, cookies.join("; "));
         let response = node.clone().oneshot(request.body(Body::from(form.to_owned())).unwrap()).await.unwrap();
         let (head, body) = response.into_parts();
+        let bytes: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
+        // The listener adds the status line, the date and the request id.
+        assert!(bytes < 3900, "nginx refuses the response: {:?}", head.headers);
         for cookie in head.headers.get_all(header::SET_COOKIE) {
             let cookie = cookie.to_str().unwrap();
-            assert!(cookie.len() < 4096, "browsers refuse it: {cookie}");
             assert!(cookie.contains("; HttpOnly; SameSite=Lax; Secure"), "{cookie}");
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
             if value.is_empty() {

@@ -25,6 +25,8 @@ pub struct Provider {
     pub issuer: String,
     /// Changes of the claims in the next tokens: ID token and access token.
     pub changes: Arc<Mutex<[Value; 2]>>,
+    /// With it, access tokens are opaque.
+    pub user_info: Arc<Mutex<Option<Value>>>,
     /// The parameters of the requests, by code.
     codes: Arc<Mutex<HashMap<String, BTreeMap<String, String>>>>,
 }
@@ -41,6 +43,7 @@ impl Provider {
         let router = Router::new()
             .route("/.well-known/openid-configuration", get(metadata))
             .route("/token", post(token))
+            .route("/me", get(user_info))
             .with_state(provider.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
         provider
@@ -87,8 +90,14 @@ async fn metadata(State(provider): State<Provider>) -> Json<Value> {
     let url = |path: &str| format!("{issuer}/{path}");
     Json(json!({
         "issuer": issuer, "authorization_endpoint": url("authorize"), "token_endpoint": url("token"),
-        "end_session_endpoint": url("end"), "authorization_response_iss_parameter_supported": true,
+        "userinfo_endpoint": url("me"), "end_session_endpoint": url("end"),
+        "authorization_response_iss_parameter_supported": true,
     }))
+}
+
+async fn user_info(State(provider): State<Provider>, headers: HeaderMap) -> Json<Value> {
+    assert_eq!(headers["authorization"], "Bearer opaque");
+    Json(provider.user_info.lock().unwrap().clone().unwrap())
 }
 
 /// Accepts each code once, with its verifier.
@@ -114,6 +123,8 @@ async fn token(
     let (issuer, exp) = (&provider.issuer, now_s() + 300);
     let id_token = json!({ "iss": issuer, "aud": "pages", "sub": "mira", "exp": exp, "nonce": request["nonce"] });
     let access_token = json!({ "iss": issuer, "aud": "quorate", "sub": "mira", "exp": exp, "azp": "pages" });
-    let tokens = json!({ "id_token": sign(id_token, &of_id), "access_token": sign(access_token, &of_access) });
+    let is_opaque = provider.user_info.lock().unwrap().is_some();
+    let access_token = if is_opaque { "opaque".to_owned() } else { sign(access_token, &of_access) };
+    let tokens = json!({ "id_token": sign(id_token, &of_id), "access_token": access_token });
     (StatusCode::OK, Json(tokens))
 }

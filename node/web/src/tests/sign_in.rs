@@ -59,21 +59,39 @@ async fn the_provider_is_asked_again_before_a_session_ends() {
 }
 
 #[tokio::test]
-async fn a_person_in_hundreds_of_groups_can_sign_in() {
+async fn tabs_can_sign_in_at_the_same_time() {
     let (nodes, mut browser) = (Nodes::start().await, Browser::default());
-    // As many as Entra ID puts into a token.
-    let groups = |count: usize| (0..count).map(|_| uuid::Uuid::new_v4().to_string()).collect::<Vec<_>>();
-    nodes.provider.change(Value::Null, json!({ "groups": groups(200) }));
+    let mut answers = Vec::new();
+    for path in ["/runs", "/me", "/processes"] {
+        let page = browser.get(&nodes.first, &format!("/sign-in?to={path}")).await;
+        answers.push((path, nodes.provider.sign_in(page.location())));
+    }
+    for (path, back) in answers {
+        assert_eq!(browser.get(&nodes.second, &back).await.location(), path);
+    }
+    assert!(!browser.0.keys().any(|name| name.contains("sign-in")), "{:?}", browser.0.keys());
+}
+
+#[tokio::test]
+async fn the_id_token_and_user_info_replace_an_opaque_access_token() {
+    let (nodes, mut browser) = (Nodes::start().await, Browser::default());
+    let answer = |info: Value| *nodes.provider.user_info.lock().unwrap() = Some(info);
+    answer(json!({ "sub": "mira", "groups": ["Finance Approvers"] }));
     assert_eq!(browser.sign_in(&nodes, "/").await.location(), "/");
-    let bytes: usize =
-        browser.0.iter().filter(|(name, _)| *name != "quorate-id").map(|(n, v)| n.len() + v.len() + 3).sum();
-    assert!(bytes < 8000, "many proxies refuse longer headers: {bytes}");
-    assert_eq!(browser.get(&nodes.first, "/").await.status, StatusCode::OK);
-    // No part of the long session remains.
-    browser.sign_in(&nodes, "/sign-in?to=%2F").await;
-    let parts = browser.0.keys().filter(|name| name.starts_with("__Host-quorate")).count();
-    assert_eq!(parts, 1, "{:?}", browser.0.keys());
-    nodes.provider.change(Value::Null, json!({ "groups": groups(900) }));
+    let caller = nodes.api.session(&browser.0["__Host-quorate"]).await.unwrap().unwrap().caller;
+    assert!(caller.id == "mira" && caller.groups.contains("Finance Approvers"), "{caller:?}");
+
+    nodes.provider.change(json!({ "aud": "robot" }), Value::Null);
+    assert_eq!(Browser::default().sign_in(&nodes, "/").await.status, StatusCode::FORBIDDEN);
+    answer(json!({ "sub": "olga", "groups": ["Operators"] }));
     let page = Browser::default().sign_in(&nodes, "/").await;
-    assert!(page.status == StatusCode::FORBIDDEN && page.text.contains("too long"), "{}", page.text);
+    assert!(page.status == StatusCode::FORBIDDEN && page.text.contains("for another person"), "{}", page.text);
+}
+
+#[tokio::test]
+async fn a_person_learns_of_a_group_overage() {
+    let nodes = Nodes::start().await;
+    nodes.provider.change(Value::Null, json!({ "_claim_names": { "groups": "src1" } }));
+    let page = Browser::default().sign_in(&nodes, "/").await;
+    assert!(page.status == StatusCode::FORBIDDEN && page.text.contains("there are too many"), "{}", page.text);
 }

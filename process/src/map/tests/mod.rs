@@ -5,7 +5,7 @@ mod generate;
 
 use super::graph::NodeKind;
 use super::size::{Point, Rect};
-use super::{Map, MapOptions, MarkState, RunMarks, StepMark, svg};
+use super::{Map, MapOptions, MarkState, Notes, RunMarks, StepMark, svg, svg_with_notes};
 use crate::model::{Document, Next, Process, StepKind, Target};
 use generate::Random;
 
@@ -49,7 +49,7 @@ fn collide(a: ((usize, usize), (usize, usize)), b: ((usize, usize), (usize, usiz
 
 /// Returns what is wrong with the picture of a process.
 fn faults(process: &Process, options: &MapOptions<'_>) -> Vec<String> {
-    let map = Map::new(process, options).unwrap();
+    let map = Map::new(process, options, &Notes::new()).unwrap();
     let (graph, picture) = (&map.graph, &map.picture);
     let name = |node: usize| format!("{} ({node})", graph.step(node).map_or("", |step| &step.id));
     let mut faults = Vec::new();
@@ -215,4 +215,13 @@ fn states_have_words() {
     assert_eq!(svg.matches(" taken\"").count(), 3, "{svg}");
     assert_eq!(svg.matches("class=\"pile\"").count(), 2, "{svg}");
     assert!(svg.contains("node finish is-off"), "{svg}");
+}
+
+#[test]
+fn notes_are_text_in_their_card() {
+    let (process, options) = (read(FILES[6]), MapOptions::default());
+    let notes = |lines: usize| Notes::from([(process.steps[0].id.clone(), vec!["3 < 4".to_owned(); lines])]);
+    assert_eq!(svg_with_notes(&process, &options, &notes(2)).matches(">3 &lt; 4</text>").count(), 2);
+    let height = |lines| Map::new(&process, &options, &notes(lines)).unwrap().cards.cards[0].height;
+    assert_eq!(height(3), height(2) + 16);
 }

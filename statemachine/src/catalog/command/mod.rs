@@ -1,5 +1,6 @@
 //! The catalog's commands.
 
+pub(super) mod homes;
 pub(super) mod keys;
 pub(super) mod nodes;
 pub(in crate::catalog) mod once;

@@ -51,8 +51,9 @@ impl ProcessCommand<'_> {
         if let Some(changed) = refuse_changed_draft(&draft, seen) {
             return Ok(Err(changed));
         }
-        let mut issues = roles::issues(&draft.process, roles);
-        if escalations.is_some_and(|group| !roles::is_group(group)) {
+        let level = read::feature_level(self.store)?;
+        let mut issues = roles::issues_at(level, &draft.process, roles);
+        if escalations.is_some_and(|group| !roles::is_group_at(level, group)) {
             issues.push("escalations: not a group id".to_owned());
         }
         if !issues.is_empty() {
@@ -98,7 +99,7 @@ impl ProcessCommand<'_> {
         let Some(mut version) = read::version(self.store, org, process, number)? else {
             return Ok(Err(no_such_process(&format!("{process} with version {number}"))));
         };
-        let issues = roles::binding_issues(&version.process, changes);
+        let issues = roles::binding_issues(read::feature_level(self.store)?, &version.process, changes);
         if !issues.is_empty() {
             return Ok(Err(Refusal::new(Code::Invalid, "The roles were not changed. Fix all issues and try again.")
                 .with_issues(issues)));
@@ -125,6 +126,33 @@ impl ProcessCommand<'_> {
                 self.store.put(active, Vec::new());
             }
             self.add_audit_row(if retired { AuditAction::Retired } else { AuditAction::Restored })?;
+        }
+        Ok(Ok(CatalogReply::Retired))
+    }
+
+    /// Retires a version, or restores it. Its runs continue (VERSIONS). Calls without a version get the latest one, so that one stays.
+    pub fn retire_version(self, version: u32, retired: bool) -> Result<CommandResult, Fatal> {
+        let (org, process) = (self.org, self.process);
+        if read::version(self.store, org, process, version)?.is_none() {
+            return Ok(Err(no_such_process(&format!("{process} with version {version}"))));
+        }
+        if retired && read::head(self.store, org, process)?.is_some_and(|head| head.latest == version) {
+            let message = format!(
+                "Version {version} is the latest of {process}. Publish a newer one first, or retire the whole process."
+            );
+            return Ok(Err(Refusal::new(Code::Conflict, message)));
+        }
+        let key = Key::RetiredVersion(org, process, version).encode();
+        match (self.store.get(&key)?.is_some(), retired) {
+            (false, true) => {
+                self.store.put(key, Vec::new());
+                self.add_audit_row(AuditAction::VersionRetired { version })?;
+            }
+            (true, false) => {
+                self.store.delete(key);
+                self.add_audit_row(AuditAction::VersionRestored { version })?;
+            }
+            (true, true) | (false, false) => {}
         }
         Ok(Ok(CatalogReply::Retired))
     }

@@ -1,6 +1,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod keys;
+mod names;
 mod nodes;
 mod once;
 mod processes;

@@ -44,6 +44,25 @@ fn publishing_needs_a_group_for_each_role_and_no_other_role() {
     assert_eq!(world.import_and_publish("demo", "q", "one"), (1, true));
 }
 
+#[test]
+fn group_names_can_have_spaces_from_feature_level_2() {
+    let mut world = World::default();
+    crate::catalog::raise_feature_level(&mut world.state, 1).unwrap();
+    world.import("demo", &process("p", &["lead"]), "one");
+    let refused = world.publish("demo", "p", &[("lead", "Finance Approvers")]).unwrap_err();
+    assert_eq!(refused.issues, ["roles.lead: not a group id; write 1 to 256 bytes without spaces"]);
+
+    crate::catalog::raise_feature_level(&mut world.state, 2).unwrap();
+    for group in ["", " ", " Finance", "Finance ", "Finance\tApprovers", "Finance\nApprovers"] {
+        assert!(world.publish("demo", "p", &[("lead", group)]).is_err(), "{group:?}");
+    }
+    assert_eq!(world.publish("demo", "p", &[("lead", "Finance Approvers")]), Ok((1, true)));
+    let roles = role_map(&[("lead", "Head of Finance")]);
+    let (org, process, by) = ("demo".to_owned(), "p".to_owned(), "u_ops".to_owned());
+    world.run(&CatalogCommand::MapRoles { org, process, version: 1, roles: roles.clone(), by }).unwrap();
+    assert_eq!(read::latest(&world.state, "demo", "p").unwrap().unwrap().roles, roles);
+}
+
 /// D/B-03
 #[test]
 fn version_numbers_have_no_gaps() {

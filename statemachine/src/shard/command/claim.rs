@@ -1,49 +1,56 @@
-//! `claim` (§3.3). Refusals come in the order of CLAIM-ERRORS.
+//! `claim` (§3.3).
 
-use agentprocess::StepKind;
-use quorate_proto::{CallerKind, Claim, Code, Refusal, Reply, RunId};
+use agentprocess::StepIndex;
+use quorate_proto::{Claim, Reply, RunId};
 
 use super::{Call, CommandResult};
 use crate::shard::advance::position;
 use crate::shard::change::Change;
+use crate::shard::claimable::{is_ready_since, outdated, ready_step};
 use crate::shard::event::Event;
-use crate::shard::head::StepState;
-use crate::shard::refuse;
+use crate::shard::repeated_leases;
 use crate::store::Fatal;
 
 /// Gives a ready agent step to the caller for one lease.
 pub(super) fn execute(call: &Call, run: RunId, step: &str, key: u32) -> CommandResult {
     let mut change = call.open(run)?;
-    let caller = call.caller();
-    if caller.kind != CallerKind::Agent {
-        return Err(refuse::forbidden("Only an agent claims a step. People act on work items with decide.").into());
-    }
-    call.check_process(&change.head.process)?;
-    let Some(index) = change.process().step_index(step) else {
-        let message = "No such step in this run. See get_run for its steps.";
-        return Err(Refusal::new(Code::NotFound, message).into());
-    };
-    if !matches!(change.process().steps[index].kind, StepKind::Agent(_)) {
-        return Err(refuse::forbidden("This is not an agent step. See get_work for steps to claim.").into());
-    }
-    let state = &change.head.steps[index];
-    if let Some(claim) = &state.claim {
-        return Err(if claim.holder == caller.id {
-            let message = "You hold this step already. Use its token, or repeat the claim's requestId to get it again.";
-            refuse::conflict("claimed_by_you", message)
-        } else {
-            refuse::conflict("claimed_by_other", "Another caller holds this step. Find other work with get_work.")
-        }
-        .into());
-    }
-    if state.state != Some(StepState::Ready) {
-        return Err(refuse::conflict("not_ready", "This step is not ready. Find ready steps with get_work.").into());
-    }
-    let expires = call.at.plus(call.context().lease);
-    change.emit(Event::Claimed { step: position(index)?, holder: caller.id.clone(), expires })?;
-    let claim = claim_of(&change, index, key)?;
+    let index = ready_step(&change.head, change.process(), call.caller(), step)?;
+    let claim = grant(call, &mut change, index, key)?;
     let reply = Reply::Claimed { revision: change.run_revision(), claim };
     call.finish(change, reply)
+}
+
+/// The same, if the step has been ready since the revision `seen`. Otherwise, this may be a late copy of a claim that a leader has
+/// refused without a log entry.
+pub(super) fn execute_if_ready(
+    call: &Call,
+    (run, step): (RunId, &str),
+    key: u32,
+    seen: u64,
+    lease_limit: u32,
+) -> CommandResult {
+    let mut change = call.open(run)?;
+    let index = ready_step(&change.head, change.process(), call.caller(), step)?;
+    if !is_ready_since(&change.journal, &change.head, position(index)?, seen)? {
+        return Err(outdated().into());
+    }
+    let leases_ended = repeated_leases::count(call.store, &change.head, index)?;
+    let claim = grant(call, &mut change, index, key)?;
+    let revision = change.run_revision();
+    let reply = if leases_ended >= lease_limit {
+        Reply::ClaimedAgain { revision, claim, leases_ended }
+    } else {
+        Reply::Claimed { revision, claim }
+    };
+    let (mut writes, reply) = call.finish(change, reply)?;
+    repeated_leases::store_limit(call.store, lease_limit, &mut writes)?;
+    Ok((writes, reply))
+}
+
+fn grant(call: &Call, change: &mut Change, step: StepIndex, key: u32) -> Result<Claim, Fatal> {
+    let expires = call.at.plus(call.context().lease);
+    change.emit(Event::Claimed { step: position(step)?, holder: call.caller().id.clone(), expires })?;
+    claim_of(change, step, key)
 }
 
 /// The claim of a step, for the reply.

@@ -3,17 +3,55 @@
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use quorate_proto::shard::Token;
+use quorate_proto::{CallerKind, RunId};
 
 use super::{Call, CommandResult};
 use crate::shard::advance::position;
 use crate::shard::change::Change;
+use crate::shard::claimable::step_not_found;
 use crate::shard::event::Event;
+use crate::shard::head::StepState;
 use crate::shard::reminders::Receivers;
 use crate::shard::rows::InstalledVersion;
+use crate::shard::{refuse, repeated_leases};
 
 /// Gives the step to the escalation group. The token is stale from now on; `due` stays.
 pub(super) fn execute(call: &Call, token: &Token, note: &str, may_have_members: bool) -> CommandResult {
-    let (mut change, step) = call.open_token(token)?;
+    let (change, step) = call.open_token(token)?;
+    give_to_people(call, change, step, note, may_have_members)
+}
+
+/// The same without a token: for a ready step, or a claimed one whose lease has ended again and again (LEASE-REPEATED).
+pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note: &str) -> CommandResult {
+    let change = call.open(run)?;
+    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+        return Err(refuse::forbidden("Only an operator escalates a step without its token.").into());
+    }
+    let step = change.process().step_index(step).ok_or_else(step_not_found)?;
+    let state = &change.head.steps[step];
+    if let Some(claim) = &state.claim {
+        if repeated_leases::count(call.store, &change.head, step)? < repeated_leases::limit(call.store)? {
+            let message =
+                format!("An agent holds this step until {}. Try again when its lease has ended.", claim.expires);
+            return Err(refuse::conflict("claimed_by_other", &message).into());
+        }
+        call.check_evaluation(state)?;
+    } else if state.state != Some(StepState::Ready) {
+        return Err(
+            refuse::conflict("not_ready", "This step does not wait for an agent. See the run for its state.").into()
+        );
+    }
+    // The operators know of this escalation, so they need no notification if the group is empty.
+    give_to_people(call, change, step, note, true)
+}
+
+fn give_to_people(
+    call: &Call,
+    mut change: Change,
+    step: StepIndex,
+    note: &str,
+    may_have_members: bool,
+) -> CommandResult {
     let version = change.version()?;
     let by = call.caller().id.clone();
     let group = version.escalations.clone();

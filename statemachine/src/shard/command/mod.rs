@@ -5,9 +5,11 @@ mod claim;
 mod decide;
 mod escalate;
 mod hold;
+mod reassign;
 mod renew;
 mod send_event;
 mod start_run;
+mod stop;
 mod submit;
 mod upload;
 mod work;
@@ -175,6 +177,13 @@ pub(super) fn execute(call: &Call) -> CommandResult {
         }
         Action::Hold { run, reason } => hold::execute(call, *run, true, reason),
         Action::Release { run, reason } => hold::execute(call, *run, false, reason),
+        Action::ClaimIfReady { run, step, key, seen, lease_limit } => {
+            claim::execute_if_ready(call, (*run, step), *key, *seen, *lease_limit)
+        }
+        Action::EscalateByOperator { run, step, note } => escalate::execute_for_operator(call, (*run, step), note),
+        Action::Reassign(reassignment) => reassign::execute(call, reassignment),
+        Action::RequestStop { run, reason } => stop::request(call, *run, reason),
+        Action::DeclineStop { run, reason } => stop::decline(call, *run, reason),
     }
 }
 
@@ -183,10 +192,15 @@ pub(super) fn run_of(action: &Action) -> Option<RunId> {
     match action {
         Action::StartRun { .. } | Action::Upload { .. } => None,
         Action::Claim { run, .. }
+        | Action::ClaimIfReady { run, .. }
+        | Action::EscalateByOperator { run, .. }
         | Action::Cancel { run, .. }
         | Action::SendEvent { run, .. }
         | Action::Hold { run, .. }
-        | Action::Release { run, .. } => Some(*run),
+        | Action::Release { run, .. }
+        | Action::RequestStop { run, .. }
+        | Action::DeclineStop { run, .. } => Some(*run),
+        Action::Reassign(reassignment) => Some(reassignment.item.run),
         Action::Renew { token, .. } | Action::Submit { token, .. } | Action::Escalate { token, .. } => Some(token.run),
         Action::Decide(decide) => Some(decide.run),
     }

@@ -14,7 +14,7 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   enableServiceLinks: false
-  securityContext: { runAsNonRoot: true, runAsUser: 10001, seccompProfile: { type: RuntimeDefault } }
+  securityContext: {{- include "quorate.securityContext" . | nindent 4 }}
   {{- with .Values.imagePullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -22,10 +22,11 @@ spec:
     - name: ready
       image: {{ include "quorate.image" . | quote }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
+      workingDir: /
       args:
         - ready
         - --wait=60
-        - http://{{ $name }}:8081
+        - http://{{ include "quorate.adminService" . }}:8081
         {{- range until (int .Values.replicaCount) }}
         - http://{{ $name }}-{{ . }}.{{ include "quorate.domain" $ }}:8081
         {{- end }}

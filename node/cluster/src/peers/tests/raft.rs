@@ -72,6 +72,7 @@ impl RaftNode {
             }),
             unfit: SharedUnfit::default(),
             upgrade_after: Span(0),
+            adds_shards: false,
         };
         AbortOnDropHandle::new(tokio::spawn(control.run()))
     }

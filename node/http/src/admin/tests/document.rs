@@ -22,6 +22,8 @@ async fn the_document_describes_every_route() {
         "/admin/v1/cluster/nodes/{node}/drain",
         "/admin/v1/cluster/plan",
         "/admin/v1/cluster/shards",
+        "/admin/v1/deputies",
+        "/admin/v1/deputies/remove",
         "/admin/v1/diagnostics",
         "/admin/v1/drafts",
         "/admin/v1/drafts/{process}",
@@ -31,13 +33,19 @@ async fn the_document_describes_every_route() {
         "/admin/v1/limits",
         "/admin/v1/processes",
         "/admin/v1/processes/{process}",
+        "/admin/v1/processes/{process}/figures",
+        "/admin/v1/processes/{process}/figures/csv",
+        "/admin/v1/processes/{process}/figures/runs",
         "/admin/v1/processes/{process}/publish",
         "/admin/v1/processes/{process}/restore",
         "/admin/v1/processes/{process}/retire",
         "/admin/v1/processes/{process}/versions/{version}",
+        "/admin/v1/processes/{process}/versions/{version}/restore",
+        "/admin/v1/processes/{process}/versions/{version}/retire",
         "/admin/v1/processes/{process}/versions/{version}/roles",
         "/admin/v1/processes/{process}/versions/{version}/source",
         "/admin/v1/record",
+        "/admin/v1/rehearsals",
         "/admin/v1/retention",
         "/admin/v1/retention/pause",
         "/admin/v1/retention/preview",
@@ -47,11 +55,16 @@ async fn the_document_describes_every_route() {
         "/admin/v1/runs/remind",
         "/admin/v1/runs/stuck",
         "/admin/v1/runs/{run}",
+        "/admin/v1/runs/{run}/decline-stop",
         "/admin/v1/runs/{run}/erase",
+        "/admin/v1/runs/{run}/escalate",
         "/admin/v1/runs/{run}/hold",
         "/admin/v1/runs/{run}/record",
         "/admin/v1/runs/{run}/release",
+        "/admin/v1/runs/{run}/request-stop",
         "/admin/v1/test/clock",
+        "/admin/v1/work",
+        "/admin/v1/work/reassign",
     ];
     assert_eq!(paths, expected);
     for (path, item) in document["paths"].as_object().unwrap() {
@@ -64,7 +77,8 @@ async fn the_document_describes_every_route() {
                 assert_eq!(parameter["in"] == "path", is_in_path, "{method} {path}: {parameter}");
             }
             let takes_key = parameters.iter().any(|parameter| parameter["name"] == "Idempotency-Key");
-            assert_eq!(takes_key, method != "get" && path != "/admin/v1/test/clock", "{method} {path}");
+            let is_remembered = !["/admin/v1/test/clock", "/admin/v1/rehearsals"].contains(&path.as_str());
+            assert_eq!(takes_key, method != "get" && is_remembered, "{method} {path}");
         }
     }
     for reference in document.to_string().split("\"#/components/schemas/").skip(1) {

@@ -8,6 +8,8 @@ mod hashes;
 mod manage;
 mod offer;
 mod racing;
+mod rehearsal;
+mod repairs;
 mod repeated;
 mod server;
 mod stop;

@@ -123,6 +123,7 @@ impl<G: Groups> TestServer<G> {
                     nodes: Vec::new(),
                     groups: Vec::new(),
                     feature_level: None,
+                    request_id_move: None,
                     problems: Vec::new(),
                 }))
             }),

@@ -8,7 +8,7 @@ use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::{Refusal, RemindedRun, RunId, Usage};
 use quorate_raft::groups::{GroupState, Shards, Unavailable};
-use quorate_service::api::{AuditPage, AuditRange, AuditSearch, RunQueries, ShowCatalogEntry, UsageLimits};
+use quorate_service::api::{AuditPage, AuditRange, AuditSearch, Names, RunQueries, ShowCatalogEntry, UsageLimits};
 use quorate_service::audit::LineStream;
 use tokio::sync::Notify;
 
@@ -31,6 +31,10 @@ impl Backend for Slow {
         dry_run: bool,
     ) -> BoxFuture<'a, Result<Vec<RemindedRun>, Refusal>> {
         Backend::remind(&*self.inner, caller, runs, dry_run)
+    }
+
+    fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names> {
+        Backend::names(&*self.inner, org)
     }
 
     fn shards(&self) -> Shards {
@@ -105,6 +109,17 @@ impl Backend for Slow {
         reason: String,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
         Backend::erase_run(&*self.inner, caller, id, run, reason)
+    }
+
+    fn escalate_step<'a>(
+        &'a self,
+        caller: &'a Caller,
+        id: ChangeId,
+        run: RunId,
+        step: String,
+        note: String,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Backend::escalate_step(&*self.inner, caller, id, run, step, note)
     }
 
     fn set_legal_hold<'a>(

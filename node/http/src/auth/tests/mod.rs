@@ -1,11 +1,13 @@
 //! Verification of tokens, and the identities that claims map to (AUTH-401, IDENT-KINDS, OPERATOR, HUMAN-CRED).
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod directories;
 mod explain;
 mod hostile_issuers;
 mod identities;
 mod introspection;
 mod keys;
+mod people;
 mod private_issuer;
 mod providers;
 mod settings;

@@ -45,6 +45,15 @@ async fn check(server: &Authenticator, person: &Value, agent: &Value, ids: (&str
     assert_eq!((agent.kind, agent.org.as_str(), agent.id.as_str()), (CallerKind::Agent, "acme", ids.1));
 }
 
+/// An assistant's token has all claims of the person who signed in, but another client.
+async fn check_assistant(server: &Authenticator, person: &Value, client: Value) {
+    let mira = caller(server, person, json!({})).await.unwrap();
+    let assistant = caller(server, person, client).await.unwrap();
+    assert_eq!((assistant.kind, assistant.id), (CallerKind::Agent, format!("assistant:{}", mira.id)));
+    assert!(assistant.person.is_none() && assistant.groups.is_empty() && !assistant.operator);
+    assert_eq!(server.scopes().len(), 1);
+}
+
 #[tokio::test]
 async fn keycloak() {
     let server = server("Keycloak");
@@ -62,6 +71,7 @@ async fn keycloak() {
         "client_id": "screening-agent",
     });
     check(&server, &person, &agent, ("f:1:mira", "screening-agent")).await;
+    check_assistant(&server, &person, json!({ "azp": "assistant" })).await;
     let default = caller(&server, &person, json!({ "aud": "account" })).await;
     assert_eq!(default, Err(AuthError::Invalid("wrong audience")));
     let service_account = json!({ "azp": "work-portal", "client_id": "work-portal" });
@@ -86,6 +96,7 @@ async fn entra_id() {
         "roles": ["Agent"], "tid": TENANT, "uti": "u", "ver": "2.0",
     });
     check(&server, &person, &agent, ("o-1", "c0ffee00-0000-4000-8000-000000000006")).await;
+    check_assistant(&server, &person, json!({ "azp": "e7d2b5f0-0000-4000-8000-000000000007" })).await;
     let without_role = caller(&server, &agent, json!({ "roles": null })).await;
     assert_eq!(without_role, Err(AuthError::NoIdentity), "any application of the tenant can get such a token");
     let portal = json!({ "azp": "a3c4e2d9-0000-4000-8000-000000000003", "roles": null });
@@ -93,8 +104,7 @@ async fn entra_id() {
 
     let overage = json!({ "groups": null, "_claim_names": { "groups": "src1" },
                           "_claim_sources": { "src1": { "endpoint": "https://graph.example.com/getMemberObjects" } } });
-    let many_groups = caller(&server, &person, overage).await.unwrap();
-    assert!(!many_groups.operator && many_groups.groups.is_empty());
+    assert_eq!(caller(&server, &person, overage).await, Err(AuthError::GroupOverage));
     let version_1 = json!({ "iss": format!("https://sts.windows.net/{TENANT}/"), "ver": "1.0" });
     assert_eq!(caller(&server, &person, version_1).await, Err(AuthError::Invalid("unknown issuer")));
 }
@@ -103,15 +113,16 @@ async fn entra_id() {
 async fn okta() {
     let server = server("Okta");
     let person = json!({
-        "ver": 1, "jti": "AT.1", "iss": "https://acme.okta.com/oauth2/default", "aud": "api://default", "iat": now(),
+        "ver": 1, "jti": "AT.1", "iss": "https://acme.okta.com/oauth2/default", "aud": "https://quorate.example.com/mcp", "iat": now(),
         "cid": "work-portal", "uid": "00u1", "scp": ["openid", "profile"], "auth_time": now(), "sub": "mira@example.com",
         "email": "mira@example.com", "groups": ["process-operators", "Everyone"],
     });
     let agent = json!({
-        "ver": 1, "jti": "AT.2", "iss": "https://acme.okta.com/oauth2/default", "aud": "api://default", "iat": now(),
+        "ver": 1, "jti": "AT.2", "iss": "https://acme.okta.com/oauth2/default", "aud": "https://quorate.example.com/mcp", "iat": now(),
         "cid": "screening-agent", "scp": ["processes"], "sub": "screening-agent",
     });
     check(&server, &person, &agent, ("00u1", "screening-agent")).await;
+    check_assistant(&server, &person, json!({ "cid": "assistant" })).await;
     assert_eq!(caller(&server, &agent, json!({ "scp": ["other"] })).await, Err(AuthError::NoIdentity));
     assert_eq!(caller(&server, &agent, json!({ "cid": "work-portal", "scp": [] })).await, Err(AuthError::NoIdentity));
 }
@@ -130,6 +141,7 @@ async fn auth0() {
         "iat": now(), "azp": "screening-agent", "gty": "client-credentials", "scope": "processes",
     });
     check(&server, &person, &agent, ("auth0|1", "screening-agent")).await;
+    check_assistant(&server, &person, json!({ "azp": "assistant" })).await;
     assert_eq!(caller(&server, &agent, json!({ "azp": "work-portal" })).await, Err(AuthError::NoIdentity));
 }
 

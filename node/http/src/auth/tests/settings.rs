@@ -6,7 +6,7 @@ use crate::auth::config::AuthConfig;
 
 #[test]
 fn all_errors_are_reported_at_once() {
-    let bad = json!({ "leeway_s": 900, "issuers": [
+    let bad = json!({ "leeway_s": 900, "scopes": ["read write", "a\"b"], "issuers": [
         { "issuer": "", "audience": [], "algorithms": [], "identities": [] },
         { "issuer": "x", "audience": ["a"], "algorithms": ["RS256"], "jwks_url": "http://keys.example.com/",
           "identities": [
@@ -16,6 +16,8 @@ fn all_errors_are_reported_at_once() {
     let errors = Authenticator::new(&serde_json::from_value(bad).unwrap()).err().unwrap();
     for part in [
         "leeway_s: must be at most 300",
+        "scopes[0]: \"read write\" is not a scope",
+        "scopes[1]",
         "issuers[0].issuer: must not be empty",
         "issuers[0].audience",
         "issuers[0].algorithms",

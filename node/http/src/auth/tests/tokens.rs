@@ -34,7 +34,7 @@ async fn invalid_tokens_are_refused() {
         ("no token", String::new(), "malformed"),
         ("not a token", "abc".into(), "malformed"),
         ("two parts", good.rsplit_once('.').unwrap().0.into(), "malformed"),
-        ("too long", format!("{good}{}", "x".repeat(20_000)), "too long"),
+        ("too long", format!("{good}{}", "x".repeat(70_000)), "too long"),
         ("expired", changed(json!({ "exp": now() - 31 })), "expired"),
         ("no exp", changed(json!({ "exp": null })), "malformed"),
         ("exp as text", changed(json!({ "exp": "never" })), "malformed"),
@@ -73,7 +73,7 @@ async fn invalid_tokens_are_refused() {
         let refused = server.authenticate(&token).await.unwrap_err();
         match refused {
             AuthError::Invalid(actual) => assert!(actual == reason || what.contains("critical"), "{what}: {actual}"),
-            AuthError::NoIdentity | AuthError::Unavailable => panic!("{what}: {refused:?}"),
+            AuthError::NoIdentity | AuthError::GroupOverage | AuthError::Unavailable => panic!("{what}: {refused:?}"),
         }
     }
     server.authenticate(&changed(json!({ "exp": now() - 10 }))).await.expect("within the leeway");

@@ -33,7 +33,7 @@ async fn missing_and_invalid_tokens_get_401_and_callers_without_identity_403() {
         let response = request.send().await.unwrap();
         assert_eq!(response.status(), 401, "{what}");
         let challenge = response.headers()["www-authenticate"].to_str().unwrap();
-        assert!(challenge.starts_with(&metadata), "{what}: {challenge}");
+        assert!(challenge.starts_with(&format!("{metadata}, scope=\"processes files\"")), "{what}: {challenge}");
         assert_eq!(challenge.contains("error=\"invalid_token\""), error, "{what}: {challenge}");
     }
     let two = post().header("authorization", format!("Bearer {agent}")).header("authorization", "Bearer x");
@@ -74,6 +74,7 @@ async fn metadata_names_the_resource_and_its_issuers() {
         assert_eq!(at(&metadata, "resource").as_str(), Some("https://quorate.example.com/mcp"));
         assert_eq!(at(&metadata, "authorization_servers.0").as_str(), Some("https://login.example.com/"));
         assert_eq!(at(&metadata, "bearer_methods_supported.0").as_str(), Some("header"));
+        assert_eq!(at(&metadata, "scopes_supported.1").as_str(), Some("files"));
     }
 }
 

@@ -246,7 +246,11 @@ async fn refused_requests_say_when_to_try_again() {
 
     // Each request counts as many. Only those that are refused get an answer, since the others lack most of their body.
     let first_answer = async {
-        let calls = join_all((0..16).map(|_| server.start_call(1 << 20, 0))).await;
+        let start_calls = || join_all((0..16).map(|_| server.start_call(1 << 20, 0)));
+        // The server limits the caller once it has measured these.
+        let _first = start_calls().await;
+        tokio::time::sleep(Duration::from_millis(1200)).await;
+        let calls = start_calls().await;
         let answers = calls.into_iter().map(async |mut call| {
             let mut head = Vec::new();
             while !head.ends_with(b"\r\n\r\n") {
@@ -261,6 +265,7 @@ async fn refused_requests_say_when_to_try_again() {
     let others = async {
         loop {
             drop(server.request(Method::GET, "/mcp").bearer_auth(&other).send().await);
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
     let answer = tokio::select! {

@@ -48,6 +48,7 @@ async fn a_client_learns_about_changes_until_the_server_stops() {
     let mut server = Server::start().await;
     let response = server.listen(&["work://ready", "run://none"]).await;
     assert_eq!(response.headers()["content-type"], "text/event-stream");
+    assert_eq!(response.headers()["x-accel-buffering"], "no");
     let mut messages = messages(response);
     let meta = json!({ "io.modelcontextprotocol/subscriptionId": "s1" });
     let accepted = json!({ "resourceSubscriptions": ["work://ready"] });

@@ -31,12 +31,17 @@ use tokio_util::task::TaskTracker;
 
 use super::guard::Guard;
 use super::observe::Metrics;
+use super::rate_limit::{FairSharing, RateLimit};
 use super::serve::{ConnectionLimits, serve};
 use super::tools::Tools;
 use super::{Public, public};
 use crate::auth::Authenticator;
 use crate::auth::config::IssuerConfig;
 use crate::auth::dev::{DevIdentity, DevIssuer, DevToken};
+
+/// With these settings, limits do not depend on the load of the machine.
+const ALWAYS_BUSY: FairSharing =
+    FairSharing { busy_percent: 0, busy_bytes_per_s: 0, hold_s: 30, requests_per_s: 200, yield_ms: 1000, wait_s: 1 };
 
 const PUBLIC_URL: &str = "https://quorate.example.com";
 const UPLOAD_BYTES_MAX: u64 = 3000;
@@ -173,6 +178,7 @@ impl Server {
         let (tools, metrics) = (Arc::new(FakeTools::default()), Arc::new(Metrics::default()));
         let tracker = TaskTracker::new();
         let mut auth = issuer.config();
+        auth.scopes = vec!["processes".to_owned(), "files".to_owned()];
         auth.issuers.push(IssuerConfig { issuer: "https://login.example.com/".to_owned(), ..auth.issuers[0].clone() });
         let parts = Public {
             tools: Arc::clone(&tools),
@@ -181,7 +187,7 @@ impl Server {
             guard: Live::fixed(guard),
             upload_bytes_max,
             limits,
-            rate_limit: Arc::default(),
+            rate_limit: Arc::new(RateLimit::new(ALWAYS_BUSY)),
             pages: axum::Router::new(),
             metrics: Arc::clone(&metrics),
             tracker: tracker.clone(),

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::catalog::{CatalogCommand, KeyChange, NodeCommand};
+use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{Action, Decision, ShardCommand};
 use quorate_proto::{Command, GroupId, RequestCommand, RequestIdStatus, codec};
 use quorate_statemachine::catalog::keys::Key as CatalogKey;
@@ -45,26 +46,29 @@ macro_rules! catalog_keys {
 }
 
 kinds! {
-    Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source Head Journal Held DeletedRun
+    Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source LeaseLimit Head Journal Held DeletedRun
         Participant Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
-        Fence FenceAge Fences File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
-        Usage;
+        Fence FenceAge Fences Homes FreedRequest File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
+        Usage Reindex FigureCursor Uncounted Tally Exception;
     Facet: All Process State ProcessState Input Outcome Person Word;
     TimerKind: Lease Wait Due;
     Event: Started Reached ItemOpened Claimed Renewed LeaseEnded Refused Escalated EvaluationStarted EvaluationEnded
         CheckFailed CheckEscalated Returned Completed Passed Joined Rewound EventHeld Overdue Ended HoldSet
-        HoldReleased;
+        HoldReleased Reassigned StopRequested StopDeclined;
     Record: Work Approved Rejected Failed Waited Delivered;
     Delivery: Now Held;
     Command: Catalog Shard ComputeDigest ReplaceRows;
     ShardCommand: InstallVersion Write Tick StoreChunk OutboxSent Request DeleteRuns ReleaseRequests EraseRuns
-        DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock;
-    Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release;
+        DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock Homes CountRuns HandOver;
+    Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
+        EscalateByOperator Reassign RequestStop DeclineStop;
     Decision: Completed Approved Rejected Returned Failed;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
+    HomesCommand: Set Send Receive ForgetFreed;
     CatalogCommand: AddKey ImportDraft Publish MapRoles Retire Node NodeByOperator Once ChangeKeys RememberPerson
-        ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock;
+        ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
+        RetireVersion SetDeputy;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
         RaiseFeatureLevel RemoveChecked SetKey;
     KeyChange: Rotate Withdraw;
@@ -72,8 +76,9 @@ kinds! {
 
 catalog_keys! {
     Clock, FeatureLevel, SigningKey(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
-    InitialVoters(0), Shards, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
-    Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Deletion
+    InitialVoters(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
+    Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Deletion, Name("", ""), Address("", ""),
+    RetiredVersion("", "", 0), Absence("", false, "")
 }
 
 /// The kinds that were found so far.
@@ -129,6 +134,7 @@ impl Kinds {
         self.add(command);
         match command {
             ShardCommand::Request { command, .. } => self.add(command),
+            ShardCommand::Homes(command) => self.add(command),
             ShardCommand::Write { id_status, write } => {
                 self.add(id_status);
                 self.add(&write.action);

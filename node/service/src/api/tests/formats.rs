@@ -2,12 +2,13 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::{Span, Timestamp};
+use quorate_proto::figures::{CheckVerdict, Counter, FigureCounts, FigureScope, StepCounter, Tally};
 use quorate_proto::retention::{ExpiredRuns, OrganizationRules, Rules};
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{
-    AuditKey, Code, FileId, FileInfo, FilePart, GroupId, Inbox, InboxEscalation, InboxItem, InboxQuery, JournalPart,
-    Page, PageSize, Query, QueryAnswer, RunFilter, RunId, RunListItem, RunSearch, RunState, RunsKey, ShardedId,
-    StuckCause, StuckList, Usage, WorkItemId, WorkKey, WorkListItem, codec,
+    Assigned, AuditKey, Code, FileId, FileInfo, FilePart, GroupId, Inbox, InboxEscalation, InboxItem, InboxQuery,
+    JournalPart, Page, PageSize, Query, QueryAnswer, RunFilter, RunId, RunListItem, RunSearch, RunState, RunsKey,
+    ShardedId, StuckCause, StuckList, Usage, WorkFilter, WorkItemId, WorkKey, WorkListItem, codec,
 };
 use quorate_raft::groups::Changes;
 use quorate_statemachine::shard::topics::Topic;
@@ -18,6 +19,7 @@ use crate::api::arguments::Arguments;
 use crate::api::call::{Call, CallResponse, PeerRequest, PeerResponse};
 use crate::api::changes::ChangesQuery;
 use crate::api::envelope::Envelope;
+use crate::api::offers::OfferRequest;
 use crate::api::query::{GroupsQuery, QueryResponse};
 use crate::api::{Settings, ToolId, tools};
 
@@ -39,12 +41,24 @@ pub(super) fn rules() -> Rules {
     Rules { default: Some(Span(9)), organizations, unused_uploads: Some(Span(8)), backup_window: Span(6) }
 }
 
+fn scope() -> FigureScope {
+    FigureScope { org: "demo".to_owned(), process: "p".to_owned(), version: 2, since: AT, before: AT }
+}
+
+fn counts() -> FigureCounts {
+    let check = StepCounter::Check { is_rejected: true, verdict: CheckVerdict::Unsure, threshold: 90 };
+    let total = Tally::from([(Counter::Ended(Some("ok".to_owned())), 3), (Counter::Step(1, check), 2)]);
+    FigureCounts { days: [(AT, total.clone())].into(), total, is_behind: true }
+}
+
 fn queries() -> Vec<(&'static str, Query)> {
     let (org, process, request) = (|| "demo".to_owned(), || "p".to_owned(), "r1".to_owned());
     let size = PageSize { items: 10, bytes: 1000 };
     let after = Some(WorkKey { since: AT, run: RUN, position: 2 });
     let filter = RunFilter { process: Some(process()), state: Some(RunState::Waiting), inputs: Some(object()) };
     let runs_after = Some(RunsKey { started: AT, run: RUN });
+    let assigned = vec![Assigned::Person("fin@example.com".to_owned())];
+    let work = WorkFilter { assigned, process: Some(process()), version: Some(2), role: Some("lead".to_owned()) };
     let search = RunSearch {
         text: "a b".to_owned(),
         process: Some(process()),
@@ -68,7 +82,7 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("Audit", Query::Audit { org: org(), after: ENTRY, limit: 9 }),
         ("FilesInUse", Query::FilesInUse { files: vec![FILE] }),
         ("Inbox", Query::Inbox(InboxQuery { caller: caller("fin"), search: "north".to_owned(), seen: AT, limit: 9 })),
-        ("Search", Query::Search { org: org(), search, after: runs_after, limit: 9 }),
+        ("Search", Query::Search { org: org(), search: search.clone(), after: runs_after, limit: 9 }),
         ("Run", Query::Run { org: org(), run: RUN }),
         ("Stuck", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::Failing), after, limit: 9 }),
         ("StuckGroup", Query::Stuck { org: org(), list: StuckList::Group("g".to_owned()), after, limit: 9 }),
@@ -79,6 +93,21 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("ClosedItem", Query::ClosedItem { org: org(), item: WorkItemId { run: RUN, number: 3 } }),
         ("FileInfo", Query::FileInfo { org: org(), files: vec![FILE] }),
         ("ExpiredRuns", Query::ExpiredRuns { rules: rules(), at: AT }),
+        ("Starters", Query::Starters { org: org(), runs: vec![RUN] }),
+        ("RequestUsedOrMoved", Query::RequestUsedOrMoved { org: org(), request: "r1".to_owned() }),
+        ("Figures", Query::Figures(scope())),
+        (
+            "FigureRuns",
+            Query::FigureRuns {
+                scope: scope(),
+                counters: vec![(Counter::Started, Counter::Open)],
+                after: runs_after,
+                limit: 9,
+            },
+        ),
+        ("SearchVersion", Query::SearchVersion { org: org(), search, version: 2, after: runs_after, limit: 9 }),
+        ("StuckAssigned", Query::Stuck { org: org(), list: StuckList::Assigned(work), after, limit: 9 }),
+        ("StuckUndecided", Query::Stuck { org: org(), list: StuckList::Undecided { since: AT }, after, limit: 9 }),
     ]
 }
 
@@ -132,6 +161,8 @@ fn answers() -> Vec<(&'static str, QueryAnswer)> {
         ("ClosedItem", QueryAnswer::ClosedItem(Some(object()))),
         ("FileInfo", QueryAnswer::FileInfo(vec![(FILE, info)])),
         ("ExpiredRuns", QueryAnswer::ExpiredRuns(vec![expired])),
+        ("Starters", QueryAnswer::Starters(vec![(RUN, "mira".to_owned())])),
+        ("Figures", QueryAnswer::Figures(counts())),
     ]
 }
 
@@ -154,6 +185,10 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     messages.push(sample("changes", "query", codec::encode(&PeerRequest::Changes(changes))));
     let changes = Changes { index: 9, topics: Some([Topic(5)].into()) };
     messages.push(sample("changes", "answer", codec::encode(&PeerResponse::Changes(changes))));
+    let step = WorkKey { since: AT, run: RUN, position: 2 };
+    let offer = OfferRequest { shard: 1, steps: vec![step] };
+    messages.push(sample("offer", "request", codec::encode(&PeerRequest::Offer(offer))));
+    messages.push(sample("offer", "answer", codec::encode(&PeerResponse::Offer(Some(step)))));
     for (name, answer) in answers() {
         let unanswered = [(GroupId::Shard(2), Some(3))].into();
         let response = QueryResponse { answers: vec![answer], unanswered, shards: Some(3) };

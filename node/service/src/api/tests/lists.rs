@@ -1,6 +1,12 @@
 //! Lists over several shards, and their cursors.
 
-use super::server::{TestServer, at, page, simple, text};
+use std::sync::Arc;
+
+use quorate_proto::GroupId;
+use quorate_raft::memory::MemoryGroups;
+
+use super::server::{TestServer, at, page, simple, test_clock, text, wait};
+use crate::timers::fire_due_timers;
 
 fn start(server: &TestServer, process: &str, n: usize) {
     let call = format!(r#"{{"process":"{process}","inputs":{{"n":{n}}},"requestId":"{process}-{n}"}}"#);
@@ -82,4 +88,27 @@ fn a_page_has_a_hundred_processes() {
     assert_eq!((items, text(&first, "items.99.name")), (100, "p099".to_owned()));
     let last = server.ok("fin", "list_processes", &format!(r#"{{"cursor":"{}"}}"#, cursor.unwrap()));
     assert_eq!((page(&last), text(&last, "items.0.name")), ((1, None), "p100".to_owned()));
+}
+
+/// TIMER-LATE
+#[test]
+fn lists_show_no_ended_wait_and_write_nothing_while_many_timers_are_due() {
+    const RUNS: usize = 600;
+    let clock = Arc::new(test_clock());
+    let server = TestServer::over(Arc::new(MemoryGroups::new(1, Arc::clone(&clock))), clock);
+    server.publish(&simple("p1").replace("  - id: a\n", "  - id: w\n    wait: 1m\n    next: a\n  - id: a\n"));
+    for n in 0..RUNS {
+        server.ok("a1", "start_run", &format!(r#"{{"process":"p1","inputs":{{}},"requestId":"{n}"}}"#));
+    }
+    assert_eq!(page(&server.ok("a1", "list_runs", r#"{"state":"waiting"}"#)).0, 20);
+    server.advance(1);
+    let before = server.groups.store(GroupId::Shard(0));
+    let all = server.ok("a1", "list_runs", "{}");
+    assert!((0..20).all(|n| text(&all, &format!("items.{n}.state")) == "active"), "{all}");
+    assert_eq!(page(&server.ok("a1", "list_runs", r#"{"state":"waiting","limit":100}"#)), (0, None));
+    server.ok("a1", "get_work", "{}");
+    assert!(server.groups.store(GroupId::Shard(0)) == before, "a list has proposed a tick");
+    assert!(wait(fire_due_timers(&*server.groups)).is_ok());
+    assert_eq!(at(&server.ok("a1", "list_runs", "{}"), "items"), at(&all, "items"));
+    assert_eq!(page(&server.ok("a1", "get_work", "{}")).0, 20);
 }

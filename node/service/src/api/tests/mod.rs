@@ -7,12 +7,16 @@ mod checks;
 mod clock_jumps;
 mod deletion;
 mod document_schema;
+mod figures;
 mod files;
+mod fleets;
 mod formats;
+mod homes;
 mod limits;
 mod lists;
 mod logs;
 mod pages;
+mod repeated_leases;
 mod requests;
 mod requests_per_call;
 #[path = "../../../../tests/support/results.rs"]

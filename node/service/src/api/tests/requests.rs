@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use agentprocess::json::Value;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, Outcome, RunId};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, home_shard};
 use quorate_raft::memory::MemoryGroups;
 
 use super::server::{TestServer, at, caller, simple, text, value, wait};
-use crate::api::{Api, Settings, route};
+use crate::api::{Api, Settings};
 
 /// Does not answer one of the proposals of a write.
 struct LossyGroups {
@@ -48,10 +48,8 @@ fn start_server() -> (TestServer, String, String) {
     server.publish(&simple("p1"));
     let run = text(&server.ok("a1", "start_run", r#"{"process":"p1","inputs":{},"requestId":"s"}"#), "run.id");
     let shard = run.parse::<RunId>().unwrap().0.shard;
-    let id = (0..100)
-        .map(|n| format!("id-{n}"))
-        .find(|id| route::home_shard("demo", id, server.groups.shards()) != shard)
-        .unwrap();
+    let id =
+        (0..100).map(|n| format!("id-{n}")).find(|id| home_shard("demo", id, server.groups.shards()) != shard).unwrap();
     (server, run, id)
 }
 
@@ -140,6 +138,6 @@ fn runs_that_do_not_exist_leave_the_id_free() {
     );
     let claim = format!(r#"{{"runId":"{run}","stepId":"a","requestId":"{id}"}}"#);
     let claimed = server.ok("a1", "claim", &claim);
-    assert_ne!(route::home_shard("demo", &id, server.groups.shards()), shard);
+    assert_ne!(home_shard("demo", &id, server.groups.shards()), shard);
     assert_eq!(server.ok("a1", "claim", &claim), claimed);
 }

@@ -7,9 +7,13 @@ use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::memory::Memory;
 use quorate_env::engine::{EngineRead as _, Table};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, KeyChange, Node, NodeCommand};
+use quorate_proto::homes::{HomeMove, HomesCommand};
 use quorate_proto::shard::{Action, ShardCommand, Write};
-use quorate_proto::{Attempt, ClientInfo, Command, FeatureLevels, FileId, GroupId, RequestIdStatus, RunId, ShardedId};
-use quorate_raft::groups::Groups as _;
+use quorate_proto::{
+    Absence, Assigned, Attempt, ClientInfo, Command, FeatureLevels, FileId, GroupId, Reassign, RequestIdStatus, RunId,
+    ShardedId, WorkItemId,
+};
+use quorate_raft::groups::{Groups as _, home_shard};
 use quorate_raft::raft::{Options, RaftGroups};
 use quorate_testing::samples::{Sample, TABLES, levels, memory_with, read, write};
 use tokio::runtime::Runtime;
@@ -18,7 +22,7 @@ use super::formats::rules;
 use super::server::{TestServer, caller, simple, test_clock, text, wait};
 use super::supplier::run_supplier_process;
 use super::workflows::WORKFLOW;
-use crate::api::Settings;
+use crate::api::{Api, Settings};
 
 const GROUPS: [GroupId; 3] = [GroupId::Catalog, GroupId::Shard(0), GroupId::Shard(1)];
 /// What the supplier process lacks: events and waits.
@@ -149,6 +153,66 @@ fn write_deletion_samples(server: &RaftServer) {
     }
 }
 
+/// Only an upgrade starts to index old runs, so the row for that is put in.
+fn write_name_and_reindex_samples(server: &RaftServer) {
+    let [org, id, name, address] = ["demo", "mira", "Mira Lee", "mira@example.com"].map(str::to_owned);
+    server.catalog(CatalogCommand::NamePerson { org, id, name: Some(name), address: Some(address) });
+    let key = quorate_statemachine::shard::keys::Key::Reindex.encode();
+    let keys = key.clone()..vec![0x20];
+    let rows = vec![quorate_proto::StateRow { key, value: vec![0x20] }];
+    wait(server.groups.propose(GroupId::Shard(0), Command::ReplaceRows { keys, rows })).unwrap().unwrap();
+}
+
+/// A claim with another limit than the default, and an operator's escalation.
+fn write_lease_samples(server: &RaftServer, run: &str) {
+    let settings = Settings { repeated_leases: 1, ..Settings::new("") };
+    let api = Api::new(Arc::clone(&server.groups), settings, Arc::clone(&server.clock));
+    for request in ["first", "again"] {
+        server.advance(10);
+        let arguments = format!(r#"{{"runId":"{run}","stepId":"order","requestId":"{request}"}}"#);
+        assert_eq!(wait(api.call(&caller("a1"), "claim", arguments)).unwrap().code(), "ok");
+    }
+    let (id, [step, note]) = (ChangeId { request: [6; 16], body: [6; 16] }, ["order", "Why."].map(str::to_owned));
+    wait(api.escalate_step(&caller("olga"), id, run.parse().unwrap(), step, note)).unwrap();
+}
+
+/// Moves the request id of an upload to the shard of a run. The file is deleted, but the new home has not freed the id yet.
+fn write_move_samples(server: &RaftServer) {
+    let run = RunId(ShardedId { shard: 1, random: [9; 10] });
+    let id = (0..100).map(|n| format!("{run}:{n}")).find(|id| home_shard("demo", id, server.groups.shards()) == 0);
+    let upload = format!(
+        r#"{{"fileName":"f","contentType":"text/plain","contentBase64":"AAEC","requestId":"{}"}}"#,
+        id.unwrap()
+    );
+    let file = text(&server.ok("a1", "upload", &upload), "id").parse().unwrap();
+    let row = HomeMove::default();
+    wait(crate::homes::move_homes(&*server.groups, row, row.pending(2).unwrap())).unwrap();
+    propose_to_shards(server, &Command::Shard(ShardCommand::DeleteFiles { files: vec![file] }));
+    propose_to_shards(server, &Command::Shard(ShardCommand::Homes(HomesCommand::ForgetFreed(Vec::new()))));
+}
+
+/// Repairs a run that mira has started, and whose first work item is open. Retires the first version of `old`.
+fn write_repair_samples(server: &RaftServer, run: RunId) {
+    let [org, by, reason] = ["demo", "olga", "Why."].map(|text| move || text.to_owned());
+    let (person, deputy) = (Assigned::Person("fin@example.com".to_owned()), Assigned::Group("g_ops".to_owned()));
+    let reassign = Reassign { item: WorkItemId { run, number: 1 }, to: person.clone(), reason: reason(), announced: 2 };
+    for (number, who, action) in [
+        (1, "olga", Action::Reassign(Box::new(reassign))),
+        (2, "mira", Action::RequestStop { run, reason: reason() }),
+        (3, "olga", Action::DeclineStop { run, reason: reason() }),
+        (4, "mira", Action::RequestStop { run, reason: reason() }),
+    ] {
+        let id = ChangeId { request: [number; 16], body: [number; 16] };
+        wait(server.api.repair_run(&caller(who), id, run, action)).unwrap();
+    }
+    let absence = Some(Absence { deputy: deputy.clone(), since: Timestamp(0), until: Some(Timestamp::MAX) });
+    server.catalog(CatalogCommand::SetDeputy { org: org(), by: by(), person: person.clone(), absence });
+    propose_to_shards(server, &Command::Shard(ShardCommand::HandOver { org: org(), person, deputy }));
+    server.publish(&simple("old").replace("Body.", "Newer."));
+    let process = "old".to_owned();
+    server.catalog(CatalogCommand::RetireVersion { org: org(), process, version: 1, retired: true, by: by() });
+}
+
 /// Writes rows and log entries. Kinds that the data folders in `released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
@@ -162,6 +226,9 @@ fn write_samples() {
     let escalated = claim(&server, &start_run(&server, "escalated"));
     server.ok("a1", "escalate", &format!(r#"{{"token":"{escalated}","note":"Stuck.","requestId":"escalate"}}"#));
     let cancelled = start_run(&server, "cancelled");
+    write_lease_samples(&server, &cancelled);
+    // The cancelled run then has an uncounted change.
+    super::figures::count_all(&server);
     server.ok("olga", "cancel", &format!(r#"{{"runId":"{cancelled}","reason":"r","requestId":"cancel"}}"#));
     // Then the open steps are overdue, and there are notifications.
     server.advance(60);
@@ -186,7 +253,9 @@ fn write_samples() {
     }
 
     write_deletion_samples(&server);
+    write_move_samples(&server);
     server.publish(&simple("old"));
+    write_repair_samples(&server, start_run(&server, "escalated").parse().unwrap());
     let (org, by) = (|| "demo".to_owned(), || "olga".to_owned());
     let roles = [("finance-approver".to_owned(), "g_ops".to_owned())].into();
     let process = "supplier-onboarding".to_owned();
@@ -205,6 +274,7 @@ fn write_samples() {
     {
         server.catalog(CatalogCommand::ChangeKeys { org: org(), by: by(), change });
     }
+    write_name_and_reindex_samples(&server);
     let samples: Vec<_> = TABLES.into_iter().flat_map(|(table, name)| all_rows(&engine, table, name)).collect();
     write("store", &samples);
 }

@@ -1,28 +1,37 @@
 //! `get_work`: the caller's work in all shards, oldest first (WORK-ORDER, PAGE-CURSOR).
 
 use agentprocess::json::Value;
-use quorate_proto::{PageSize, Query, WorkListItem};
+use quorate_proto::{CallerKind, WorkKey};
 use quorate_raft::groups::Groups;
+use quorate_statemachine::shard::work::DEFERRED;
 
 use crate::api::Api;
 use crate::api::call::Call;
 use crate::api::envelope::ToolResult;
-use crate::api::page::PAGE_BYTES_MAX;
+use crate::api::list::Position;
+use crate::api::work_list::WorkList;
 
 impl<G: Groups> Api<G> {
     pub(in crate::api) async fn get_work(&self, call: &Call) -> ToolResult {
-        let (caller, process) = (&call.caller, call.arguments.string("process"));
-        let size = PageSize { items: call.arguments.limit(), bytes: PAGE_BYTES_MAX };
-        let query = |after| Query::Work { caller: caller.clone(), process: process.clone(), after, size };
-        let from = self.cursor(call).await?.unwrap_or_default();
-        let (rows, next) = self.list::<WorkListItem>(query, &from, size).await?;
+        let list = WorkList { caller: call.caller.clone(), process: call.arguments.string("process") };
+        let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {
+            None if call.caller.kind == CallerKind::Agent => {
+                let page = self.first_agent_page(&list, call.arguments.limit()).await?;
+                if let Some((_, first)) = page.0.first() {
+                    self.offers.note_first(&first.item);
+                }
+                page
+            }
+            from => self.work_page(&list, &from.unwrap_or_default(), call.arguments.limit()).await?,
+        };
         let key = self.signing_key().await?;
         let signer = self.signer(call, &key, self.clock.now());
         let items = rows.into_iter().map(|(_, mut row)| {
-            if let Value::Object(item) = &mut row.item
-                && let Some(work_item) = item.get_mut("workItem")
-            {
-                signer.add_to_work_item(work_item);
+            if let Value::Object(item) = &mut row.item {
+                item.remove(DEFERRED);
+                if let Some(work_item) = item.get_mut("workItem") {
+                    signer.add_to_work_item(work_item);
+                }
             }
             row.item
         });

@@ -12,7 +12,7 @@ use crate::api::envelope::{ToolResult, retry};
 use crate::api::list::{ListPage, Position};
 use crate::api::page::PAGE_BYTES_MAX;
 
-/// Each query scans a limited number of runs, so a filter with few matches needs several queries to fill a page. After
+/// Each query reads a limited number of index rows, so common values that rarely occur together need several queries. After
 /// this many, the call returns the runs it has found, and a cursor for the rest.
 const QUERIES_MAX: usize = 10;
 

@@ -1,4 +1,4 @@
-//! The writes on one run: `claim`, `renew`, `submit`, `escalate`, `decide`, `cancel`, `send_event`.
+//! The writes on one run: `renew`, `submit`, `escalate`, `decide`, `cancel`, `send_event`.
 
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::{Refusal, RunId};
@@ -13,13 +13,6 @@ use crate::api::route::group_of;
 use crate::api::token::is_holder;
 
 impl<G: Groups> Api<G> {
-    pub(in crate::api) async fn claim(&self, call: &Call) -> ToolResult {
-        let run = self.run_of(call).await?;
-        let step = call.arguments.required_string("stepId")?;
-        let action = Action::Claim { run, step, key: self.signing_key().await?.id };
-        self.write(call, run.0.shard, action).await
-    }
-
     pub(in crate::api) async fn renew(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
         // A blank note must not replace an earlier one (RENEW-RACE).

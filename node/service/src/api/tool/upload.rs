@@ -2,39 +2,62 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_proto::homes::{HomesCommand, MovedId};
 use quorate_proto::shard::{Action, ShardCommand};
-use quorate_proto::{Capacity, Command, FileId, GroupId, Query, QueryAnswer, Refusal, ShardedId, Usage};
+use quorate_proto::{
+    Attempt, Capacity, Command, FileId, GroupId, Query, QueryAnswer, Refusal, Reply, RequestCommand, RequestReply,
+    ShardedId, Usage,
+};
 use quorate_raft::groups::Groups;
+use quorate_statemachine::layout::Layout;
 use sha2::{Digest, Sha256};
 
+use crate::api::Api;
 use crate::api::call::Call;
-use crate::api::envelope::{ToolResult, invalid};
+use crate::api::envelope::{ToolError, ToolResult, invalid, retry};
 use crate::api::keys::KeyUse;
 use crate::api::upload_store::unavailable;
 use crate::api::usage_limits::Admission;
-use crate::api::{Api, route};
 
 /// Each chunk is one log entry.
 const CHUNK_BYTES: usize = 256 * 1024;
+/// How many homes an upload tries while its request id moves.
+const HOMES_MAX: usize = 3;
 
 impl<G: Groups> Api<G> {
     /// Stores the file in the home shard of the request id. The call is not forwarded, since a file can exceed the size
     /// limit of a message between nodes. Instead, this node proposes each chunk.
     pub(in crate::api) async fn upload(&self, call: &Call) -> ToolResult {
+        let mut shard = None;
+        for _ in 0..HOMES_MAX {
+            match self.upload_to(call, shard).await {
+                Err(ToolError::RetryInShard(home)) => shard = Some(home),
+                result => return result,
+            }
+        }
+        Err(retry("the requestId is moving to another shard").into())
+    }
+
+    /// `shard`: the new home, if the id has moved during an earlier try.
+    async fn upload_to(&self, call: &Call, shard: Option<u16>) -> ToolResult {
         let (a, org) = (&call.arguments, &call.caller.org);
         let content = a.str("contentBase64").unwrap_or_default();
         let bytes = decode_base64(content, self.settings.upload_bytes_max).map_err(|issue| invalid(vec![issue]))?;
         let request = a.required_string("requestId")?;
-        let shard = route::home_shard(org, &request, self.groups.shards());
+        let shard = match shard {
+            Some(shard) => shard,
+            None => self.find_home(org, &request).await?,
+        };
         let group = GroupId::Shard(shard);
         let file = self.file_id(call, shard).await?;
         // If the id is used, the call is a repetition or a conflict. Neither needs new chunks. If the other call is refused
         // meanwhile, this one gets `retry`.
         let used = self.query(group, Query::RequestUsed { org: org.clone(), request }).await?;
+        let is_used = used == QueryAnswer::RequestUsed(true);
         let (sha256, length) = (Sha256::digest(&bytes).into(), bytes.len() as u64);
-        let chunks = if self.upload_store.is_some() { 0 } else { bytes.chunks(CHUNK_BYTES).len() };
+        let chunks = if self.upload_store.is_some() && !is_used { 0 } else { bytes.chunks(CHUNK_BYTES).len() };
         let mut admission = Admission::FREE;
-        if used != QueryAnswer::RequestUsed(true) {
+        if !is_used {
             admission = self.admit(org, Usage { open_runs: 0, stored_bytes: length }).await;
             if admission.capacity == Capacity::Free {
                 match &self.upload_store {
@@ -52,6 +75,26 @@ impl<G: Groups> Api<G> {
             chunks: u32::try_from(chunks).unwrap_or(u32::MAX),
         };
         self.write_new(&admission, call, shard, action).await
+    }
+
+    /// Asks the old home of an id that is about to move, so that the bytes are not stored for the wrong shard.
+    async fn find_home(&self, org: &str, request: &str) -> Result<u16, Refusal> {
+        let future = Layout { initial: self.groups.shards().initial, shards: self.homes.get().to };
+        let old = self.home_of(org, request);
+        if old == future.home(org, request) {
+            return Ok(old);
+        }
+        // No reservation has this number, so nothing changes.
+        let command = RequestCommand::Release(Attempt { home: old, number: u64::MAX });
+        let ask = ShardCommand::Request { org: org.to_owned(), request: request.to_owned(), command };
+        let reply = self.groups.propose(GroupId::Shard(old), Command::Shard(ask)).await??;
+        let Reply::Request(RequestReply::Moved { home, holder }) = reply else { return Ok(old) };
+        if let Some(holder) = holder {
+            let id = MovedId { org: org.to_owned(), request: request.to_owned(), holder };
+            let receive = ShardCommand::Homes(HomesCommand::Receive(vec![id]));
+            self.groups.propose(GroupId::Shard(home), Command::Shard(receive)).await??;
+        }
+        Ok(home)
     }
 
     async fn store_chunks(&self, group: GroupId, file: FileId, bytes: &[u8]) -> Result<(), Refusal> {

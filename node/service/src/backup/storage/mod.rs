@@ -53,7 +53,7 @@ pub struct Base {
     pub parts: u32,
     /// The feature level of the cluster.
     pub feature_level: u32,
-    /// The number of shards with which the cluster was created. They are the homes of request ids.
+    /// The number of shards with which the cluster was created. The homes of request ids depend on it.
     pub initial_shards: u16,
 }
 

@@ -2,7 +2,9 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod notes;
+mod shown;
 mod site;
+mod typed;
 mod views;
 
 use std::sync::Arc;
@@ -39,11 +41,11 @@ fn an_approval_shows_what_it_needs_and_what_follows() {
     let run = supplier(&site);
     let page = site.page(&finance("fin"), &site.item(&run));
     for text in [
-        "<h1>Approve Northwind, and the run ends as onboarded</h1>",
+        "<h1>Approve <q class=\"value\">Northwind</q>, and the run ends as onboarded</h1>",
         "No match for two names.",
         "report.txt",
         "No match.</pre>",
-        "48000.10",
+        "48\u{202f}000.10",
         "<strong>Check vendor</strong>",
         "Thursday, 11:00",
     ] {
@@ -151,7 +153,7 @@ fn a_task_is_filled_in_with_files_and_every_issue_is_named_at_once() {
         ("field.paid", "false"),
         ("field.day", "2027-03-18"),
         ("field.doors", "2027-03-18T08:30"),
-        ("field.host", "pia@example.com"),
+        ("field.host", "fin@example.com"),
         ("field.rooms", "Hall"),
         ("field.address", "town: Leipzig"),
         ("links", "https://example.com/offer\r\nHRB 1"),
@@ -160,7 +162,7 @@ fn a_task_is_filled_in_with_files_and_every_issue_is_named_at_once() {
     let answer = site.submit(&fin, &path, &html, &rest, &[]);
     assert_eq!(answer.status, StatusCode::SEE_OTHER, "{}", answer.html());
     let record = at(&site.run(&run), "data.steps.book").unwrap().clone();
-    let output = r#"{"venue":"Alte Börse","price":4250.00,"paid":false,"day":"2027-03-18","doors":"2027-03-18T08:30:00+01:00","host":"pia@example.com","rooms":["Hall"],"address":{"town":"Leipzig"}}"#;
+    let output = r#"{"venue":"Alte Börse","price":4250.00,"paid":false,"day":"2027-03-18","doors":"2027-03-18T08:30:00+01:00","host":"fin@example.com","rooms":["Hall"],"address":{"town":"Leipzig"}}"#;
     assert_eq!(at(&record, "output").unwrap().to_string(), output);
     assert_eq!(at(&record, "evidence").and_then(Value::as_array).unwrap().len(), 3);
 }

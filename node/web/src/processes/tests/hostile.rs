@@ -36,8 +36,8 @@ steps:
 }
 
 fn assert_harmless(path: &str, page: &str) {
-    // The only script is that of the frame.
-    assert_eq!(page.matches("<script").count(), 1, "{path}: {page}");
+    // The only scripts are the server's own.
+    assert_eq!(page.matches("<script").count(), page.matches("<script src=\"/assets/").count(), "{path}: {page}");
     for part in ["<img", "</style", "onerror=alert(1)>", "href=\"javascript:"] {
         assert!(!page.contains(part), "{path} has {part}: {page}");
     }
@@ -57,7 +57,9 @@ async fn no_text_of_a_process_becomes_a_script() {
     let page = browser.show(Operator, &draft.location).await;
     assert_harmless("the draft", &page);
     let field = format!("role.{role}");
-    let fields = [("request", "r"), ("hash", hidden(&page, "hash")), (&*field, SCRIPT), ("escalations", SCRIPT)];
+    let no_group = format!("{SCRIPT}\tx");
+    let fields =
+        [("request", "r"), ("hash", hidden(&page, "hash")), (&*field, &*no_group), ("escalations", &*no_group)];
     let refused = browser.post(Operator, &draft.location, &fields).await;
     assert_eq!(refused.status, StatusCode::UNPROCESSABLE_ENTITY);
     assert_harmless("the refused draft", &refused.text);

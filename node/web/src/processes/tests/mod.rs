@@ -1,9 +1,12 @@
 //! Uses the pages as a browser does, with groups in memory.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod editor;
+mod figures;
 mod hostile;
 mod publish;
 mod read;
+mod typed;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,9 +60,9 @@ impl Browser {
         browser
     }
 
-    async fn send(&self, who: TestCaller, method: &str, path: &str, content_type: &str, body: String) -> Page {
+    async fn send(&self, who: TestCaller, method: &str, path: &str, content_type: &str, body: impl Into<Body>) -> Page {
         let request = Request::builder().method(method).uri(path).header(header::COOKIE, &self.cookies[&who]);
-        let request = request.header(header::CONTENT_TYPE, content_type).body(Body::from(body)).unwrap();
+        let request = request.header(header::CONTENT_TYPE, content_type).body(body.into()).unwrap();
         let response = self.router.clone().oneshot(request).await.unwrap();
         let status = response.status();
         let location = response.headers().get(header::LOCATION).map(|to| to.to_str().unwrap().to_owned());

@@ -22,7 +22,7 @@ async fn a_file_becomes_a_process_that_people_start() {
     let (hash, request) = (hidden(&draft, "hash"), hidden(&draft, "request"));
     let publish =
         |group| vec![("request", request), ("hash", hash), ("role.finance-approver", group), ("escalations", "")];
-    for (group, issue) in [("", "bind this role to a group"), ("no group", "not a group id")] {
+    for (group, issue) in [("", "bind this role to a group"), ("no\tgroup", "not a group id")] {
         let refused = browser.post(Operator, "/drafts/supplier-onboarding", &publish(group)).await;
         assert_eq!(refused.status, StatusCode::UNPROCESSABLE_ENTITY);
         assert!(refused.text.contains(&format!("Finance approver: {issue}")), "{}", refused.text);

@@ -1,0 +1,75 @@
+//! The figures of a process.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use quorate_model::admin::{ErrorBody, FigureRunsQuery, FiguresQuery, ProcessFigures, RunPage};
+
+use super::Admin;
+use super::error::AdminError;
+use super::extract::{Operator, PathParams, QueryParams};
+use super::search::run_page;
+
+/// Shows the runs, outcomes, times, rates and advisory checks of a version in a period.
+#[utoipa::path(
+    get, path = "/admin/v1/processes/{process}/figures", tag = "processes", params(("process" = String, Path), FiguresQuery),
+    responses(
+        (status = 200, body = ProcessFigures),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The cluster does not use feature level 2 yet"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn show_figures(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    PathParams(process): PathParams<String>,
+    QueryParams(query): QueryParams<FiguresQuery>,
+) -> Result<Json<ProcessFigures>, AdminError> {
+    Ok(Json(admin.backend.runs().figures(&caller.org, &process, &query).await?))
+}
+
+/// Exports the figures as CSV, one value in each line.
+#[utoipa::path(
+    get, path = "/admin/v1/processes/{process}/figures/csv", tag = "processes", params(("process" = String, Path), FiguresQuery),
+    responses(
+        (status = 200, body = String, content_type = "text/csv"),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The cluster does not use feature level 2 yet"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn export_figures(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    PathParams(process): PathParams<String>,
+    QueryParams(query): QueryParams<FiguresQuery>,
+) -> Result<Response, AdminError> {
+    let figures = admin.backend.runs().figures(&caller.org, &process, &query).await?;
+    Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], quorate_model::figures::csv(&figures)).into_response())
+}
+
+/// Lists the runs behind a figure.
+#[utoipa::path(
+    get, path = "/admin/v1/processes/{process}/figures/runs", tag = "processes",
+    params(("process" = String, Path), FigureRunsQuery),
+    responses(
+        (status = 200, body = RunPage),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The cluster does not use feature level 2 yet"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn figure_runs(
+    State(admin): State<Arc<Admin>>,
+    Operator(caller): Operator,
+    PathParams(process): PathParams<String>,
+    QueryParams(query): QueryParams<FigureRunsQuery>,
+) -> Result<Json<RunPage>, AdminError> {
+    let found = admin.backend.runs().figure_runs(&caller.org, &process, &query).await?;
+    let names = admin.backend.names(&caller.org).await;
+    Ok(Json(run_page(&found.items, found.next, &names)?))
+}

@@ -1,0 +1,78 @@
+//! Rehearsals: a process is played in memory. They read and change nothing, so they need no operator.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use quorate_model::admin::ErrorBody;
+use quorate_model::rehearsal::{Rehearsal, RehearsalRequest};
+use quorate_proto::{Caller, Code, Refusal};
+use quorate_service::rehearsal::{IsLate, TIME_LIMIT, rehearse};
+use quorate_workflow::read_process;
+use tokio::sync::Semaphore;
+
+use super::Admin;
+use super::error::AdminError;
+use super::extract::JsonChange;
+
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
+/// The threads of this process that rehearse at once.
+static THREADS: Semaphore = Semaphore::const_new(2);
+/// Each organization uses one thread at most.
+static ORGANIZATIONS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
+
+/// Rehearses a PROCESS.md: plays the moves, and says who can act next. Creates no run and notifies nobody.
+#[utoipa::path(
+    post, path = "/admin/v1/rehearsals", tag = "rehearsals", request_body = RehearsalRequest,
+    responses(
+        (status = 200, body = Rehearsal, description = "The state after the moves; see `refused` for one that was not played"),
+        (status = 422, body = ErrorBody, description = "The request or the process is invalid; the response has all issues"),
+    )
+)]
+pub(super) async fn play(
+    State(admin): State<Arc<Admin>>,
+    Extension(caller): Extension<Arc<Caller>>,
+    JsonChange(_, request): JsonChange<RehearsalRequest>,
+) -> Result<Json<Rehearsal>, AdminError> {
+    let now = admin.backend.clock().now();
+    queue_rehearsal(&caller.org, move |is_late| -> Result<Json<Rehearsal>, AdminError> {
+        let (document, _) = read_process(None, request.source.as_bytes()).map_err(|issues| {
+            AdminError::invalid(
+                "The process is invalid. Fix all issues.",
+                issues.iter().map(ToString::to_string).collect(),
+            )
+        })?;
+        Ok(Json(rehearse(&document, &request.moves, now, is_late)?.report))
+    })
+    .await?
+}
+
+/// Runs a rehearsal on a thread that serves no requests, once the earlier ones of the organization are done.
+pub async fn queue_rehearsal<T: Send + 'static>(
+    org: &str,
+    work: impl FnOnce(IsLate<'_>) -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let own = semaphore_of(org);
+    let permits = async { Some((own.acquire_owned().await.ok()?, THREADS.acquire().await.ok()?)) };
+    let permits = tokio::time::timeout(QUEUE_TIMEOUT, permits).await.ok().flatten();
+    let permits = permits.ok_or_else(|| Refusal::new(Code::Retry, "Too many rehearsals are running. Try again."))?;
+    let task = tokio::task::spawn_blocking(move || {
+        // The thread goes on if the client disconnects, so it keeps the permits.
+        let (_permits, start) = (permits, Instant::now());
+        work(&|| start.elapsed() > TIME_LIMIT)
+    });
+    task.await.map_err(|error| {
+        tracing::error!(%error, "a rehearsal did not finish");
+        Refusal::new(Code::Retry, "The rehearsal did not finish. See the log of this node.")
+    })
+}
+
+fn semaphore_of(org: &str) -> Arc<Semaphore> {
+    let mut all = ORGANIZATIONS.lock().unwrap_or_else(PoisonError::into_inner);
+    all.retain(|_, semaphore| semaphore.strong_count() > 0);
+    let own = all.get(org).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
+    all.insert(org.to_owned(), Arc::downgrade(&own));
+    own
+}

@@ -1,0 +1,109 @@
+//! Which clients are limited, and when they must yield to the others. A client is the hash of a caller, an address or an organization.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// A limited client can send the requests of this time at once.
+const BURST: Duration = Duration::from_millis(400);
+/// Limited clients yield for at most this long after the last request of the others.
+const YIELD_MAX: Duration = Duration::from_secs(1);
+/// An older request waits for something else than this node, such as a model.
+const RUNNING_MAX: Duration = Duration::from_millis(500);
+
+pub(super) struct Clients {
+    /// The cost of each client's requests in this window.
+    costs: HashMap<u64, Duration>,
+    limited: HashMap<u64, Limited>,
+    /// When the running requests of the others started, by their number.
+    running: BTreeMap<u64, Instant>,
+    last_request: u64,
+    yield_per_request: Duration,
+    yield_until: Instant,
+}
+
+struct Limited {
+    until: Instant,
+    /// The theoretical arrival time of the generic cell rate algorithm.
+    next: Instant,
+}
+
+impl Clients {
+    pub(super) fn new(yield_per_request: Duration, now: Instant) -> Self {
+        Self {
+            costs: HashMap::new(),
+            limited: HashMap::new(),
+            running: BTreeMap::new(),
+            last_request: 0,
+            yield_per_request,
+            yield_until: now,
+        }
+    }
+
+    /// With `limit_until`, limits the client that has sent the most, if that is more than its rate.
+    pub(super) fn end_window(&mut self, length: Duration, limit_until: Option<Instant>, now: Instant) {
+        self.limited.retain(|_, limited| limited.until > now);
+        let heaviest = std::mem::take(&mut self.costs).into_iter().max_by_key(|(_, cost)| *cost);
+        if let (Some((client, cost)), Some(until)) = (heaviest, limit_until)
+            && cost > length
+        {
+            if !self.is_limited(client, now) {
+                // It must not yield to its own earlier requests.
+                self.yield_until = now;
+            }
+            self.limit(client, now, until);
+        }
+    }
+
+    pub(super) fn limit(&mut self, client: u64, now: Instant, until: Instant) {
+        self.limited.entry(client).or_insert(Limited { until, next: now }).until = until;
+    }
+
+    fn is_limited(&self, client: u64, now: Instant) -> bool {
+        self.limited.get(&client).is_some_and(|limited| limited.until > now)
+    }
+
+    /// `None` if the client has no maximum rate now. Otherwise it has one at least until this time.
+    pub(super) fn yields_until(&mut self, client: u64, now: Instant) -> Option<Instant> {
+        let limited = self.limited.get_mut(&client).filter(|limited| limited.until > now)?;
+        let others_run = self.running.last_key_value().is_some_and(|(_, start)| now < *start + RUNNING_MAX);
+        if others_run || now < self.yield_until {
+            return Some(self.yield_until.min(limited.until));
+        }
+        limited.next = now;
+        None
+    }
+
+    /// When a request of a limited client may start. `None` if that is after the deadline.
+    pub(super) fn reserve(&mut self, client: u64, cost: Duration, now: Instant, deadline: Instant) -> Option<Instant> {
+        let Some(limited) = self.limited.get_mut(&client) else { return Some(now) };
+        let next = limited.next.max(now);
+        if next > deadline + BURST {
+            return None;
+        }
+        limited.next = next + cost;
+        Some(next.checked_sub(BURST).unwrap_or(now))
+    }
+
+    /// Returns the number of the request.
+    pub(super) fn start(&mut self, client: u64, cost: Duration, now: Instant) -> u64 {
+        *self.costs.entry(client).or_default() += cost;
+        self.last_request += 1;
+        if !self.is_limited(client, now) {
+            self.running.insert(self.last_request, now);
+        }
+        self.last_request
+    }
+
+    pub(super) fn finish(&mut self, client: u64, request: u64, now: Instant) {
+        if self.running.remove(&request).is_some() && !self.is_limited(client, now) {
+            self.yield_until = (self.yield_until.max(now) + self.yield_per_request).min(now + YIELD_MAX);
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn entries(&self) -> usize {
+        self.costs.len() + self.limited.len() + self.running.len()
+    }
+}

@@ -1,0 +1,163 @@
+//! The figures of a process.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// Selects the runs of a version that started in a period of at most 366 days.
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields, default)]
+pub struct FiguresQuery {
+    /// The latest version by default.
+    pub version: Option<u32>,
+    /// The first day in UTC, such as `2026-01-01`. By default, the period has 30 days.
+    pub from: Option<String>,
+    /// The last day in UTC. Today by default.
+    pub to: Option<String>,
+}
+
+/// Selects the runs behind a figure.
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct FigureRunsQuery {
+    /// Such as `outcome:paid`, `now:approve`, `rejected:approve` or `disagreed:review`. The error for an unknown one lists all forms.
+    pub figure: String,
+    /// The latest version by default.
+    pub version: Option<u32>,
+    /// The first day in UTC. By default, the period has 30 days.
+    pub from: Option<String>,
+    /// The last day in UTC. Today by default.
+    pub to: Option<String>,
+    /// The `next` value of the previous page, with the same other parameters.
+    pub cursor: Option<String>,
+}
+
+impl FigureRunsQuery {
+    pub fn scope(&self) -> FiguresQuery {
+        FiguresQuery { version: self.version, from: self.from.clone(), to: self.to.clone() }
+    }
+}
+
+/// The figures of the runs that started in a period. Test runs are left out. Shares and rates are from 0 to 1, and `null` without cases.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ProcessFigures {
+    pub process: String,
+    pub version: u32,
+    /// The first day, in UTC.
+    pub from: String,
+    /// The last day.
+    pub to: String,
+    /// False if `counting` is true or a shard is missing.
+    pub complete: bool,
+    /// Whether some runs or changes are not counted yet.
+    pub counting: bool,
+    /// Shards that did not answer. Their runs are left out.
+    pub missing_shards: Vec<u16>,
+    pub runs: RunCounts,
+    /// From start to end, of runs with an outcome.
+    pub duration: Option<Percentiles>,
+    /// By the day of the start. Only days with runs.
+    pub days: BTreeMap<String, RunCounts>,
+    /// In the order of the file, without finish and parallel steps.
+    pub steps: Vec<StepFigures>,
+    /// One for each step with an advisory check.
+    pub checks: Vec<CheckFigures>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RunCounts {
+    pub started: u64,
+    pub open: u64,
+    pub cancelled: u64,
+    /// The number of runs with each outcome.
+    pub outcomes: BTreeMap<String, u64>,
+}
+
+/// Nearest-rank percentiles. Each is within 3.2 % of the exact value.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Percentiles {
+    pub median_ms: u64,
+    pub p90_ms: u64,
+}
+
+/// Counts attempts. An attempt starts each time a run reaches the step.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StepFigures {
+    pub id: String,
+    /// `agent`, `task`, `approve`, `wait`, `wait_until` or `wait_for`.
+    pub kind: String,
+    /// Runs that are at this step now, whenever they started.
+    pub now: u64,
+    pub reached: u64,
+    /// Includes rejections and failures.
+    pub completed: u64,
+    pub rejected: u64,
+    /// The run had reached the step before.
+    pub repeated: u64,
+    pub escalated: u64,
+    /// `rejected` of `completed`. Only for approvals.
+    pub rejection_rate: Option<f64>,
+    /// `repeated` of `reached`.
+    pub rework_rate: Option<f64>,
+    /// `escalated` of `reached`.
+    pub escalation_rate: Option<f64>,
+    /// The time of completed attempts in which no agent held the step.
+    pub waiting: Option<Percentiles>,
+    /// The time in which an agent held it. Only for agent steps.
+    pub working: Option<Percentiles>,
+    /// The exact sum of both times.
+    pub total_ms: u64,
+    /// Its share in that of all steps.
+    pub time_share: Option<f64>,
+}
+
+/// The verdicts of an advisory check against the approval or rejection that followed.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CheckFigures {
+    pub step: String,
+    /// Verdicts that a decision followed.
+    pub cases: u64,
+    /// Rejected passes and approved fails.
+    pub disagreed: u64,
+    pub verdicts: Vec<VerdictFigures>,
+    pub passes: Passes,
+    pub thresholds: Vec<ThresholdFigures>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct VerdictFigures {
+    /// `pass`, `fail`, `unsure` or `error`.
+    pub verdict: String,
+    pub approved: u64,
+    pub rejected: u64,
+}
+
+/// Work that passed a check, and how much of it a person rejected.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Passes {
+    pub count: u64,
+    pub rejected: u64,
+    pub rejected_share: Option<f64>,
+    /// The lower end of the 95 % confidence interval of the share (Wilson).
+    pub low: f64,
+    /// Its upper end.
+    pub high: f64,
+    /// Whether there are fewer than 30 passes.
+    pub too_few_cases: bool,
+}
+
+/// What the check would have done with one threshold for all questions: `pass` for yes or no, and `confidence` for the others.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ThresholdFigures {
+    /// The threshold, such as 90 for 0.9.
+    pub percent: u8,
+    pub passes: Passes,
+}

@@ -1,0 +1,114 @@
+//! The figures as CSV (RFC 4180), one value in each line.
+
+use std::fmt::{Display, Write as _};
+
+use crate::admin::{Passes, Percentiles, ProcessFigures, RunCounts};
+
+const HEADER: &str = "process,version,from,to,complete,step,figure,detail,value\r\n";
+const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+
+pub fn csv(figures: &ProcessFigures) -> String {
+    let mut lines = Lines { figures, period: (&figures.from, &figures.to), step: "", text: HEADER.to_owned() };
+    lines.runs("", &figures.runs);
+    lines.percentiles("duration", figures.duration);
+    for step in &figures.steps {
+        lines.step = &step.id;
+        let counts = [
+            ("now", step.now),
+            ("reached", step.reached),
+            ("completed", step.completed),
+            ("rejected", step.rejected),
+            ("repeated", step.repeated),
+            ("escalated", step.escalated),
+            ("total_ms", step.total_ms),
+        ];
+        for (figure, count) in counts {
+            lines.add(figure, "", Some(count));
+        }
+        lines.add("rejection_rate", "", step.rejection_rate);
+        lines.add("rework_rate", "", step.rework_rate);
+        lines.add("escalation_rate", "", step.escalation_rate);
+        lines.add("time_share", "", step.time_share);
+        lines.percentiles("waiting", step.waiting);
+        lines.percentiles("working", step.working);
+    }
+    for check in &figures.checks {
+        lines.step = &check.step;
+        lines.add("cases", "", Some(check.cases));
+        lines.add("disagreed", "", Some(check.disagreed));
+        for verdict in &check.verdicts {
+            lines.add("approved_after", &verdict.verdict, Some(verdict.approved));
+            lines.add("rejected_after", &verdict.verdict, Some(verdict.rejected));
+        }
+        lines.passes("", check.passes);
+        for threshold in &check.thresholds {
+            lines.passes(&format!("threshold 0.{}", threshold.percent), threshold.passes);
+        }
+    }
+    lines.step = "";
+    for (day, runs) in &figures.days {
+        lines.period = (day, day);
+        lines.runs("day_", runs);
+    }
+    // Without a byte order mark, Excel does not read the file as UTF-8.
+    if lines.text.is_ascii() { lines.text } else { format!("\u{feff}{}", lines.text) }
+}
+
+struct Lines<'a> {
+    figures: &'a ProcessFigures,
+    period: (&'a str, &'a str),
+    step: &'a str,
+    text: String,
+}
+
+impl Lines<'_> {
+    fn add(&mut self, figure: &str, detail: &str, value: Option<impl Display>) {
+        let Some(value) = value else { return };
+        let (process, step, detail) = (cell(&self.figures.process), cell(self.step), cell(detail));
+        let (version, complete, (from, to)) = (self.figures.version, self.figures.complete, self.period);
+        // Writing to a String cannot fail.
+        let _ = write!(self.text, "{process},{version},{from},{to},{complete},{step},{figure},{detail},{value}\r\n");
+    }
+
+    fn runs(&mut self, prefix: &str, runs: &RunCounts) {
+        for (figure, count) in [("started", runs.started), ("open", runs.open), ("cancelled", runs.cancelled)] {
+            self.add(&format!("{prefix}{figure}"), "", Some(count));
+        }
+        for (outcome, count) in &runs.outcomes {
+            self.add(&format!("{prefix}outcome"), outcome, Some(count));
+        }
+    }
+
+    fn percentiles(&mut self, name: &str, times: Option<Percentiles>) {
+        self.add(&format!("{name}_median_ms"), "", times.map(|times| times.median_ms));
+        self.add(&format!("{name}_p90_ms"), "", times.map(|times| times.p90_ms));
+    }
+
+    fn passes(&mut self, detail: &str, passes: Passes) {
+        self.add("passes", detail, Some(passes.count));
+        self.add("rejected_passes", detail, Some(passes.rejected));
+        self.add("rejected_share", detail, passes.rejected_share);
+        self.add("rejected_share_low", detail, Some(passes.low));
+        self.add("rejected_share_high", detail, Some(passes.high));
+        self.add("too_few_cases", detail, Some(passes.too_few_cases));
+    }
+}
+
+/// A text of an author. It gets an apostrophe in front if a spreadsheet could read it as a formula, a number, a date or a truth value.
+pub(super) fn cell(text: &str) -> String {
+    if text.is_empty() {
+        return String::new();
+    }
+    // A spreadsheet that splits at semicolons, tabs or lines would start a cell after them, in spite of the quotes.
+    let mut safe = String::new();
+    for part in text.split_inclusive([';', '\t', '\r', '\n']) {
+        let lower = part.trim().to_lowercase();
+        let is_date = MONTHS.iter().any(|month| lower.starts_with(month)) && lower.contains(char::is_numeric);
+        let is_word = lower.is_empty() || lower.starts_with(char::is_alphabetic);
+        if !is_word || is_date || matches!(lower.as_str(), "true" | "false") {
+            safe.push('\'');
+        }
+        safe.push_str(part);
+    }
+    format!("\"{}\"", safe.replace('"', "\"\""))
+}

@@ -1,0 +1,55 @@
+//! Turns counters into the figures of a process, and those into tables and CSV.
+
+mod csv;
+mod report;
+mod selection;
+pub mod tables;
+#[cfg(test)]
+mod tests;
+
+use agentprocess::time::Timestamp;
+use quorate_proto::figures::{DAY_MS, day_of};
+use quorate_proto::{Code, Refusal};
+
+use crate::admin::FiguresQuery;
+
+pub use csv::csv;
+pub use report::report;
+pub use selection::Selection;
+
+const DAYS_DEFAULT: i64 = 30;
+const DAYS_MAX: i64 = 366;
+/// Fewer passes say too little about a check.
+pub const PASSES_MIN: u64 = 30;
+
+impl FiguresQuery {
+    /// The start of the first day, and the end of the last.
+    pub fn period(&self, now: Timestamp) -> Result<(Timestamp, Timestamp), Refusal> {
+        let mut issues = Vec::new();
+        let mut day = |name: &str, text: Option<&str>| {
+            let text = text.map(str::trim).filter(|text| !text.is_empty())?;
+            let day = Timestamp::parse(&format!("{text}T00:00:00Z"));
+            if day.is_none() {
+                issues.push(format!("{name}: must be a date, such as 2026-01-31"));
+            }
+            day
+        };
+        let (from, to) = (day("from", self.from.as_deref()), day("to", self.to.as_deref()));
+        let before = to.unwrap_or_else(|| day_of(now)).0 + DAY_MS;
+        let since = from.map_or(before - DAYS_DEFAULT * DAY_MS, |from| from.0);
+        if issues.is_empty() && !(1..=DAYS_MAX).contains(&((before - since) / DAY_MS)) {
+            let (first, last) = (date(Timestamp(before - DAYS_MAX * DAY_MS)), date(Timestamp(before - DAY_MS)));
+            issues.push(format!("from: must be from {first} to {last}, since a period has 1 to {DAYS_MAX} days"));
+        }
+        if issues.is_empty() { Ok((Timestamp(since), Timestamp(before))) } else { Err(invalid(issues)) }
+    }
+}
+
+fn invalid(issues: Vec<String>) -> Refusal {
+    Refusal::new(Code::Invalid, "The parameters are not valid. Fix every issue and try again.").with_issues(issues)
+}
+
+/// Such as `2026-01-31`.
+fn date(at: Timestamp) -> String {
+    at.to_string().split('T').next().unwrap_or_default().to_owned()
+}

@@ -1,0 +1,107 @@
+//! Reads the name of a figure, such as `rejected:approve`.
+
+use agentprocess::Process;
+use quorate_proto::Refusal;
+use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, bucket};
+
+use super::invalid;
+use super::tables::time;
+use crate::sentence::title;
+
+const FORMS: &str = "started, open, cancelled, outcome:OUTCOME, duration:MS, now:STEP, reached:STEP, completed:STEP, rejected:STEP, \
+                     repeated:STEP, escalated:STEP, waiting:STEP:MS, working:STEP:MS, disagreed:STEP, approved_after:STEP:VERDICT, \
+                     rejected_after:STEP:VERDICT, passes:STEP:PERCENT or rejected_passes:STEP:PERCENT";
+
+/// The runs behind a figure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selection {
+    /// A run must add to a counter in one of these inclusive ranges.
+    pub counters: Vec<(Counter, Counter)>,
+    /// Such as “Runs that were rejected at Approve”.
+    pub title: String,
+}
+
+impl Selection {
+    pub fn parse(process: &Process, figure: &str) -> Result<Self, Refusal> {
+        let (kind, rest) = figure.split_once(':').unwrap_or((figure, ""));
+        of_runs(kind, rest).or_else(|| of_step(process, kind, rest)).ok_or_else(|| {
+            invalid(vec![format!(
+                "figure: must be {FORMS}. STEP is the id of a step of this version, and PERCENT one of {THRESHOLDS:?}"
+            )])
+        })
+    }
+
+    /// Open steps belong to no period.
+    pub fn has_period(&self) -> bool {
+        !matches!(self.counters.as_slice(), [(Counter::Step(_, StepCounter::Open), _)])
+    }
+}
+
+fn of_runs(kind: &str, rest: &str) -> Option<Selection> {
+    let one = |counter: Counter| vec![(counter.clone(), counter)];
+    let (counters, title) = match (kind, rest) {
+        ("started", "") => (one(Counter::Started), "All runs".to_owned()),
+        ("open", "") => (one(Counter::Open), "Open runs".to_owned()),
+        ("cancelled", "") => (one(Counter::Ended(None)), "Cancelled runs".to_owned()),
+        ("outcome", outcome) if !outcome.is_empty() => {
+            (one(Counter::Ended(Some(outcome.to_owned()))), format!("Runs that ended as {outcome}"))
+        }
+        ("duration", ms) => {
+            let ms = ms.parse().ok()?;
+            let counters = vec![(Counter::Duration(bucket(ms)), Counter::Duration(u16::MAX))];
+            (counters, format!("Runs that took about {} or longer", time(ms)))
+        }
+        _ => return None,
+    };
+    Some(Selection { counters, title })
+}
+
+fn of_step(process: &Process, kind: &str, rest: &str) -> Option<Selection> {
+    let (id, detail) = rest.split_once(':').unwrap_or((rest, ""));
+    let position = u32::try_from(process.steps.iter().position(|step| step.id == id)?).ok()?;
+    let one = |counter: StepCounter| vec![(counter, counter)];
+    let check = |is_rejected: bool, verdict: CheckVerdict, lowest: u8| {
+        let counter = |threshold| StepCounter::Check { is_rejected, verdict, threshold };
+        (counter(lowest), counter(u8::MAX))
+    };
+    let step = title(id);
+    let (ranges, text) = match (kind, detail) {
+        ("now", "") => (one(StepCounter::Open), format!("that are at {step} now")),
+        ("reached", "") => (one(StepCounter::Reached), format!("that reached {step}")),
+        ("completed", "") => (one(StepCounter::Completed), format!("that completed {step}")),
+        ("rejected", "") => (one(StepCounter::Rejected), format!("that were rejected at {step}")),
+        ("repeated", "") => (one(StepCounter::Repeated), format!("that repeated {step}")),
+        ("escalated", "") => (one(StepCounter::Escalated), format!("that were escalated at {step}")),
+        ("waiting" | "working", ms) => {
+            let ms = ms.parse().ok()?;
+            let counter: fn(u16) -> StepCounter =
+                if kind == "waiting" { StepCounter::Waiting } else { StepCounter::Working };
+            (
+                vec![(counter(bucket(ms)), counter(u16::MAX))],
+                format!("with about {} or more of {kind} at {step}", time(ms)),
+            )
+        }
+        ("disagreed", "") => (
+            vec![check(true, CheckVerdict::Pass, 0), check(false, CheckVerdict::Fail, 0)],
+            format!("where a person disagreed with the check of {step}"),
+        ),
+        ("approved_after" | "rejected_after", verdict) => (
+            vec![check(kind == "rejected_after", CheckVerdict::parse(verdict)?, 0)],
+            format!("that were {} the verdict “{verdict}” at {step}", kind.replace('_', " ")),
+        ),
+        ("passes" | "rejected_passes", percent) => {
+            let percent: u8 = percent.parse().ok().filter(|percent| THRESHOLDS.contains(percent))?;
+            let of = |is_rejected: bool| CheckVerdict::ALL.map(|verdict| check(is_rejected, verdict, percent));
+            let text = format!("that would have passed the check of {step} at 0.{percent}");
+            if kind == "passes" {
+                ([of(false), of(true)].concat(), text)
+            } else {
+                (of(true).to_vec(), format!("{text}, and were rejected"))
+            }
+        }
+        _ => return None,
+    };
+    let counters =
+        ranges.into_iter().map(|(first, last)| (Counter::Step(position, first), Counter::Step(position, last)));
+    Some(Selection { counters: counters.collect(), title: format!("Runs {text}") })
+}

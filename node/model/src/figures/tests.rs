@@ -1,0 +1,57 @@
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use agentprocess::time::Timestamp;
+
+use super::csv::cell;
+use super::report::passes;
+use super::tables::time;
+use crate::admin::FiguresQuery;
+
+#[test]
+fn a_text_stays_text_in_a_spreadsheet() {
+    for text in ["=1+1", "+1", "-1", "@SUM(A1)", " =1", "＝1", "007", "1e5", "2026-01", "mar-1", "TRUE"] {
+        assert_eq!(cell(text), format!("\"'{text}\""));
+    }
+    assert_eq!([cell("paid"), cell("s1"), cell("market"), cell("")], ["\"paid\"", "\"s1\"", "\"market\"", ""]);
+    assert_eq!(cell("a \"b\", c;=1\n=2"), "\"a \"\"b\"\", c;'=1\n'=2\"");
+    assert_eq!(cell("\t=1"), "\"\t'=1\"");
+}
+
+#[test]
+fn the_confidence_interval_is_wilsons() {
+    let interval = |approved, rejected| {
+        let passes = passes(approved, rejected);
+        format!("{:.3} {:.3} {}", passes.low, passes.high, passes.too_few_cases)
+    };
+    assert_eq!(interval(43, 0), "0.000 0.082 false");
+    assert_eq!(interval(50, 50), "0.404 0.596 false");
+    assert_eq!(interval(9, 1), "0.018 0.404 true");
+    assert_eq!(interval(0, 0), "0.000 1.000 true");
+}
+
+#[test]
+fn a_period_has_whole_days_and_a_limit() {
+    let now = Timestamp::parse("2026-10-06T09:00:00Z").unwrap();
+    let period = |from: &str, to: &str| match (FiguresQuery {
+        version: None,
+        from: Some(from.to_owned()),
+        to: Some(to.to_owned()),
+    })
+    .period(now)
+    {
+        Ok((since, before)) => format!("{since} {before}"),
+        Err(refusal) => refusal.issues.join("; "),
+    };
+    assert_eq!(period("", ""), "2026-09-07T00:00:00.000Z 2026-10-07T00:00:00.000Z");
+    assert_eq!(period("2024-01-01", "2024-12-31"), "2024-01-01T00:00:00.000Z 2025-01-01T00:00:00.000Z");
+    for from in ["2025-10-05", "2026-10-07"] {
+        assert_eq!(period(from, ""), "from: must be from 2025-10-06 to 2026-10-06, since a period has 1 to 366 days");
+    }
+    assert_eq!(period("6.10.2026", "2026-10-06T09:00:00Z").matches("must be a date").count(), 2);
+}
+
+#[test]
+fn times_have_a_readable_unit() {
+    let times = [0, 1500, 60_000, 34_200_000, 86_400_000, 216_000_000].map(time);
+    assert_eq!(times, ["0 ms", "1.5 s", "1 min", "9.5 h", "24 h", "2.5 d"]);
+}

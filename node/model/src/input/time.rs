@@ -1,0 +1,185 @@
+//! Dates and times in the orders and zones that people use.
+
+use agentprocess::time::{Timestamp, is_date};
+use jiff::ZonedDateTime;
+use jiff::civil::{Date, DateTime, Time};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+
+use super::{Reading, Unclear, is_digits};
+
+const DATE_NEEDED: &str = "a date is needed, such as 2027-03-18";
+const DATETIME_NEEDED: &str = "a date and a time are needed, such as 2027-03-18 08:30";
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+
+pub(super) fn read_date(text: &str) -> Result<String, Unclear> {
+    if is_date(text) {
+        return Ok(text.to_owned());
+    }
+    // Spreadsheets add midnight to a date.
+    let day = match split_at_time(text) {
+        Some((day, time, "")) if time == Time::midnight() => day,
+        Some(_) => return Err(Unclear::new(format!("{DATE_NEEDED}, without a time"))),
+        None => text,
+    };
+    let reading = |date: &Date| Reading { text: date.to_string(), label: date.strftime("%-d %B %Y").to_string() };
+    match dates(day).as_slice() {
+        [] => Err(Unclear::new(DATE_NEEDED)),
+        [date] => Ok(date.to_string()),
+        several => Err(Unclear::between(text, several.iter().map(reading).collect())),
+    }
+}
+
+/// Returns RFC 3339.
+pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, Unclear> {
+    if Timestamp::parse(text).is_some() {
+        return Ok(text.to_owned());
+    }
+    let Some((day, time, zone_name)) = split_at_time(text) else {
+        let is_day = !dates(text).is_empty();
+        return Err(Unclear::new(if is_day { "the time is missing; add it, such as 08:30" } else { DATETIME_NEEDED }));
+    };
+    let days = dates(day);
+    if days.is_empty() {
+        return Err(Unclear::new(DATETIME_NEEDED));
+    }
+    let named = zone(zone_name);
+    let zone = named.as_ref().unwrap_or(own_zone);
+    let (mut found, mut change) = (Vec::new(), None);
+    for local in days.into_iter().map(|day| DateTime::from_parts(day, time)) {
+        let offsets = match zone.to_ambiguous_timestamp(local).offset() {
+            AmbiguousOffset::Unambiguous { offset } => vec![offset],
+            AmbiguousOffset::Gap { before, after } => {
+                change = Some("skip");
+                vec![after, before]
+            }
+            AmbiguousOffset::Fold { before, after } => {
+                change = Some("repeat");
+                vec![before, after]
+            }
+        };
+        let instants = offsets.into_iter().filter_map(|offset| offset.to_timestamp(local).ok());
+        found.extend(instants.map(|instant| ZonedDateTime::new(instant, zone.clone())));
+    }
+    // An abbreviation such as CST stands for several zones. It counts only if the person's own zone has it then.
+    if named.is_none() && !zone_name.is_empty() {
+        found.retain(|at| change != Some("skip") && at.strftime("%Z").to_string().eq_ignore_ascii_case(zone_name));
+        if found.is_empty() {
+            return Err(Unclear::new("the time zone is not clear; write it like +01:00 or Europe/Berlin"));
+        }
+    }
+    let reading = |at: &ZonedDateTime| Reading {
+        text: at.strftime("%Y-%m-%dT%H:%M:%S%.f%:z").to_string(),
+        label: at.strftime("%-d %B %Y, %H:%M (UTC%:z)").to_string(),
+    };
+    let mut readings: Vec<_> = found.iter().map(reading).filter(|at| Timestamp::parse(&at.text).is_some()).collect();
+    match (readings.len(), change) {
+        (0, _) => Err(Unclear::new(DATETIME_NEEDED)),
+        (1, _) => Ok(readings.remove(0).text),
+        (_, None) => Err(Unclear::between(text, readings)),
+        (_, Some(change)) => {
+            let (place, time) = (zone.iana_name().unwrap_or("your time zone"), time.strftime("%H:%M"));
+            Err(Unclear { message: format!("the clocks in {place} {change} {time} on that day"), readings })
+        }
+    }
+}
+
+/// An RFC 3339 time without its offset, as the clocks in `zone` show it. `None` if they show it twice.
+pub(super) fn local(text: &str, zone: &TimeZone) -> Option<String> {
+    let local = zone.to_datetime(jiff::Timestamp::from_millisecond(Timestamp::parse(text)?.0).ok()?);
+    let seconds = if local.second() == 0 && local.subsec_nanosecond() == 0 { "" } else { ":%S%.f" };
+    let written = local.strftime(&format!("%Y-%m-%dT%H:%M{seconds}")).to_string();
+    read_datetime(&written, zone).is_ok().then_some(written)
+}
+
+/// The days that a text can mean. The year has four digits: `01/02/03` has too many meanings.
+fn dates(text: &str) -> Vec<Date> {
+    let parts: Vec<&str> =
+        text.split(|c: char| " ./-,年月日년월일".contains(c)).filter(|part| !part.is_empty()).collect();
+    let [first, second, third] = parts[..] else { return Vec::new() };
+    let orders = if first.len() == 4 && is_digits(first) {
+        vec![(first, second, third)]
+    } else if text.contains('.') && is_digits(first) {
+        // Where dates have points, the day comes before the month.
+        vec![(third, second, first)]
+    } else {
+        vec![(third, second, first), (third, first, second)]
+    };
+    let mut found: Vec<Date> = orders.into_iter().filter_map(|(year, month, day)| date(year, month, day)).collect();
+    found.dedup();
+    found
+}
+
+fn date(year: &str, month: &str, day: &str) -> Option<Date> {
+    let name = month.to_lowercase();
+    let named = (1..=12_i8).zip(MONTHS).find(|(_, full)| name.len() >= 3 && full.starts_with(name.as_str()));
+    let month = named.map(|(number, _)| number).or_else(|| two_digits(month))?;
+    let day = ["st", "nd", "rd", "th"].iter().find_map(|end| day.strip_suffix(*end)).unwrap_or(day);
+    // Other years belong to other calendars, such as 1405 in Iran and 2570 in Thailand.
+    let year = year.parse::<i16>().ok().filter(|year| (1600..2400).contains(year))?;
+    Date::new(year, month, two_digits(day)?).ok()
+}
+
+fn two_digits(text: &str) -> Option<i8> {
+    text.parse().ok().filter(|_| text.len() <= 2 && is_digits(text))
+}
+
+/// The text before the time, the time, and the text after it.
+fn split_at_time(text: &str) -> Option<(&str, Time, &str)> {
+    let (before, after) = text.split_once(':')?;
+    let day = before.trim_end_matches(|c: char| c.is_ascii_digit());
+    let mut hour = two_digits(&before[day.len()..])?;
+    let (digits, rest) =
+        after.split_at(after.find(|c: char| !c.is_ascii_digit() && !":.".contains(c)).unwrap_or(after.len()));
+    let (minute, seconds) = digits.split_once(':').unwrap_or((digits, "00"));
+    let (second, fraction) = seconds.split_once('.').unwrap_or((seconds, "0"));
+    if minute.len() != 2 || !is_digits(fraction) || fraction.len() > 9 {
+        return None;
+    }
+    let mut rest = rest.trim();
+    let (word, zone_name) = rest.split_once(' ').unwrap_or((rest, ""));
+    match word.to_lowercase().replace('.', "").as_str() {
+        "am" | "pm" if !(1..=12).contains(&hour) => return None,
+        "am" => (hour, rest) = (hour % 12, zone_name),
+        "pm" => (hour, rest) = (hour % 12 + 12, zone_name),
+        "uhr" | "h" => rest = zone_name,
+        _ => {}
+    }
+    let time =
+        Time::new(hour, two_digits(minute)?, two_digits(second)?, format!("{fraction:0<9}").parse().ok()?).ok()?;
+    Some((day.trim_end_matches(" at ").trim_end_matches([' ', ',', 'T', 't']), time, rest.trim()))
+}
+
+/// UTC, an offset such as `+01:00` or `UTC-5`, or a name such as `Europe/Berlin`.
+fn zone(text: &str) -> Option<TimeZone> {
+    let text = text.trim_matches(['(', ')', '[', ']']);
+    if text.contains('/') {
+        return TimeZone::get(text).ok();
+    }
+    let upper = text.to_ascii_uppercase();
+    if matches!(upper.as_str(), "Z" | "UTC" | "GMT") {
+        return Some(TimeZone::UTC);
+    }
+    let offset = upper.trim_start_matches("UTC").trim_start_matches("GMT");
+    let digits = offset.strip_prefix(['+', '-'])?;
+    let (hours, minutes) = match digits.split_once(':') {
+        Some(parts) => parts,
+        None if digits.len() == 4 => digits.split_at_checked(2)?,
+        None => (digits, "0"),
+    };
+    let (hours, minutes) = (two_digits(hours)?, two_digits(minutes).filter(|minutes| *minutes < 60)?);
+    let seconds = i32::from(hours) * 3600 + i32::from(minutes) * 60;
+    Offset::from_seconds(if offset.starts_with('-') { -seconds } else { seconds }).ok().map(TimeZone::fixed)
+}

@@ -1,0 +1,67 @@
+//! What a person needs to know about a run besides the answer of `get_run`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::RunView;
+use crate::sentence::title;
+
+/// The MCP resource `inputs://PROCESS/VERSION` has the declared inputs of a version. `list_processes` has only those of the latest.
+pub const INPUTS_SCHEME: &str = "inputs://";
+
+/// The MCP resource `context://RUN`, for commands. The tools of the protocol have none of it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunContext {
+    /// The Markdown of the process after its front matter.
+    pub body: String,
+    /// Names with addresses, by identity id or address.
+    pub people: BTreeMap<String, String>,
+    /// See [`own_part`].
+    pub own_part: Vec<String>,
+    /// What the run is about, if an input says so.
+    pub case: Option<String>,
+    /// Name and address of the person who started it, or the id of the agent.
+    pub requester: Option<String>,
+}
+
+impl RunContext {
+    pub const SCHEME: &str = "context://";
+
+    /// An agent, a group or an unknown person stays as it is.
+    pub fn name<'a>(&'a self, who: &'a str) -> &'a str {
+        self.people.get(who).map_or(who, String::as_str)
+    }
+}
+
+impl RunView {
+    /// Everybody who has acted on the run, and the people for whom it waits.
+    pub fn people(&self) -> BTreeSet<&str> {
+        let mut people = BTreeSet::from([self.run.started_by.as_str()]);
+        people.extend(self.run.ended.as_ref().map(|ended| ended.by.as_str()));
+        people.extend(self.data.all_records().map(|(_, record)| record.by.as_str()));
+        for item in &self.work_items {
+            people.extend(item.assigned_to.person.as_deref());
+            people.extend(item.escalation.as_ref().map(|escalation| escalation.by.as_str()));
+            people.extend(item.handoff.as_ref().and_then(|handoff| Some(handoff.returned.as_ref()?.by.as_str())));
+        }
+        people
+    }
+}
+
+/// What the person with this identity id has done in the run, in sentences. Nothing forbids to approve one's own request, or to
+/// approve twice. So people are told.
+pub fn own_part(view: &RunView, id: &str) -> Vec<String> {
+    let mut sentences = Vec::new();
+    if view.run.started_by == id {
+        sentences.push("You started this run.".to_owned());
+    }
+    for (step, record) in view.data.all_records().filter(|(_, record)| record.by == id) {
+        let sentence = format!("You {} {} earlier.", record.decision.as_deref().unwrap_or("did"), title(step));
+        if !sentences.contains(&sentence) {
+            sentences.push(sentence);
+        }
+    }
+    sentences
+}

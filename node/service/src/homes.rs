@@ -1,0 +1,138 @@
+//! Moves the homes of request ids to added shards (`docs/adr/request-ids.md`).
+//!
+//! The leader of the catalog does this. The catalog and the shards store the progress, and each step can be repeated. So a new leader
+//! continues, and an old one does no harm.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use quorate_model::admin::RequestIdMove;
+use quorate_proto::catalog::CatalogCommand;
+use quorate_proto::homes::{HomeMove, HomesCommand, LeavingIds, MovedId, ShardHomes};
+use quorate_proto::shard::ShardCommand;
+use quorate_proto::{Command, FeatureLevels, GroupId, Reply};
+use quorate_raft::groups::Groups;
+use quorate_raft::raft::RaftGroups;
+use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::catalog::restore::total_shards;
+
+use crate::api::Api;
+
+const INTERVAL: Duration = Duration::from_millis(300);
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
+
+/// Runs until it is dropped.
+pub async fn run(api: Arc<Api<RaftGroups>>) {
+    join(follow(&api), lead(api.groups())).await;
+}
+
+/// The move that is running or due, by this node's replica of the catalog.
+pub fn status(groups: &RaftGroups) -> Option<RequestIdMove> {
+    let pending = read(groups)?.1?;
+    let old_shards = pending.sources(groups.shards().initial);
+    Some(RequestIdMove { shards: pending.to, old_shards, old_shards_done: pending.done })
+}
+
+/// The row in this node's replica of the catalog, and the move that is running or due.
+fn read(groups: &RaftGroups) -> Option<(HomeMove, Option<HomeMove>)> {
+    let state = groups.local_state(GroupId::Catalog).ok()?;
+    let (row, shards) = (catalog::home_move(&state).ok()?, total_shards(&state, groups.shards().initial).ok()?);
+    Some((row, row.pending(shards).filter(|_| groups.feature_level() >= FeatureLevels::MOVING_HOMES)))
+}
+
+async fn follow(api: &Api<RaftGroups>) {
+    loop {
+        if let Some((row, _)) = read(api.groups()) {
+            api.learn_homes(row);
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+async fn lead(groups: &RaftGroups) {
+    let mut has_announced = false;
+    loop {
+        match groups.leads(GroupId::Catalog).then(|| read(groups)).flatten() {
+            Some((row, Some(pending))) => {
+                has_announced = true;
+                if let Err(reason) = move_homes(groups, row, pending).await {
+                    tracing::info!(reason, "the move of request ids is interrupted; continuing soon");
+                    tokio::time::sleep(PAUSE_AFTER_FAILURE).await;
+                }
+            }
+            // A recovery can bring back a shard as it was before the last move.
+            Some((row, None)) if !has_announced => {
+                has_announced = true;
+                if let Err(reason) = announce(groups, row).await {
+                    tracing::debug!(reason, "a shard has not confirmed the homes of request ids");
+                }
+            }
+            Some(_) | None => {}
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Carries out a move, or the rest of it. `row` is what the catalog has.
+pub async fn move_homes<G: Groups>(groups: &G, row: HomeMove, mut pending: HomeMove) -> Result<(), String> {
+    if row != pending {
+        record(groups, row, pending).await?;
+    }
+    announce(groups, pending).await?;
+    while pending.done < pending.sources(groups.shards().initial) {
+        hand_over(groups, pending.done, pending.to).await?;
+        let before = pending;
+        pending.done += 1;
+        record(groups, before, pending).await?;
+    }
+    let settled = HomeMove::settled(pending.to);
+    announce(groups, settled).await?;
+    record(groups, pending, settled).await?;
+    tracing::info!(shards = settled.to, "request ids are spread over all shards");
+    Ok(())
+}
+
+/// Tells all shards of the new layout.
+async fn announce<G: Groups>(groups: &G, HomeMove { from, to, .. }: HomeMove) -> Result<(), String> {
+    let (initial, mut proposals) = (groups.shards().initial, Vec::new());
+    for shard in 0..to {
+        proposals.push(propose_to_shard(groups, shard, HomesCommand::Set(ShardHomes { shard, initial, from, to })));
+    }
+    join_all(proposals).await.into_iter().try_for_each(|reply| reply.map(drop))
+}
+
+/// Copies the ids that leave a shard to their new homes, one part after another.
+async fn hand_over<G: Groups>(groups: &G, source: u16, to: u16) -> Result<(), String> {
+    let mut received = None;
+    loop {
+        let reply = propose_to_shard(groups, source, HomesCommand::Send { to, received }).await?;
+        let Reply::Leaving(LeavingIds { ids, until }) = reply else { return Ok(()) };
+        let mut by_home: BTreeMap<u16, Vec<MovedId>> = BTreeMap::new();
+        for (home, id) in ids {
+            by_home.entry(home).or_default().push(id);
+        }
+        let mut proposals = Vec::new();
+        for (home, ids) in by_home {
+            proposals.push(propose_to_shard(groups, home, HomesCommand::Receive(ids)));
+        }
+        for reply in join_all(proposals).await {
+            reply?;
+        }
+        received = Some(until);
+    }
+}
+
+async fn record<G: Groups>(groups: &G, before: HomeMove, after: HomeMove) -> Result<(), String> {
+    propose(groups, GroupId::Catalog, Command::Catalog(CatalogCommand::MoveHomes { before, after })).await.map(drop)
+}
+
+async fn propose_to_shard<G: Groups>(groups: &G, shard: u16, command: HomesCommand) -> Result<Reply, String> {
+    propose(groups, GroupId::Shard(shard), Command::Shard(ShardCommand::Homes(command))).await
+}
+
+async fn propose<G: Groups>(groups: &G, group: GroupId, command: Command) -> Result<Reply, String> {
+    let outcome = groups.propose(group, command).await.map_err(|unavailable| unavailable.0)?;
+    outcome.map_err(|refusal| refusal.message)
+}

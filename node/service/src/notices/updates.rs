@@ -1,0 +1,125 @@
+//! Messages that ask for no single decision: many items were reassigned, a run has ended, or somebody wants to stop one. They become part
+//! of the letter about work, if the receiver gets one at the same time.
+
+use agentprocess::json::Value;
+use askama::Template;
+use quorate_env::delivery::{Item, Letter};
+use quorate_model::admin::FoundRun;
+use quorate_model::sentence::{subject_name, title};
+use quorate_model::view;
+use quorate_model::view::shown::one_line as cut;
+use quorate_proto::shard::Notification;
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::shard::{Definitions, read, search};
+use quorate_statemachine::store::Fatal;
+
+/// Further updates of a message are only counted.
+const UPDATES_MAX: usize = 50;
+/// In characters.
+const TEXT_MAX: usize = 300;
+const SUBJECT_MAX: usize = 150;
+
+#[derive(Template)]
+#[template(path = "updates.txt")]
+struct PlainText<'a> {
+    items: &'a [Item],
+    more: usize,
+    public_url: &'a str,
+    /// The letter about work has its own beginning and end.
+    is_alone: bool,
+}
+
+#[derive(Template)]
+#[template(path = "updates.html")]
+struct Html<'a> {
+    items: &'a [Item],
+    more: usize,
+    public_url: &'a str,
+    is_alone: bool,
+}
+
+pub(super) fn is_for_requester(kind: &str) -> bool {
+    matches!(kind, "run_ended" | "stop_declined")
+}
+
+pub(super) fn is_update(notice: &Notification) -> bool {
+    is_for_requester(&notice.kind) || matches!(notice.kind.as_str(), "work_reassigned" | "stop_requested")
+}
+
+/// Adds updates to the letter about work, or writes a letter of their own.
+pub(super) fn add_to(
+    work: Option<Letter>,
+    state: &GroupState,
+    definitions: &Definitions,
+    updates: &[Notification],
+    public_url: &str,
+) -> Result<Option<Letter>, Fatal> {
+    let mut items = Vec::new();
+    for notice in updates {
+        items.extend(item(state, definitions, notice, public_url)?);
+    }
+    let subject = match items.as_slice() {
+        [] => return Ok(work),
+        [only] => cut(&only.ask, SUBJECT_MAX),
+        [first, others @ ..] => format!("{}, and {} more", cut(&first.ask, SUBJECT_MAX), others.len()),
+    };
+    let (more, is_alone) = (items.len().saturating_sub(UPDATES_MAX), work.is_none());
+    items.truncate(UPDATES_MAX);
+    let failed = |error| Fatal(format!("cannot write a notice: {error}"));
+    let text = PlainText { items: &items, more, public_url, is_alone }.render().map_err(failed)?;
+    let html = Html { items: &items, more, public_url, is_alone }.render().map_err(failed)?;
+    let Some(mut letter) = work else { return Ok(Some(Letter { subject, text, html, items, more: 0 })) };
+    letter.text = format!("{}\n\n{text}", letter.text.trim_end());
+    let end = letter.html.rfind("</body>").unwrap_or(letter.html.len());
+    letter.html.insert_str(end, &html);
+    letter.items.extend(items);
+    Ok(Some(letter))
+}
+
+/// `None` if the run was deleted, or the request to stop it was answered.
+fn item(
+    state: &GroupState,
+    definitions: &Definitions,
+    notice: &Notification,
+    public_url: &str,
+) -> Result<Option<Item>, Fatal> {
+    let Some((_, row)) = search::run(state, definitions, &notice.org, notice.run, state.at)?.rows.pop() else {
+        return Ok(None);
+    };
+    let unreadable = |error| Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run));
+    let run: FoundRun = view::read(&row.item).map_err(unreadable)?;
+    let detail = |name: &str| notice.details.as_object().and_then(|details| details.get(name));
+    let by = detail("by").and_then(Value::as_str).unwrap_or_default();
+    let mut note = detail("reason").and_then(Value::as_str).map(|reason| format!("{by}: {reason}"));
+    let name = run.subject.as_ref().map_or_else(|| title(&run.process), |it| subject_name(&it.field, &it.value));
+    let mut url = format!("{public_url}/runs/{}", run.id);
+    let ask = match notice.kind.as_str() {
+        "work_reassigned" => {
+            url = format!("{public_url}/");
+            format!("{} work items are reassigned to you", detail("count").and_then(Value::as_u64).unwrap_or_default())
+        }
+        "stop_requested" if run.stop_request.is_none() => return Ok(None),
+        "stop_requested" => format!("Request to stop a run: {name}"),
+        "stop_declined" => format!("Your run is not stopped: {name}"),
+        _ => {
+            note = read::run_summary(state, &notice.org, notice.run)?.and_then(|summary| summary.ended?.note);
+            match &run.outcome {
+                Some(outcome) => format!("Your run ended as {outcome}: {name}"),
+                None => format!("Your run was cancelled: {name}"),
+            }
+        }
+    };
+    Ok(Some(Item {
+        title: cut(&ask, TEXT_MAX),
+        ask: cut(&ask, TEXT_MAX),
+        process: run.process,
+        run: run.id,
+        url,
+        waits_for: String::new(),
+        due: None,
+        is_overdue: false,
+        facts: Vec::new(),
+        notes: note.map(|note| cut(&note, TEXT_MAX)).into_iter().collect(),
+        then: Vec::new(),
+    }))
+}

@@ -1,0 +1,131 @@
+//! A shard in memory with one test run. It has no log and no background work, so its rows reach nobody.
+
+use std::collections::BTreeSet;
+
+use agentprocess::Document;
+use agentprocess::time::Timestamp;
+use quorate_model::view::{self, Change, RunView};
+use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write};
+use quorate_proto::{
+    Attempt, Caller, CallerKind, ClientInfo, Command, Entry, FeatureLevels, Reply, RequestIdStatus, RunId, ShardedId,
+    codec,
+};
+use quorate_statemachine::Machine;
+use quorate_statemachine::shard::head::Head;
+use quorate_statemachine::shard::keys::Key;
+use quorate_statemachine::shard::{audit, read};
+use quorate_statemachine::store::{Fatal, MemoryStore, Read as _};
+
+use super::Stop;
+use crate::api::Settings;
+
+pub(super) const RUN: RunId = RunId(ShardedId { shard: 0, random: [0; 10] });
+const ORG: &str = "rehearsal";
+const OPERATORS: &str = "operators";
+/// The only shard is the home of all request ids, and no refusal makes this attempt stale.
+const AT_HOME: RequestIdStatus = RequestIdStatus::AtHome(Attempt { home: 0, number: u64::MAX });
+
+#[derive(Default)]
+pub(super) struct Shard {
+    machine: Machine,
+    store: MemoryStore,
+    /// The time of the next entry.
+    pub(super) now: Timestamp,
+    writes: u64,
+}
+
+/// The run after a move.
+pub(super) struct State {
+    pub(super) head: Head,
+    pub(super) view: RunView,
+}
+
+impl Shard {
+    /// Installs the process as version 1. Each role is bound to a group of its own name.
+    pub(super) fn install(&mut self, document: &Document) -> Result<Reply, Stop> {
+        let roles = document.process.roles().into_iter().map(|role| (role.to_owned(), role.to_owned()));
+        self.apply(ShardCommand::InstallVersion(Box::new(InstallVersion {
+            org: ORG.to_owned(),
+            version: 1,
+            hash: document.hash.clone(),
+            roles: roles.collect(),
+            mapping: 0,
+            escalations: OPERATORS.to_owned(),
+            operators: OPERATORS.to_owned(),
+            process: document.process.clone(),
+            // No rule reads it, and each view would copy it.
+            body: String::new(),
+        })))
+    }
+
+    pub(super) fn apply(&mut self, command: ShardCommand) -> Result<Reply, Stop> {
+        let level = FeatureLevels::SUPPORTED.newest;
+        let entry = Entry { level, at: self.now, origin: 1, command: Command::Shard(command) };
+        Ok(self.machine.apply(&mut self.store, &entry)??)
+    }
+
+    /// A write with a new request id and the default settings.
+    pub(super) fn new_write(&mut self, caller: Caller, action: Action) -> Write {
+        self.writes += 1;
+        let mut fingerprint = [0; 32];
+        fingerprint[..8].copy_from_slice(&self.writes.to_be_bytes());
+        let (request, context) = (self.writes.to_string(), Settings::new("").write_context());
+        Write { caller, request, fingerprint, context, evaluation: None, action }
+    }
+
+    pub(super) fn propose(&mut self, write: Write) -> Result<Reply, Stop> {
+        self.apply(ShardCommand::Write { id_status: AT_HOME, write: Box::new(write) })
+    }
+
+    pub(super) fn write(&mut self, caller: Caller, action: Action) -> Result<Reply, Stop> {
+        let write = self.new_write(caller, action);
+        self.propose(write)
+    }
+
+    pub(super) fn head(&self) -> Result<Head, Fatal> {
+        let row = self.store.get(&Key::Head { run: RUN }.encode())?.ok_or_else(no_run)?;
+        Ok(codec::decode(&row)?)
+    }
+
+    pub(super) fn state(&self) -> Result<State, Fatal> {
+        let json = read::get_run(&self.store, &self.machine.definitions, ORG, RUN, self.now)?.ok_or_else(no_run)?;
+        Ok(State { head: self.head()?, view: view::read(&json).map_err(|error| Fatal(error.to_string()))? })
+    }
+
+    /// The journal up to a revision.
+    pub(super) fn changes(&self, revision: u64) -> Result<Vec<Change>, Fatal> {
+        let (mut changes, mut next) = (Vec::new(), Some(1));
+        while let Some(first) = next {
+            let part = audit::journal_part(&self.store, &self.machine.definitions, ORG, RUN, first)?;
+            let part = part.ok_or_else(no_run)?;
+            for (_, change) in (first..=revision).zip(&part.changes) {
+                changes.push(view::read(change).map_err(|error| Fatal(error.to_string()))?);
+            }
+            next = part.next;
+        }
+        Ok(changes)
+    }
+}
+
+fn no_run() -> Fatal {
+    Fatal("the rehearsal has no run".to_owned())
+}
+
+pub(super) fn agent() -> Caller {
+    Caller {
+        org: ORG.to_owned(),
+        kind: CallerKind::Agent,
+        id: "agent".to_owned(),
+        person: None,
+        groups: BTreeSet::new(),
+        operator: false,
+        processes: None,
+        client: ClientInfo::default(),
+    }
+}
+
+/// The person with this address, who is also a member of the group with this name.
+pub(super) fn person(name: &str) -> Caller {
+    let name = name.to_owned();
+    Caller { kind: CallerKind::Human, person: Some(name.clone()), groups: [name.clone()].into(), id: name, ..agent() }
+}

@@ -1,0 +1,50 @@
+//! Files of a form that the script of the page sends one by one, before the form.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Request, State};
+use serde::{Deserialize, Serialize};
+
+use super::send::{Bodies, receive};
+use crate::Web;
+use crate::error::PageError;
+use crate::visitor::Visitor;
+
+#[derive(Serialize)]
+pub(super) struct Uploaded {
+    /// The ids.
+    files: Vec<String>,
+    issues: Vec<String>,
+}
+
+pub(super) async fn post(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    bodies: Bodies,
+    request: Request,
+) -> Result<Json<Uploaded>, PageError> {
+    let (posted, issues) = receive(&web, &visitor.caller, &bodies, request).await?;
+    let issues = issues.iter().map(|issue| issue.trim_start_matches("evidence ").to_owned()).collect();
+    Ok(Json(Uploaded { files: posted.all("uploaded").to_vec(), issues }))
+}
+
+/// The size that a file may have.
+#[derive(Deserialize)]
+pub(super) struct Limit {
+    #[serde(rename = "maxUploadBytes")]
+    pub(super) bytes: u64,
+}
+
+impl Limit {
+    pub(super) async fn read(web: &Web, visitor: &Visitor) -> Result<Self, PageError> {
+        web.call(&visitor.caller, "describe", &"{}").await
+    }
+
+    /// For templates. Rounded down, so that a file of this size fits.
+    pub(super) fn text(&self) -> String {
+        let units = [(1_000_000, "MB"), (1000, "kB")];
+        let (size, unit) = units.into_iter().find(|(size, _)| self.bytes >= *size).unwrap_or((1, "bytes"));
+        format!("{} {unit}", self.bytes / size)
+    }
+}

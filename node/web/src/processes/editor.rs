@@ -1,0 +1,210 @@
+//! The editor: the text of a process with its issues, its map and its rehearsal. Everybody may use it.
+//!
+//! The page is one form with the text and the moves. Each answer to it has the text again, whatever went wrong.
+
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use agentprocess::{Issue, truncate_for_issue};
+use askama::Template;
+use axum::extract::{Form, Query, State};
+use axum::http::{Method, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use quorate_http::admin::queue_rehearsal;
+use quorate_model::admin::Draft;
+use quorate_service::rehearsal::IsLate;
+use quorate_statemachine::catalog::read;
+use quorate_workflow::read_process;
+use serde::Deserialize;
+
+use super::examples::{self, Example};
+use super::rehearsal::{self, Panel};
+use super::{Maps, catalog, damaged, for_operators, new_request, version, words};
+use crate::Web;
+use crate::error::PageError;
+use crate::form::Posted;
+use crate::frame::{Frame, Section, html};
+use crate::visitor::Visitor;
+
+/// Of the form: the largest process and all moves, with room for percent-encoding.
+pub(super) const FORM_BYTES_MAX: usize = 4 << 20;
+const TITLE: &str = "Write a process";
+
+/// The text to start from.
+#[derive(Deserialize)]
+pub(super) struct Origin {
+    example: Option<String>,
+    process: Option<String>,
+    /// Of `process`. Default: the latest one.
+    version: Option<u32>,
+    draft: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "examples.html")]
+struct ExamplesPage {
+    frame: Frame,
+    examples: &'static [Example],
+}
+
+#[derive(Template)]
+#[template(path = "editor.html")]
+struct Editor {
+    frame: Frame,
+    request: String,
+    /// Such as `example/order-check`. The script keeps changed text in the browser under this name.
+    origin: String,
+    /// Whether the text is still that of its origin.
+    is_fresh: bool,
+    text: String,
+    /// The moves as JSON, and how many of them fit the text.
+    moves: String,
+    played: usize,
+    /// Why the request failed.
+    problem: Option<String>,
+    issues: Vec<Finding>,
+    warnings: Vec<Finding>,
+    /// The name of the process, if the text is valid.
+    name: Option<String>,
+    maps: Option<Maps>,
+    panel: Option<Panel>,
+}
+
+/// An issue or a warning.
+struct Finding {
+    line: Option<usize>,
+    text: String,
+    /// The start of that line, since the text field has no line numbers.
+    quoted: String,
+}
+
+pub(super) async fn show(
+    State(web): State<Arc<Web>>,
+    Query(origin): Query<Origin>,
+    visitor: Visitor,
+) -> Result<Response, PageError> {
+    let Some((origin, text)) = source(&web, &visitor, origin).await? else {
+        return Ok(html(&ExamplesPage { frame: visitor.frame(TITLE, Section::Processes), examples: examples::all() }));
+    };
+    let posted = [("origin".to_owned(), origin), ("text".to_owned(), text)].into_iter().collect();
+    let page = page(&web, visitor, posted).await;
+    Ok(respond(&Editor { is_fresh: true, ..page }))
+}
+
+/// The name of the origin, and its text.
+async fn source(web: &Web, visitor: &Visitor, origin: Origin) -> Result<Option<(String, String)>, PageError> {
+    let org = &visitor.caller.org;
+    let (name, text) = if let Some(name) = origin.example {
+        let example = examples::all().iter().find(|example| example.name == name);
+        (format!("example/{name}"), example.map(|example| example.source.to_owned()))
+    } else if let Some(name) = origin.process {
+        let catalog = catalog(web).await?;
+        let number = version(&catalog, visitor, &name, origin.version)?.number;
+        (format!("process/{name}"), read::source(&catalog, org, &name, number).map_err(|fatal| damaged(&fatal))?)
+    } else if let Some(name) = origin.draft {
+        for_operators(visitor)?;
+        let catalog = catalog(web).await?;
+        let row = read::draft(&catalog, org, &name).map_err(|fatal| damaged(&fatal))?;
+        (format!("draft/{name}"), row.map(|row| row.draft.source))
+    } else {
+        return Ok(None);
+    };
+    Ok(Some((name, text.ok_or_else(|| PageError::not_found("There is no example, process or draft with this name."))?)))
+}
+
+pub(super) async fn send(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Form(pairs): Form<Vec<(String, String)>>,
+) -> Response {
+    let posted: Posted = pairs.into_iter().collect();
+    let problem = match posted.one("do") {
+        Some("download") => {
+            let name = (header::CONTENT_DISPOSITION, "attachment; filename=\"PROCESS.md\"");
+            return ([(header::CONTENT_TYPE, "text/markdown; charset=utf-8"), name], text(&posted)).into_response();
+        }
+        Some("publish") => {
+            let (route, request) = ((Method::POST, "/admin/v1/drafts"), posted.one("request").unwrap_or_default());
+            match web.change::<Draft>(&visitor.caller, route, request, text(&posted)).await {
+                Ok(draft) => return Redirect::to(&format!("/drafts/{}", draft.process)).into_response(),
+                Err(PageError::Refused(error)) => Some(error.message),
+                Err(_) => Some("The draft may not be saved. The server's log says why.".to_owned()),
+            }
+        }
+        Some(_) | None => None,
+    };
+    let mut page = page(&web, visitor, posted).await;
+    page.problem = problem.or(page.problem);
+    respond(&page)
+}
+
+/// Browsers send the line ends of a text field as CR LF.
+fn text(posted: &Posted) -> String {
+    posted.one("text").unwrap_or_default().replace("\r\n", "\n")
+}
+
+fn respond(page: &Editor) -> Response {
+    let status = if page.problem.is_some() { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::OK };
+    (status, html(page)).into_response()
+}
+
+async fn page(web: &Web, visitor: Visitor, posted: Posted) -> Editor {
+    let (org, now) = (visitor.caller.org.clone(), web.tools.now());
+    let unchecked = Editor::new(&visitor, &posted);
+    let checked = queue_rehearsal(&org, move |is_late| Editor::checked(&visitor, &posted, now, is_late)).await;
+    checked.unwrap_or_else(|refusal| Editor { problem: Some(refusal.message), ..unchecked })
+}
+
+impl Editor {
+    fn new(visitor: &Visitor, posted: &Posted) -> Self {
+        let field = |name: &str| posted.one(name).unwrap_or_default().to_owned();
+        Self {
+            frame: visitor.frame(TITLE, Section::Processes),
+            request: new_request(),
+            origin: field("origin"),
+            is_fresh: false,
+            text: text(posted),
+            moves: field("moves"),
+            played: field("played").parse().unwrap_or_default(),
+            problem: None,
+            issues: Vec::new(),
+            warnings: Vec::new(),
+            name: None,
+            maps: None,
+            panel: None,
+        }
+    }
+
+    fn checked(visitor: &Visitor, posted: &Posted, now: Timestamp, is_late: IsLate<'_>) -> Self {
+        let mut page = Self::new(visitor, posted);
+        let document = match read_process(None, page.text.as_bytes()) {
+            Ok((document, _)) => document,
+            Err(issues) => return Self { issues: findings(&page.text, &issues), ..page },
+        };
+        page.warnings = findings(&page.text, &document.warnings);
+        page.name = Some(words::title(&document.process.name));
+        match rehearsal::play(&document, (&page.moves, page.played), (visitor, posted), (now, is_late)) {
+            Ok(played) => {
+                page.maps = Some(Maps::of_run(&document.process, played.marks.as_ref()));
+                (page.moves, page.played) = (played.moves, played.panel.history.len());
+                page.panel = Some(played.panel);
+            }
+            Err(fatal) => {
+                tracing::error!(%fatal, "cannot rehearse a process");
+                page.problem = Some("The rehearsal failed. The server's log says why.".to_owned());
+                (page.moves, page.played) = (String::new(), 0);
+            }
+        }
+        page
+    }
+}
+
+fn findings(text: &str, issues: &[Issue]) -> Vec<Finding> {
+    let lines: Vec<&str> = text.lines().collect();
+    let finding = |issue: &Issue| {
+        let line = issue.line.and_then(|number| lines.get(number.checked_sub(1)?));
+        let quoted = line.map(|line| truncate_for_issue(line.trim()).into_owned()).unwrap_or_default();
+        Finding { line: issue.line, text: format!("{}: {}", issue.path, issue.message), quoted }
+    };
+    issues.iter().map(finding).collect()
+}

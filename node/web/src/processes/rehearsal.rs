@@ -1,0 +1,225 @@
+//! The rehearsal in the editor: reads a move from the form, and shows who can act next.
+
+use agentprocess::Document;
+use agentprocess::json::{Object, Value};
+use agentprocess::map::RunMarks;
+use agentprocess::time::Timestamp;
+use quorate_model::rehearsal::{Move, MoveKind, RefusedMove, Turn};
+use quorate_model::view::RunData;
+use quorate_service::rehearsal::{IsLate, Rehearsed, rehearse};
+use quorate_statemachine::store::Fatal;
+
+use super::prose::prose;
+use super::words::title;
+use crate::form::{self, Field, Posted};
+use crate::runs::marks::marks;
+use crate::time::{Clock, Moment};
+use crate::visitor::Visitor;
+
+pub(super) struct Played {
+    /// As JSON. Moves that do not fit the text stay until the next move, since the author may still be typing.
+    pub(super) moves: String,
+    pub(super) marks: Option<RunMarks>,
+    pub(super) panel: Panel,
+}
+
+/// For `rehearsal.html`.
+pub(super) struct Panel {
+    pub(super) history: Vec<(Moment, String)>,
+    pub(super) outcome: Option<String>,
+    /// Why a move was not played.
+    pub(super) refusal: Option<(String, Vec<String>)>,
+    pub(super) turn: Option<TurnForm>,
+    /// Ids and titles of the other open steps.
+    pub(super) others: Vec<(String, String)>,
+    pub(super) data: Vec<(String, String)>,
+}
+
+pub(super) struct TurnForm {
+    /// Empty for the start.
+    pub(super) step: String,
+    pub(super) title: String,
+    pub(super) who: String,
+    pub(super) who_class: String,
+    /// Safe HTML.
+    pub(super) instructions: String,
+    pub(super) until: Option<Moment>,
+    pub(super) overdue: bool,
+    pub(super) fields: Vec<Field>,
+    pub(super) choices: Vec<ChoiceField>,
+    pub(super) texts: Vec<TextField>,
+    /// Values and labels.
+    pub(super) buttons: Vec<(&'static str, &'static str)>,
+}
+
+pub(super) struct TextField {
+    pub(super) name: &'static str,
+    pub(super) label: &'static str,
+    pub(super) value: String,
+}
+
+pub(super) struct ChoiceField {
+    pub(super) name: &'static str,
+    pub(super) label: &'static str,
+    /// Values and labels.
+    pub(super) options: Vec<(String, String)>,
+    pub(super) chosen: usize,
+}
+
+/// Does what the form asks. `moves` and `played` are its hidden fields.
+pub(super) fn play(
+    document: &Document,
+    (moves, played): (&str, usize),
+    (visitor, posted): (&Visitor, &Posted),
+    (now, is_late): (Timestamp, IsLate<'_>),
+) -> Result<Played, Fatal> {
+    let mut moves: Vec<Move> = serde_json::from_str(moves).unwrap_or_default();
+    let (button, step) = (posted.one("do").unwrap_or_default(), posted.one("turn").unwrap_or_default());
+    let mut keeps_values = !matches!(button, "undo" | "restart") && posted.one("choose").is_none();
+    match button {
+        "undo" => moves.truncate(played.saturating_sub(1)),
+        "restart" => moves.clear(),
+        _ => {}
+    }
+    let mut state = rehearse(document, &moves, now, is_late)?;
+    let outdated = |refused: RefusedMove| {
+        (format!("Move {} does not fit this text. The rehearsal continues before it.", refused.number), refused.issues)
+    };
+    let mut refusal = state.report.refused.clone().map(outdated);
+    let mut issues = Vec::new();
+    // After a change of the text, the form may be that of another visit of the step.
+    let shown = find(&state, step).filter(|_| state.report.history.len() == played).cloned();
+    let kind = shown.as_ref().and_then(|turn| turn.moves.iter().copied().find(|kind| kind.as_str() == button));
+    if let Some((turn, kind)) = shown.as_ref().zip(kind) {
+        match read_move(turn, kind, (visitor, posted), now) {
+            Ok(next) => {
+                let longer: Vec<Move> = moves.iter().take(played).cloned().chain([next]).collect();
+                let after = rehearse(document, &longer, now, is_late)?;
+                match after.report.refused.clone() {
+                    Some(refused) if refused.issues.is_empty() => issues.push(refused.message),
+                    Some(refused) => issues = refused.issues,
+                    None => (moves, state, keeps_values) = (longer, after, false),
+                }
+            }
+            Err(issue) => issues.push(issue),
+        }
+        refusal = (!issues.is_empty()).then(|| ("The move was not played".to_owned(), issues.clone()));
+    }
+    let turn = find(&state, posted.one("choose").unwrap_or(step)).or(state.report.turns.first());
+    let nothing = Posted::default();
+    let typed = if keeps_values && shown.is_some() { posted } else { &nothing };
+    let others = state.report.turns.iter().filter_map(|other| other.step.as_deref());
+    let others = others.filter(|id| turn.and_then(|turn| turn.step.as_deref()) != Some(*id));
+    let clock = &visitor.clock;
+    let moment = |at: &str| clock.moment(Timestamp::parse(at).unwrap_or(now));
+    let panel = Panel {
+        history: state.report.history.iter().map(|entry| (moment(&entry.at), entry.text.clone())).collect(),
+        outcome: state.report.outcome.clone(),
+        refusal,
+        turn: turn.map(|turn| TurnForm::new(turn, (visitor, typed), &issues)),
+        others: others.map(|id| (id.to_owned(), title(id))).collect(),
+        data: state.run.as_ref().map(|(view, _)| data(&view.data, clock)).unwrap_or_default(),
+    };
+    Ok(Played {
+        moves: serde_json::to_string(&moves).map_err(|error| Fatal(error.to_string()))?,
+        marks: state.run.as_ref().map(|(view, changes)| marks(&document.process, view, changes)),
+        panel,
+    })
+}
+
+fn find<'a>(state: &'a Rehearsed, step: &str) -> Option<&'a Turn> {
+    state.report.turns.iter().find(|turn| turn.step.as_deref().unwrap_or_default() == step)
+}
+
+fn read_move(
+    turn: &Turn,
+    kind: MoveKind,
+    (visitor, posted): (&Visitor, &Posted),
+    now: Timestamp,
+) -> Result<Move, String> {
+    let text = |name: &str| posted.filled(name).map(|text| text.replace("\r\n", "\n"));
+    let mut next = turn.new_move(kind, form::read(&turn.fields.0, posted, &visitor.clock), now)?;
+    next.note = text("note").filter(|_| kind.takes_note());
+    if kind == MoveKind::Submit {
+        (next.files, next.links) = (text("file").into_iter().collect(), text("link").into_iter().collect());
+        (next.summary, next.next, next.reason) = (text("summary"), text("next"), text("reason"));
+        next.check = turn.verdicts.iter().copied().find(|verdict| posted.one("check") == Some(verdict.as_str()));
+    }
+    Ok(next)
+}
+
+impl TurnForm {
+    fn new(turn: &Turn, (visitor, typed): (&Visitor, &Posted), issues: &[String]) -> Self {
+        let prefix = match (&turn.step, &turn.event) {
+            (None, _) => "inputs",
+            (Some(_), Some(_)) => "event",
+            (Some(_), None) => "output",
+        };
+        Self {
+            step: turn.step.clone().unwrap_or_default(),
+            title: turn.step.as_deref().map_or_else(|| "Start".to_owned(), title),
+            who: turn.who.clone(),
+            who_class: turn.performer.clone(),
+            instructions: prose(&turn.text, 4),
+            until: turn.until.as_deref().and_then(Timestamp::parse).map(|until| visitor.clock.moment(until)),
+            overdue: turn.overdue,
+            fields: form::fields(&turn.fields.0, typed, (prefix, issues), &visitor.clock),
+            choices: choices(turn, typed),
+            texts: texts(turn, typed),
+            buttons: turn.moves.iter().map(|kind| (kind.as_str(), turn.label(*kind))).collect(),
+        }
+    }
+}
+
+fn choices(turn: &Turn, typed: &Posted) -> Vec<ChoiceField> {
+    let routes = turn.routes.iter().map(|route| {
+        let when = route.when.as_ref().map(|when| format!(": {when}")).unwrap_or_default();
+        (route.to.clone(), format!("{}{when}", title(&route.to)))
+    });
+    let verdicts = turn.verdicts.iter().map(|verdict| (verdict.as_str().to_owned(), title(verdict.as_str())));
+    let field = |name: &'static str, label: &'static str, options: Vec<(String, String)>| {
+        let chosen = options.iter().position(|(value, _)| typed.one(name) == Some(value.as_str())).unwrap_or(0);
+        (!options.is_empty()).then_some(ChoiceField { name, label, options, chosen })
+    };
+    let all =
+        [field("next", "Next step", routes.collect()), field("check", "Verdict of the check", verdicts.collect())];
+    all.into_iter().flatten().collect()
+}
+
+/// Texts that decide nothing are filled in, so that an author types only the values of the process.
+fn texts(turn: &Turn, typed: &Posted) -> Vec<TextField> {
+    let all = [
+        (!turn.routes.is_empty(), "reason", "Why this next step", "It fits this case."),
+        (turn.needs("file"), "file", "Name of a file as evidence (nothing is uploaded)", "report.pdf"),
+        (turn.needs("link"), "link", "Link as evidence", "https://example.com/record"),
+        (turn.moves.contains(&MoveKind::Submit), "summary", "What was done", "Done."),
+        (
+            turn.moves.iter().any(|kind| kind.takes_note()),
+            "note",
+            "Note (needed to escalate, reject, give back or end)",
+            "",
+        ),
+    ];
+    let shown = all.into_iter().filter(|(is_shown, ..)| *is_shown);
+    shown
+        .map(|(_, name, label, usual)| TextField { name, label, value: typed.one(name).unwrap_or(usual).to_owned() })
+        .collect()
+}
+
+/// The values under the paths that instructions use.
+fn data(data: &RunData, clock: &Clock) -> Vec<(String, String)> {
+    let show = |value: &Value| match value.as_str() {
+        Some(text) => Timestamp::parse(text).map_or_else(|| text.to_owned(), |at| clock.moment(at).text),
+        None => value.to_string(),
+    };
+    let rows = |prefix: &str, values: &Object| -> Vec<(String, String)> {
+        values.iter().map(|(name, value)| (format!("{prefix}.{name}"), show(value))).collect()
+    };
+    let mut all = rows("inputs", &data.inputs);
+    for (step, record) in data.records() {
+        all.extend(rows(&format!("steps.{step}.output"), &record.output));
+        let texts = [("summary", &record.summary), ("decision", &record.decision), ("note", &record.note)];
+        all.extend(texts.into_iter().filter_map(|(name, text)| Some((format!("steps.{step}.{name}"), text.clone()?))));
+    }
+    all
+}

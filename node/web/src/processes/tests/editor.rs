@@ -1,0 +1,93 @@
+//! The editor and its rehearsal, without JavaScript.
+
+use axum::http::StatusCode;
+use serde_json::json;
+
+use super::{Browser, Page, SUPPLIER, assert_in_order, hidden};
+use crate::browser::controls;
+use crate::processes::examples;
+use crate::test_support::admin::TestCaller::{self, Operator, OtherOperator, Person};
+
+const EXAMPLE: &str = "/editor?example=supplier-onboarding";
+const INPUTS: [(&str, &str); 3] = [("field.vendorName", "Northwind"), ("field.amount", "48000"), ("do", "start")];
+const WORK: [(&str, &str); 3] = [("field.cleared", "true"), ("field.summary", "No match."), ("do", "submit")];
+
+/// Sends the form of the page with these changes.
+async fn send(browser: &Browser, who: TestCaller, page: &str, changes: &[(&str, &str)]) -> Page {
+    let controls = controls(page);
+    let kept = controls.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let kept = kept.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+    let fields: Vec<_> = kept.chain(changes.iter().copied()).collect();
+    browser.post(who, "/editor", &fields).await
+}
+
+fn text(page: &str) -> String {
+    controls(page).into_iter().find(|(name, _)| name == "text").unwrap().1.replace("\r\n", "\n")
+}
+
+/// A rehearsal of the example that waits for the approval.
+async fn at_approval(browser: &Browser) -> String {
+    let page = browser.show(Person, EXAMPLE).await;
+    let page = send(browser, Person, &page, &INPUTS).await.text;
+    send(browser, Person, &page, &WORK).await.text
+}
+
+#[tokio::test]
+async fn every_example_opens_with_its_map() {
+    let browser = Browser::new().await;
+    let list = browser.show(Person, "/editor").await;
+    assert_eq!(examples::all().len(), crate::EXAMPLES.dirs().count());
+    for example in examples::all() {
+        let address = format!("/editor?example={}", example.name);
+        assert!(list.contains(&address), "{address}");
+        let page = browser.show(Person, &address).await;
+        assert_eq!(text(&page), example.source);
+        assert_in_order(&page, &["Valid", "map-box", "Start the rehearsal", "/form.js"]);
+    }
+}
+
+#[tokio::test]
+async fn a_person_rehearses_undoes_and_leaves_no_run() {
+    let browser = Browser::new().await;
+    let page = at_approval(&browser).await;
+    assert_in_order(&page, &["is-done", "An agent submitted Check vendor.", "Finance approver", "inputs.vendorName"]);
+    let refused = send(&browser, Person, &page, &[("do", "reject")]).await.text;
+    assert_in_order(&refused, &["The move was not played", "note: missing"]);
+    let ended = send(&browser, Person, &refused, &[("do", "approve")]).await.text;
+    assert!(ended.contains("The rehearsal ended as onboarded"), "{ended}");
+    let undone = send(&browser, Person, &ended, &[("do", "undo")]).await.text;
+    assert_eq!((hidden(&undone, "turn"), hidden(&undone, "moves")), ("approve", hidden(&page, "moves")));
+    assert_eq!(browser.server.ok("GET", "/runs", "").await["items"], json!([]));
+}
+
+#[tokio::test]
+async fn text_and_moves_survive_mistakes() {
+    let browser = Browser::new().await;
+    let page = at_approval(&browser).await;
+    let broken = SUPPLIER.replace("next: done", "next: \"</textarea><script>\"");
+    let invalid = send(&browser, Person, &page, &[("text", broken.as_str()), ("do", "approve")]).await.text;
+    assert_eq!(text(&invalid), broken);
+    assert!(invalid.contains("data-line=") && !invalid.contains("<script>"), "{invalid}");
+    let other = SUPPLIER.replace("cleared: boolean", "cleared: number");
+    let unfit = send(&browser, Person, &invalid, &[("text", other.as_str())]).await.text;
+    assert_in_order(&unfit, &["Move 2 does not fit this text", "output.cleared"]);
+    let fixed = send(&browser, Person, &unfit, &[("text", SUPPLIER)]).await.text;
+    assert_eq!(hidden(&fixed, "turn"), "approve");
+}
+
+#[tokio::test]
+async fn only_operators_continue_to_publish() {
+    let browser = Browser::with_supplier().await;
+    let current = "/editor?process=supplier-onboarding";
+    assert_eq!(browser.open(OtherOperator, current).await.status, StatusCode::NOT_FOUND);
+    let (page, changed) = (browser.show(Person, current).await, SUPPLIER.replace("due: 2d", "due: 3d"));
+    assert!(text(&page) == SUPPLIER && !page.contains("Continue to publish"), "{page}");
+    let publish = [("text", changed.as_str()), ("do", "publish")];
+    let refused = send(&browser, Person, &page, &publish).await;
+    assert_eq!((refused.status, text(&refused.text)), (StatusCode::UNPROCESSABLE_ENTITY, changed.clone()));
+    assert_eq!(send(&browser, Person, &refused.text, &[("do", "download")]).await.text, changed);
+    assert_eq!(send(&browser, Operator, &page, &publish).await.location, "/drafts/supplier-onboarding");
+    let draft = "/editor?draft=supplier-onboarding";
+    assert_eq!(text(&browser.show(Operator, draft).await), changed);
+    assert_eq!(browser.open(Person, draft).await.status, StatusCode::FORBIDDEN);
+}

@@ -1,0 +1,167 @@
+//! Reassigns one work item or many: first who gets them, then what would change, and then the change.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Router;
+use axum::extract::{Form, Query, State};
+use axum::http::Method;
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use quorate_model::admin::{AssignedTo, DeputyList, ReassignedItem, Reassignment};
+use quorate_model::sentence::title;
+use quorate_service::api::Names;
+use serde_json::json;
+
+use super::new_request;
+use super::work::{address_of, read_query, run_name, waiting};
+use crate::Web;
+use crate::error::PageError;
+use crate::form::Posted;
+use crate::frame::{Frame, Section, html};
+use crate::visitor::Visitor;
+
+/// The fields that select the items.
+const SELECTION: [&str; 6] = ["item", "person", "group", "process", "version", "role"];
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new().route("/reassign", get(try_change).post(change))
+}
+
+#[derive(Template)]
+#[template(path = "reassign.html")]
+struct ReassignPage {
+    frame: Frame,
+    selection: Vec<(&'static str, String)>,
+    count: usize,
+    /// Whether the selection has more items than one change can take.
+    has_more: bool,
+    /// As it was typed, and with the name of the person.
+    to: String,
+    to_name: String,
+    is_group: bool,
+    /// `None` until the visitor has named the new assignee.
+    outcome: Option<Outcome>,
+    /// The person whose later work an operator can give away, too: address or identity id, and name.
+    leaver: Option<(String, String)>,
+    request: String,
+}
+
+struct Outcome {
+    is_done: bool,
+    good: Vec<Row>,
+    bad: Vec<Row>,
+    warnings: Vec<String>,
+}
+
+struct Row {
+    id: String,
+    name: String,
+    /// The step and its assignee, or why the item is not changed.
+    text: String,
+}
+
+impl Row {
+    fn new(item: ReassignedItem, names: &Names) -> Self {
+        let name = item.process.map_or_else(|| item.item.clone(), |process| run_name(item.subject.as_ref(), &process));
+        let before = item.assigned_before.as_ref().map(|before| names.of(before.name())).unwrap_or_default();
+        let step = format!("{}, from {before}", title(&item.step.unwrap_or_default()));
+        let text = match item.error {
+            Some(error) if error.code == "retry" => "The server did not answer in time. Try it again.".to_owned(),
+            Some(error) => error.message,
+            None => step,
+        };
+        Self { id: item.item, name, text }
+    }
+}
+
+/// The new assignee in the fields `to` and `kind`.
+pub(super) fn assignee(form: &Posted) -> Option<AssignedTo> {
+    let name = Some(form.filled("to")?.trim().to_owned());
+    let (group, person) = if form.one("kind") == Some("group") { (name, None) } else { (None, name) };
+    Some(AssignedTo { group, person })
+}
+
+async fn send(
+    web: &Web,
+    visitor: &Visitor,
+    form: &Posted,
+    items: &[String],
+    dry_run: bool,
+) -> Result<Reassignment, PageError> {
+    let to = assignee(form).ok_or_else(|| PageError::refused("invalid", "Name who gets the work."))?;
+    let (reason, key) = (form.one("reason").unwrap_or_default(), form.one("request").unwrap_or_default());
+    let body = json!({ "items": items, "to": to, "reason": reason, "dryRun": dry_run }).to_string();
+    web.change(&visitor.caller, (Method::POST, "/admin/v1/work/reassign"), key, body).await
+}
+
+impl ReassignPage {
+    fn new(
+        (visitor, names): (&Visitor, &Names),
+        form: &Posted,
+        count: usize,
+        result: Option<Reassignment>,
+    ) -> Result<Self, PageError> {
+        let to = form.one("to").unwrap_or_default();
+        let leaver = form.filled("person").filter(|_| visitor.caller.operator);
+        let outcome = result.map(|Reassignment { items, dry_run, warnings, .. }| {
+            let (good, bad): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.error.is_none());
+            let [good, bad] = [good, bad].map(|items| items.into_iter().map(|item| Row::new(item, names)).collect());
+            Outcome { is_done: !dry_run, good, bad, warnings }
+        });
+        let selection = SELECTION.into_iter().flat_map(|name| form.all(name).iter().map(move |it| (name, it.clone())));
+        Ok(Self {
+            frame: visitor.frame("Reassign work", Section::Runs),
+            selection: selection.collect(),
+            count,
+            has_more: false,
+            to: to.to_owned(),
+            to_name: names.of(to.trim()),
+            is_group: form.one("kind") == Some("group"),
+            outcome,
+            leaver: leaver.map(|person| (person.to_owned(), names.of(person))),
+            request: new_request()?,
+        })
+    }
+}
+
+async fn try_change(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Query(form): Query<Vec<(String, String)>>,
+) -> Result<Response, PageError> {
+    let form: Posted = form.into_iter().collect();
+    let (mut items, mut has_more, query) = (form.all("item").to_vec(), false, read_query(&form)?);
+    if items.is_empty() {
+        if query.person.is_none() && query.group.is_none() {
+            return Ok(Redirect::to("/work").into_response());
+        }
+        let found = waiting(&web, &visitor, &query).await?;
+        (items, has_more) = (found.items.into_iter().map(|item| item.id).collect(), found.next.is_some());
+    }
+    let can_try = !items.is_empty() && assignee(&form).is_some();
+    let result = if can_try { Some(send(&web, &visitor, &form, &items, true).await?) } else { None };
+    let names = web.tools.names(&visitor.caller.org).await;
+    Ok(html(&ReassignPage { has_more, ..ReassignPage::new((&visitor, &names), &form, items.len(), result)? }))
+}
+
+async fn change(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Form(form): Form<Vec<(String, String)>>,
+) -> Result<Response, PageError> {
+    let form: Posted = form.into_iter().collect();
+    let result = send(&web, &visitor, &form, form.all("item"), false).await?;
+    // Afterwards: otherwise the server would move some of the items itself, and tell the deputy of those again.
+    if let Some(person) = form.filled("leaver") {
+        let (body, key) = (json!({ "person": person, "deputy": result.to }), form.one("request").unwrap_or_default());
+        let _: DeputyList =
+            web.change(&visitor.caller, (Method::PUT, "/admin/v1/deputies"), key, body.to_string()).await?;
+    }
+    let count = result.items.len();
+    if result.items.iter().all(|item| item.error.is_none()) {
+        return Ok(Redirect::to(&format!("{}&reassigned={count}", address_of(result.to))).into_response());
+    }
+    let names = web.tools.names(&visitor.caller.org).await;
+    Ok(html(&ReassignPage::new((&visitor, &names), &form, count, Some(result))?))
+}

@@ -1,0 +1,174 @@
+//! What waits for a person or a group.
+
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use askama::Template;
+use axum::Router;
+use axum::extract::{Query, State};
+use axum::http::Method;
+use axum::response::Response;
+use axum::routing::get;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::admin::{AssignedTo, Subject, WORK_ITEMS_MAX, WaitingItem, WorkPage, WorkQuery};
+use quorate_model::sentence::{subject_name, title};
+
+use crate::Web;
+use crate::error::PageError;
+use crate::form::Posted;
+use crate::frame::{Frame, Section, html};
+use crate::time::{Clock, Moment};
+use crate::visitor::Visitor;
+
+/// Further items are only counted.
+const ROWS_MAX: usize = 100;
+/// One page reads no more pages of the administration API.
+const PAGES_MAX: usize = 20;
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new().route("/work", get(show))
+}
+
+/// A path with the parameters of a query.
+pub(crate) fn address(path: &str, query: &WorkQuery) -> String {
+    let parameters = query.parameters().into_iter();
+    let parameters =
+        parameters.map(|(name, value)| format!("{name}={}", utf8_percent_encode(&value, NON_ALPHANUMERIC)));
+    format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
+}
+
+/// The page with all work of an assignee.
+pub(super) fn address_of(AssignedTo { group, person }: AssignedTo) -> String {
+    address("/work", &WorkQuery { person, group, ..WorkQuery::default() })
+}
+
+/// The query in the fields of a form. Empty fields do not matter.
+pub(super) fn read_query(form: &Posted) -> Result<WorkQuery, PageError> {
+    let text = |name| form.filled(name).map(|text| text.trim().to_owned());
+    let version = text("version").map(|text| text.parse()).transpose();
+    let version = version.map_err(|_| PageError::refused("invalid", "The version must be a number, such as 1."))?;
+    let (person, group, process, role) = (text("person"), text("group"), text("process"), text("role"));
+    Ok(WorkQuery { person, group, process, version, role, cursor: None, limit: None })
+}
+
+/// The oldest items, as many as one request can reassign. `next` is set if there may be more.
+pub(crate) async fn waiting(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<WorkPage, PageError> {
+    let mut all = WorkPage::default();
+    for _ in 0..PAGES_MAX {
+        let (cursor, limit) = (all.next.take(), Some(WORK_ITEMS_MAX - all.items.len()));
+        let path = address("/admin/v1/work", &WorkQuery { cursor, limit, ..query.clone() });
+        let page: WorkPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+        all.items.extend(page.items);
+        (all.next, all.groups) = (page.next, page.groups);
+        if all.next.is_none() || all.items.len() >= WORK_ITEMS_MAX {
+            break;
+        }
+    }
+    Ok(all)
+}
+
+/// The name of a run, or that of its process.
+pub(super) fn run_name(subject: Option<&Subject>, process: &str) -> String {
+    subject.map_or_else(|| title(process), |subject| subject_name(&subject.field, &subject.value))
+}
+
+#[derive(Template)]
+#[template(path = "work.html")]
+struct WorkList {
+    frame: Frame,
+    /// The fields of the search.
+    person: String,
+    group: String,
+    process: String,
+    /// The parts of the search that only links set.
+    narrowed: Vec<(&'static str, String)>,
+    /// `None` until somebody is named.
+    found: Option<Found>,
+    /// How many items were reassigned just now.
+    reassigned: Option<usize>,
+}
+
+struct Found {
+    /// Name and address, if the work is that of a person.
+    name: Option<String>,
+    count: usize,
+    has_more: bool,
+    rows: Vec<Row>,
+    /// The address that reassigns all. `None` if the visitor may not.
+    reassign: Option<String>,
+    /// The same for naming a deputy of the person.
+    deputy: Option<String>,
+    /// The groups of the person, with the addresses of their work.
+    groups: Vec<(String, String)>,
+}
+
+struct Row {
+    id: String,
+    run: String,
+    name: String,
+    step: String,
+    since: Moment,
+    due: Option<Moment>,
+    is_overdue: bool,
+}
+
+impl Row {
+    fn new(item: WaitingItem, clock: &Clock) -> Self {
+        let moment = |text: &str| clock.moment(Timestamp::parse(text).unwrap_or_default());
+        Self {
+            name: run_name(item.subject.as_ref(), &item.process),
+            step: format!("{}, version {}, {}", title(&item.process), item.version, title(&item.step)),
+            since: moment(&item.since),
+            due: item.due.as_deref().map(moment),
+            is_overdue: item.overdue,
+            id: item.id,
+            run: item.run,
+        }
+    }
+}
+
+async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, PageError> {
+    let WorkPage { items, next, groups } = waiting(web, visitor, query).await?;
+    let names = web.tools.names(&visitor.caller.org).await;
+    let is_own = query.person.as_deref().is_some_and(|person| person.eq_ignore_ascii_case(own_name(visitor)));
+    let may_change = visitor.caller.operator || is_own;
+    let person = WorkQuery { person: query.person.clone(), ..WorkQuery::default() };
+    let with_address = |group: String| (group.clone(), address_of(AssignedTo { group: Some(group), person: None }));
+    Ok(Found {
+        name: query.person.as_deref().map(|person| names.of(person)),
+        count: items.len(),
+        has_more: next.is_some(),
+        rows: items.into_iter().take(ROWS_MAX).map(|item| Row::new(item, &visitor.clock)).collect(),
+        reassign: may_change.then(|| address("/reassign", query)),
+        deputy: (may_change && person.person.is_some()).then(|| address("/deputies", &person)),
+        groups: groups.into_iter().map(with_address).collect(),
+    })
+}
+
+/// The address or the identity id by which the visitor gets work.
+pub(super) fn own_name(visitor: &Visitor) -> &str {
+    visitor.caller.person.as_deref().unwrap_or(&visitor.caller.id)
+}
+
+async fn show(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Query(form): Query<Vec<(String, String)>>,
+) -> Result<Response, PageError> {
+    let form: Posted = form.into_iter().collect();
+    let mut query = read_query(&form)?;
+    if form.one("mine").is_some() {
+        query.person = Some(own_name(&visitor).to_owned());
+    }
+    let is_named = query.person.is_some() || query.group.is_some();
+    let found = if is_named { Some(find(&web, &visitor, &query).await?) } else { None };
+    Ok(html(&WorkList {
+        frame: visitor.frame("Waiting work", Section::Runs),
+        narrowed: query.parameters().into_iter().filter(|(name, _)| matches!(*name, "version" | "role")).collect(),
+        person: query.person.unwrap_or_default(),
+        group: query.group.unwrap_or_default(),
+        process: query.process.unwrap_or_default(),
+        found,
+        reassigned: form.one("reassigned").and_then(|count| count.parse().ok()),
+    }))
+}

@@ -1,0 +1,20 @@
+//! A list of objects as a table.
+
+use agentprocess::json::Value;
+use askama::Template;
+use quorate_model::view::shown::{self, Table};
+
+use crate::time::Clock;
+
+#[derive(Template)]
+#[template(path = "table.html")]
+struct Html<'a> {
+    label: &'a str,
+    table: Table,
+}
+
+/// Safe HTML. `None` unless the value is a list of objects.
+pub(super) fn table(label: &str, value: &Value, clock: &Clock) -> Option<String> {
+    let table = shown::table(value, &clock.writer())?;
+    Html { label, table }.render().ok()
+}

@@ -1,0 +1,97 @@
+//! The names and addresses of people. Records have only identity ids, which can be opaque.
+//!
+//! Names stay longer than the people who get notices: a record is read years after its approver has left.
+
+use quorate_proto::catalog::CatalogReply;
+use quorate_proto::{Code, Refusal, codec};
+use serde::{Deserialize, Serialize};
+
+use super::apply::CommandResult;
+use super::keys::{self, Key};
+use super::read::{self, row};
+use crate::store::{Fatal, Read, Store};
+
+/// Of an organization. Then a new name replaces that of a person who no longer signs in to the pages.
+const NAMES_MAX: usize = 40_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NameRow {
+    pub name: Option<String>,
+    pub address: Option<String>,
+}
+
+impl NameRow {
+    /// Takes what it lacks from an earlier row: not each token of a person has all claims.
+    #[must_use]
+    pub fn or(self, earlier: Self) -> Self {
+        Self { name: self.name.or(earlier.name), address: self.address.or(earlier.address) }
+    }
+}
+
+pub fn by_id(store: &dyn Read, org: &str, id: &str) -> Result<Option<NameRow>, Fatal> {
+    row(store, &Key::Name(org, id))
+}
+
+/// Such as “Mira Lee (mira@example.com)” for an identity id or an address. `None` if nobody is known by it.
+///
+/// Some providers let people choose any name. So a name never stands alone.
+pub fn label(store: &dyn Read, org: &str, who: &str) -> Result<Option<String>, Fatal> {
+    let mut known = by_id(store, org, who)?;
+    if known.is_none()
+        && let Some(id) = row::<String>(store, &Key::Address(org, &who.to_ascii_lowercase()))?
+    {
+        known = by_id(store, org, &id)?;
+    }
+    // Feature level 1 has only the addresses for notices.
+    if known.is_none() {
+        known = read::person(store, org, who)?.map(|person| NameRow { name: None, address: person.address });
+    }
+    Ok(known.map(|NameRow { name, address }| {
+        let address = address.unwrap_or_else(|| who.to_owned());
+        match name {
+            Some(name) if name != address => format!("{name} ({address})"),
+            Some(_) | None => address,
+        }
+    }))
+}
+
+pub(super) fn remember(store: &mut dyn Store, (org, id): (&str, &str), new: NameRow) -> Result<CommandResult, Fatal> {
+    let earlier = by_id(store, org, id)?;
+    if earlier.is_none() && !make_room(store, org)? {
+        return Ok(Err(Refusal::new(Code::Conflict, format!("{org} has the names of {NAMES_MAX} people."))));
+    }
+    forget(store, org, id)?;
+    let name = new.or(earlier.unwrap_or_default());
+    if let Some(address) = &name.address {
+        store.put(Key::Address(org, &address.to_ascii_lowercase()).encode(), codec::encode(&id));
+    }
+    store.put(Key::Name(org, id).encode(), codec::encode(&name));
+    Ok(Ok(CatalogReply::PersonRemembered))
+}
+
+fn forget(store: &mut dyn Store, org: &str, id: &str) -> Result<(), Fatal> {
+    if let Some(address) = by_id(store, org, id)?.and_then(|name| name.address) {
+        let address = address.to_ascii_lowercase();
+        // Another person may have got the address since.
+        if row::<String>(store, &Key::Address(org, &address))?.as_deref() == Some(id) {
+            store.delete(Key::Address(org, &address).encode());
+        }
+    }
+    store.delete(Key::Name(org, id).encode());
+    Ok(())
+}
+
+/// Returns whether there is room for another name.
+fn make_room(store: &mut dyn Store, org: &str) -> Result<bool, Fatal> {
+    let names = store.scan(keys::processes(b'N', org, None), false, NAMES_MAX)?;
+    if names.len() < NAMES_MAX {
+        return Ok(true);
+    }
+    for id in names.iter().filter_map(|(key, _)| keys::process_of(key)) {
+        if read::person(store, org, &id)?.is_none() {
+            forget(store, org, &id)?;
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

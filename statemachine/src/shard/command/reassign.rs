@@ -1,0 +1,36 @@
+//! Gives an open work item to another group or person (ITEM-REASSIGN).
+
+use agentprocess::json::Object;
+use quorate_proto::{Assigned, CallerKind, Reassign};
+
+use super::{Call, CommandResult};
+use crate::shard::reminders::Receivers;
+use crate::shard::submit_checks::can_decide;
+use crate::shard::{reassign, refuse};
+
+/// Operators may reassign any item. Others only those that are assigned to them alone: a member of a group must not widen who decides
+/// for the group.
+pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Reassign) -> CommandResult {
+    let mut change = call.open(item.run)?;
+    let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
+    let (caller, from) = (call.caller(), open.assigned.clone());
+    if from.is_same(to) {
+        return Err(refuse::conflict("already_assigned", "This work item has this assignee already.").into());
+    }
+    let is_own = !matches!(from, Assigned::Group(_)) && can_decide(caller, &from);
+    if caller.kind != CallerKind::Human || !(caller.operator || is_own) {
+        return Err(refuse::not_own_item().into());
+    }
+    reassign::emit(&mut change, step, (&from, to), reason)?;
+    match announced {
+        0 => {}
+        1 => change.tell("work_opened", step, Receivers::of(to)),
+        count => {
+            let mut details = Object::new();
+            details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("reason", reason.as_str());
+            details.set("count", u64::from(*count));
+            change.tell_with("work_reassigned", step, Receivers::of(to), details);
+        }
+    }
+    call.settle_and_finish(change)
+}

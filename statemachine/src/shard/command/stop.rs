@@ -1,0 +1,57 @@
+//! Requests to stop a run. Only operators cancel runs (OPERATOR), so the person who started one asks them.
+
+use agentprocess::json::Object;
+use quorate_proto::{CallerKind, Reply, RunId, codec};
+
+use super::{Call, CommandResult};
+use crate::shard::event::Event;
+use crate::shard::head::Pointer;
+use crate::shard::refuse;
+use crate::shard::reminders::Receivers;
+use crate::shard::requester::{stop_key, stop_request};
+
+/// The run continues until an operator cancels it.
+pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {
+    let mut change = call.open(run)?;
+    let (caller, head) = (call.caller(), &change.head);
+    if caller.kind != CallerKind::Human || head.initiator.is_none() || caller.id != head.started_by {
+        return Err(refuse::forbidden("Only the person who started a run can ask to stop it.").into());
+    }
+    if stop_request(call.store, head)?.is_some() {
+        return Err(refuse::conflict("stop_requested", "You have asked the operators already.").into());
+    }
+    let key = stop_key(head);
+    change.emit(Event::StopRequested { reason: reason.to_owned() })?;
+    let place = Pointer { revision: change.head.revision, index: 0 };
+    let operators = Receivers::default().and_group(change.version()?.operators);
+    change.tell_with("stop_requested", 0, operators, details(call, reason));
+    let reply = Reply::Run(change.run_revision());
+    let (mut writes, reply) = call.finish(change, reply)?;
+    writes.put(&key, codec::encode(&place));
+    Ok((writes, reply))
+}
+
+/// Closes the request, and tells the requester why the run continues.
+pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
+    let mut change = call.open(run)?;
+    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+        return Err(refuse::forbidden("Only an operator declines a request to stop a run.").into());
+    }
+    if stop_request(call.store, &change.head)?.is_none() {
+        return Err(refuse::conflict("no_stop_request", "This run has no open request to stop it.").into());
+    }
+    let key = stop_key(&change.head);
+    change.emit(Event::StopDeclined { reason: reason.to_owned() })?;
+    let requester = change.head.initiator.as_ref().map(Receivers::of).unwrap_or_default();
+    change.tell_with("stop_declined", 0, requester, details(call, reason));
+    let reply = Reply::Run(change.run_revision());
+    let (mut writes, reply) = call.finish(change, reply)?;
+    writes.delete(&key);
+    Ok((writes, reply))
+}
+
+fn details(call: &Call, reason: &str) -> Object {
+    let (caller, mut details) = (call.caller(), Object::new());
+    details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("reason", reason);
+    details
+}

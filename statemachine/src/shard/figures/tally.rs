@@ -1,0 +1,227 @@
+//! What one run adds to the counters.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::{Number, Object, Value};
+use agentprocess::time::Timestamp;
+use agentprocess::{Process, Question, QuestionKind, Step};
+use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
+
+use crate::shard::definitions::Definitions;
+use crate::shard::event::{Event, Record};
+use crate::shard::head::Head;
+use crate::shard::journal::Journal;
+use crate::store::{Fatal, Read};
+
+/// No other event may change a counter: only these mark a run.
+pub(super) fn changes_counters(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Started(_)
+            | Event::Reached { .. }
+            | Event::Escalated { .. }
+            | Event::CheckEscalated(_)
+            | Event::Completed { .. }
+            | Event::Ended { .. }
+    )
+}
+
+/// What the journal rows after the revision `counted` add. Nothing for a test run.
+pub(super) fn tally(store: &dyn Read, definitions: &Definitions, head: &Head, counted: u64) -> Result<Tally, Fatal> {
+    if head.test {
+        return Ok(Tally::new());
+    }
+    let (definition, journal) = (definitions.of(store, head)?, Journal::new(store, head.run));
+    let mut walk = Walk {
+        process: &definition.process,
+        started: head.started_at,
+        attempts: BTreeMap::new(),
+        reached: BTreeSet::new(),
+        verdicts: BTreeMap::new(),
+        is_counting: false,
+        tally: Tally::new(),
+    };
+    for revision in 1..=head.revision {
+        let row = journal.row(revision)?;
+        walk.is_counting = revision > counted;
+        for event in &row.events {
+            walk.event(event, row.at);
+        }
+    }
+    Ok(walk.tally)
+}
+
+/// Follows a journal from its start.
+struct Walk<'a> {
+    process: &'a Process,
+    started: Timestamp,
+    /// The open attempt of each step.
+    attempts: BTreeMap<u32, OpenAttempt>,
+    reached: BTreeSet<u32>,
+    /// Advisory verdicts that no decision has followed yet, with the highest threshold at which the work passes.
+    verdicts: BTreeMap<u32, (CheckVerdict, u8)>,
+    /// False for rows that were counted before.
+    is_counting: bool,
+    tally: Tally,
+}
+
+#[derive(Default)]
+struct OpenAttempt {
+    since: Timestamp,
+    is_for_agents: bool,
+    is_escalated: bool,
+    /// The start of the present claim.
+    claimed: Option<Timestamp>,
+    /// The end of its lease.
+    expires: Timestamp,
+    worked_ms: u64,
+}
+
+impl OpenAttempt {
+    fn end_claim(&mut self, at: Timestamp) {
+        self.worked_ms += self.claimed.take().map_or(0, |since| elapsed_ms(since, at));
+    }
+}
+
+/// 0 if the clock was set back in between.
+fn elapsed_ms(from: Timestamp, to: Timestamp) -> u64 {
+    u64::try_from(to.0.saturating_sub(from.0)).unwrap_or(0)
+}
+
+impl Walk<'_> {
+    fn add(&mut self, counter: Counter, count: i64) {
+        if self.is_counting {
+            add_counts(&mut self.tally, [(counter, count)]);
+        }
+    }
+
+    fn count(&mut self, step: u32, counter: StepCounter) {
+        self.add(Counter::Step(step, counter), 1);
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most events say nothing about times and decisions")]
+    fn event(&mut self, event: &Event, at: Timestamp) {
+        match event {
+            Event::Started(_) => {
+                self.add(Counter::Started, 1);
+                self.add(Counter::Open, 1);
+            }
+            Event::Reached { step, claimable, .. } => self.reach(*step, *claimable, at),
+            Event::Claimed { step, expires, .. } | Event::Renewed { step, expires, .. } => {
+                if let Some(attempt) = self.attempts.get_mut(step) {
+                    attempt.claimed = attempt.claimed.or(Some(at));
+                    attempt.expires = *expires;
+                }
+            }
+            Event::LeaseEnded { step } => {
+                // The timer can fire much later, such as after a shutdown.
+                if let Some(attempt) = self.attempts.get_mut(step) {
+                    attempt.end_claim(at.min(attempt.expires));
+                }
+            }
+            Event::Escalated { step, .. } => self.escalate(*step, at),
+            Event::CheckEscalated(escalation) => self.escalate(escalation.step, at),
+            Event::Completed { step, record, .. } => self.complete(*step, record, at),
+            Event::Rewound { steps } => self.verdicts.retain(|step, _| !steps.contains(step)),
+            Event::Ended { outcome, .. } => self.end(outcome.clone(), at),
+            _ => {}
+        }
+    }
+
+    fn reach(&mut self, step: u32, is_for_agents: bool, since: Timestamp) {
+        // Its time is that of its branches.
+        if self.process.steps.get(step as usize).is_none_or(Step::is_parallel) {
+            return;
+        }
+        self.verdicts.remove(&step);
+        self.count(step, StepCounter::Reached);
+        if !self.reached.insert(step) {
+            self.count(step, StepCounter::Repeated);
+        }
+        if self.attempts.insert(step, OpenAttempt { since, is_for_agents, ..OpenAttempt::default() }).is_none() {
+            self.count(step, StepCounter::Open);
+        }
+    }
+
+    fn escalate(&mut self, step: u32, at: Timestamp) {
+        let Some(attempt) = self.attempts.get_mut(&step) else { return };
+        attempt.end_claim(at);
+        if !std::mem::replace(&mut attempt.is_escalated, true) {
+            self.count(step, StepCounter::Escalated);
+        }
+    }
+
+    fn complete(&mut self, step: u32, record: &Record, at: Timestamp) {
+        let Some(mut attempt) = self.attempts.remove(&step) else { return };
+        attempt.end_claim(at);
+        let total_ms = elapsed_ms(attempt.since, at);
+        self.add(Counter::Step(step, StepCounter::Open), -1);
+        self.add(Counter::Step(step, StepCounter::TotalMs), i64::try_from(total_ms).unwrap_or(i64::MAX));
+        self.count(step, StepCounter::Completed);
+        self.count(step, StepCounter::Waiting(bucket(total_ms.saturating_sub(attempt.worked_ms))));
+        if attempt.is_for_agents {
+            self.count(step, StepCounter::Working(bucket(attempt.worked_ms)));
+        }
+        match record {
+            Record::Work(work) => {
+                let check = self.process.steps.get(step as usize).and_then(|step| step.work()?.check.as_ref());
+                if let Some((check, record)) = check.filter(|check| check.advisory).zip(work.check.as_ref()) {
+                    self.verdicts.insert(step, read_verdict(&check.questions, record));
+                }
+            }
+            Record::Approved { .. } => self.decide(step, false),
+            Record::Rejected { .. } => {
+                self.count(step, StepCounter::Rejected);
+                self.decide(step, true);
+            }
+            Record::Failed { .. } | Record::Waited | Record::Delivered(_) => {}
+        }
+    }
+
+    /// A decision follows all earlier verdicts, except those in another branch of the same parallel step.
+    fn decide(&mut self, approval: u32, is_rejected: bool) {
+        let process = self.process;
+        let branch = |step: u32| process.steps.get(step as usize).and_then(|step| step.branch);
+        for (step, (verdict, threshold)) in std::mem::take(&mut self.verdicts) {
+            if branch(step).zip(branch(approval)).is_some_and(|(a, b)| a.parallel == b.parallel && a.entry != b.entry) {
+                self.verdicts.insert(step, (verdict, threshold));
+            } else {
+                self.count(step, StepCounter::Check { is_rejected, verdict, threshold });
+            }
+        }
+    }
+
+    fn end(&mut self, outcome: Option<String>, at: Timestamp) {
+        for step in std::mem::take(&mut self.attempts).into_keys() {
+            self.add(Counter::Step(step, StepCounter::Open), -1);
+        }
+        if outcome.is_some() {
+            self.add(Counter::Duration(bucket(elapsed_ms(self.started, at))), 1);
+        }
+        self.add(Counter::Open, -1);
+        self.add(Counter::Ended(outcome), 1);
+    }
+}
+
+/// The verdict in a check's record, and the highest threshold at which all its answers pass.
+fn read_verdict(questions: &[Question], record: &Object) -> (CheckVerdict, u8) {
+    let verdict = record.get("verdict").and_then(Value::as_str).and_then(CheckVerdict::parse);
+    let answers = record.get("questions").and_then(Value::as_array).unwrap_or_default();
+    let thresholds = questions.iter().zip(answers).map(|(question, answer)| {
+        let Some(score) = answer.as_object().and_then(|answer| score(&question.kind, answer)) else { return 0 };
+        let passes = |percent: &u8| Number::parse(&format!("{percent}e-2")).is_some_and(|needed| *score >= needed);
+        THRESHOLDS.into_iter().rev().find(passes).unwrap_or(0)
+    });
+    (verdict.unwrap_or(CheckVerdict::Error), thresholds.min().unwrap_or(0))
+}
+
+/// The number that a threshold is compared with. `None` if the answer passes at no threshold.
+fn score<'a>(question: &QuestionKind, record: &'a Object) -> Option<&'a Number> {
+    let answer = record.get("answer")?;
+    let may_pass = match question {
+        QuestionKind::YesNo { .. } => return answer.as_number(),
+        QuestionKind::Choice { pass, .. } => pass.iter().any(|name| Some(name.as_str()) == answer.as_str()),
+        QuestionKind::Rubric { pass, .. } => answer.as_u64().is_some_and(|level| level >= *pass as u64),
+    };
+    record.get("confidence").filter(|_| may_pass)?.as_number()
+}
