@@ -53,7 +53,7 @@ pub(super) struct Dev {
     /// Number of nodes, all in this process. Must stay the same for the same data folder
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// Number of shards of a new data folder [default: one for each node]
+    /// Number of shards of a new data folder [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
     shards: Option<u16>,
     /// Stop the clock. To advance it: POST /admin/v1/test/clock {"advance": "10m"}
@@ -87,7 +87,7 @@ impl Dev {
         let issuer = DevIssuer::open(&self.data)?;
         let clock = Arc::new(if self.test_clock { Clock::test(Timestamp(0)) } else { Clock::system() });
         let mut nodes = Vec::new();
-        for (number, cluster) in (0..).zip(devcluster::options(self.nodes, self.shards.unwrap_or(self.nodes)).await?) {
+        for (number, cluster) in (0..).zip(devcluster::options(self.nodes, self.shards.unwrap_or(1)).await?) {
             let skewed = self.test_clock_skew.filter(|(node, _)| *node == number + 1).map(|(_, ms)| {
                 let system = move || Timestamp(system_time().0.saturating_add(ms));
                 Arc::new(Clock::steady(system, HealthLimits::default().clock_skew_ms_max))
@@ -206,7 +206,8 @@ impl Dev {
         let live = LiveSettings::new(&issuer.config(), None, guard, BTreeMap::new(), destination)?;
         Ok(Options {
             data,
-            shards: self.shards,
+            // Without a number, a cluster would add a shard for each node.
+            shards: self.shards.or(cluster.is_some().then_some(1)),
             cluster,
             listen: self.address(number)?,
             admin_listen: AdminListen::NextPort,

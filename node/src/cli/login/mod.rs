@@ -18,6 +18,8 @@ use super::mcp::Mcp;
 use issuer::{Issuer, Refresh, Request, Tokens};
 use logins::{Lock, Login as StoredLogin, Logins};
 
+const DEFAULT_SCOPE: &str = "openid email offline_access";
+
 /// Sign in to a server, so that commands need no token
 ///
 /// Shows a code to enter in a browser. The login is in `quorate/logins.json` in your configuration folder, and renewed as long as the
@@ -44,9 +46,9 @@ pub(super) struct Login {
     /// The id that this command has at the token issuer
     #[arg(long, value_name = "ID", default_value = "quorate-cli")]
     client_id: String,
-    /// What to ask the token issuer for (default: "openid email offline_access" and the scopes that the server names)
-    #[arg(long, value_name = "SCOPES")]
-    scope: Option<String>,
+    /// What to ask the token issuer for. The scopes that the server names are added to the default
+    #[arg(long, value_name = "SCOPES", default_value = DEFAULT_SCOPE)]
+    scope: String,
     /// PEM file with the authorities to trust for HTTPS, instead of those of the system
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
@@ -71,10 +73,11 @@ struct Metadata {
 }
 
 impl Metadata {
-    fn default_scope(&self) -> String {
-        const OWN: [&str; 3] = ["openid", "email", "offline_access"];
-        let named = self.scopes_supported.iter().map(String::as_str).filter(|scope| !OWN.contains(scope));
-        OWN.into_iter().chain(named).collect::<Vec<_>>().join(" ")
+    /// What to ask the issuer for, given the value of `--scope`.
+    fn scope(&self, given: &str) -> String {
+        let named = self.scopes_supported.iter().map(String::as_str);
+        let added = named.filter(|scope| given == DEFAULT_SCOPE && !given.split(' ').any(|own| own == *scope));
+        std::iter::once(given).chain(added).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -138,7 +141,7 @@ impl Login {
                 anyhow::bail!("the server has several token issuers; set --issuer to one of {}", several.join(", "))
             }
         };
-        let scope = self.scope.clone().unwrap_or_else(|| metadata.default_scope());
+        let scope = metadata.scope(&self.scope);
         let request = Request { client_id: &self.client_id, scope: &scope, resource: &metadata.resource };
         Issuer::find(http, issuer).await?.sign_in(http, &request).await
     }
@@ -191,6 +194,7 @@ mod tests {
     fn a_login_asks_for_the_scopes_of_the_server() {
         let scopes_supported = vec!["openid".to_owned(), "processes".to_owned()];
         let metadata = Metadata { resource: String::new(), authorization_servers: Vec::new(), scopes_supported };
-        assert_eq!(metadata.default_scope(), "openid email offline_access processes");
+        assert_eq!(metadata.scope(DEFAULT_SCOPE), "openid email offline_access processes");
+        assert_eq!(metadata.scope("openid other"), "openid other");
     }
 }
