@@ -55,6 +55,10 @@ impl Week {
         let mut cluster = QuorateCluster::with_initial_nodes(&options.binary, data, NODES, INITIAL_NODES, testbed)?;
         for node in &cluster.nodes {
             node.set("watch", "digest_every_s", json!(DIGEST_EVERY_S))?;
+            if options.short {
+                // Each further shard has replicas that many steps must move.
+                node.change_settings(|settings| settings["shards"] = json!(1))?;
+            }
         }
         for node in 0..INITIAL_NODES {
             cluster.process(node).start()?;
