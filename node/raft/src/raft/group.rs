@@ -20,6 +20,7 @@ use tracing::Instrument as _;
 
 use super::consistency_check::StateDigests;
 use super::message::{LeaderResponse, ReadIndex};
+use super::rounds::Rounds;
 use super::shared_read_index::SharedReadIndex;
 use super::snapshot::IncomingSnapshot;
 use super::state_machine::{GroupShared, StateMachineStore};
@@ -32,6 +33,7 @@ const ELECTION_NOTICE: Duration = Duration::from_millis(500);
 /// A running instance of Raft. After its rows are deleted, an empty one replaces it ([`super::replica_cleanup`]).
 pub(super) struct Replica {
     pub(super) raft: Raft,
+    pub(super) rounds: Arc<Rounds>,
     pub(super) state_machine: StateMachineStore,
 }
 
@@ -97,20 +99,21 @@ impl Group {
     pub(super) async fn propose(&self, entry: Entry) -> LeaderResponse {
         // The leader and a majority flush the entry, and the leader applies it.
         let span = tracing::trace_span!("flush_and_apply", group = %name(self.id));
-        match self.raft().client_write(EncodedEntry::new(entry)).instrument(span).await {
-            Ok(written) => {
+        let rounds = Arc::clone(&self.replica.read().unwrap_or_else(PoisonError::into_inner).rounds);
+        match rounds.write(EncodedEntry::new(entry)).instrument(span).await {
+            Ok(Ok(written)) => {
                 self.purge_log_if_due().await;
                 let no_outcome = || LeaderResponse::Unknown(format!("{} returned no outcome", name(self.id)));
-                written.data.map_or_else(no_outcome, |outcome| LeaderResponse::Proposed(outcome, written.log_id))
+                written.response.map_or_else(no_outcome, |outcome| LeaderResponse::Proposed(outcome, written.log_id))
             }
             // Not appended.
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to))) => LeaderResponse::NotLeader(to.leader_id),
-            Err(RaftError::APIError(
+            Ok(Err(ClientWriteError::ForwardToLeader(to))) => LeaderResponse::NotLeader(to.leader_id),
+            Ok(Err(
                 e @ (ClientWriteError::LogEntryDiscarded(_)
                 | ClientWriteError::ChangeMembershipError(_)
                 | ClientWriteError::PreconditionFailed(_)),
             )) => LeaderResponse::Unknown(e.to_string()),
-            Err(RaftError::Fatal(e)) => LeaderResponse::Unknown(self.stop_reason(&e)),
+            Err(e) => LeaderResponse::Unknown(self.stop_reason(&e)),
         }
     }
 

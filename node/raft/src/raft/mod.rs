@@ -52,6 +52,7 @@ mod recent_changes;
 mod recovery;
 mod replica_cleanup;
 mod restore;
+mod rounds;
 mod runtime;
 mod scrub;
 mod serve;

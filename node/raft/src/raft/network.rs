@@ -37,6 +37,9 @@ use super::type_config::{LogId, Snapshot, TypeConfig, Vote};
 /// would only split the same entries into more appends.
 pub(super) const PIPELINED_APPENDS_MAX: usize = 4;
 
+/// How long a busy leader keeps back an append without entries.
+const COMMIT_WAIT: Duration = Duration::from_millis(5);
+
 pub(super) type RpcError = RPCError<TypeConfig>;
 type AppendResult = StreamAppendResult<TypeConfig>;
 
@@ -107,7 +110,7 @@ impl PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + 'static,
     {
-        let sent = input.map(move |append| {
+        let sent = merge_commits(input).map(move |append| {
             let (vote, previous) = (append.vote, append.prev_log_id);
             let last = append.entries.last().map_or(previous, |entry| Some(entry.log_id()));
             let request = Request::AppendEntries(append);
@@ -132,6 +135,25 @@ impl PeerClient {
         });
         Box::pin(until_incomplete)
     }
+}
+
+/// After an append of several entries, the next one will follow soon and tell the follower about the commit. So an append that has
+/// nothing else to tell waits a moment, and is left out if the next one comes.
+fn merge_commits<S>(input: S) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send
+where
+    S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + 'static,
+{
+    stream::unfold((Box::pin(input.fuse()), false), |(mut input, busy)| async move {
+        let mut append = input.next().await?;
+        if busy
+            && append.entries.is_empty()
+            && let Ok(Some(next)) = tokio::time::timeout(COMMIT_WAIT, input.next()).await
+        {
+            append = next;
+        }
+        let busy = append.entries.len() > 1;
+        Some((append, (input, busy)))
+    })
 }
 
 /// The result of appending the entries after `previous` up to `last`.

@@ -1,0 +1,101 @@
+//! A busy leader passes its proposals to openraft together, in rounds.
+//!
+//! Much of the cost of a write is for its batch: messages, flushes, and tasks that wake up. Without rounds, each further shard
+//! makes the batches smaller. A round starts when the one before is applied, so its size follows the load.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use openraft::errors::{Fatal, RaftError};
+use openraft::raft::WriteResult;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::type_config::{EncodedEntry, Raft, TypeConfig};
+
+/// While fewer proposals are in progress, a new one waits for nothing.
+const BUSY_PROPOSALS_MIN: usize = 4;
+/// The next round starts after this time, even if the disks or the network are slower.
+const ROUND_MAX: Duration = Duration::from_millis(20);
+const ROUND_MIN: Duration = Duration::from_millis(0);
+
+pub(super) type Written = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>;
+type Proposal = (EncodedEntry, oneshot::Sender<Written>);
+
+pub(super) struct Rounds {
+    raft: Raft,
+    in_progress: AtomicUsize,
+    /// The proposals of the next round. `None` while no task runs the rounds.
+    next: Mutex<Option<Vec<Proposal>>>,
+}
+
+struct InProgress<'a>(&'a AtomicUsize);
+
+impl Drop for InProgress<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Rounds {
+    pub(super) fn new(raft: Raft) -> Arc<Self> {
+        Arc::new(Self { raft, in_progress: AtomicUsize::new(0), next: Mutex::default() })
+    }
+
+    /// Commits and applies an entry.
+    pub(super) async fn write(self: Arc<Self>, entry: EncodedEntry) -> Written {
+        let others = self.in_progress.fetch_add(1, Ordering::Relaxed);
+        let _in_progress = InProgress(&self.in_progress);
+        if others >= BUSY_PROPOSALS_MIN {
+            return self.add(entry).await.unwrap_or(Err(Fatal::Stopped));
+        }
+        match self.raft.client_write(entry).await {
+            Ok(written) => Ok(Ok(written.into())),
+            Err(RaftError::APIError(e)) => Ok(Err(e)),
+            Err(RaftError::Fatal(e)) => Err(e),
+        }
+    }
+
+    fn add(self: &Arc<Self>, entry: EncodedEntry) -> oneshot::Receiver<Written> {
+        let (answer, answered) = oneshot::channel();
+        let mut next = self.lock();
+        if next.is_none() {
+            tokio::spawn(Arc::clone(self).run());
+        }
+        next.get_or_insert_default().push((entry, answer));
+        answered
+    }
+
+    async fn run(self: Arc<Self>) {
+        while let Some(round) = self.take_round() {
+            let start = Instant::now();
+            drop(timeout(ROUND_MAX, tokio::spawn(write_all(self.raft.clone(), round))).await);
+            if start.elapsed() < ROUND_MIN {
+                sleep_until(start + ROUND_MIN).await;
+            }
+        }
+    }
+
+    fn take_round(&self) -> Option<Vec<Proposal>> {
+        let mut next = self.lock();
+        let round = next.take().filter(|round| !round.is_empty())?;
+        *next = Some(Vec::new());
+        Some(round)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Vec<Proposal>>> {
+        self.next.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// If Raft stops, the remaining answers are dropped.
+async fn write_all(raft: Raft, round: Vec<Proposal>) {
+    let (entries, answers): (Vec<_>, Vec<_>) = round.into_iter().unzip();
+    let Ok(mut results) = raft.client_write_many(entries).await else { return };
+    for answer in answers {
+        let Some(written) = results.next().await else { return };
+        drop(answer.send(written));
+    }
+}
