@@ -35,7 +35,7 @@ pub(super) struct Options {
     nodes: u16,
     #[arg(long, default_value_t = 4)]
     shards: u16,
-    /// How often to measure the CPU time with and without counting, in turn. 0 skips it
+    /// How often to measure the CPU time with and without counting, side by side. 0 skips it
     #[arg(long, default_value_t = 7)]
     rounds: usize,
     /// Number of runs in each of these measurements
@@ -117,12 +117,10 @@ async fn measure_writes(binary: &Path, data: &Path, options: &Options, figures: 
         Site::start(baseline, &data.join("without"), options, more)?,
     ];
     let mut rounds = Vec::new();
-    for round in 0..options.rounds {
-        let mut cpu_ms = [0.0_f64; 2];
-        // Each goes first in turn.
-        for site in [round % 2, 1 - round % 2] {
-            cpu_ms[site] = sites[site].cpu_ms_per_write(options.round_runs).await?;
-        }
+    for _ in 0..options.rounds {
+        // At the same time: from one second to the next, a shared machine differs by more than the two do.
+        let [with, without] = sites.each_ref().map(|site| site.cpu_ms_per_write(options.round_runs));
+        let cpu_ms: [f64; 2] = tokio::try_join!(with, without)?.into();
         println!("CPU time for a write: {:.4} ms with counting, {:.4} ms without", cpu_ms[0], cpu_ms[1]);
         rounds.push(cpu_ms);
     }
