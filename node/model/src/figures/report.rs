@@ -24,10 +24,8 @@ pub fn report(
     let numbered = || (0u32..).zip(&process.steps);
     let all_ms = numbered().map(|(position, _)| value(total, &Counter::Step(position, StepCounter::TotalMs)));
     let all_ms = all_ms.fold(0, u64::saturating_add);
-    let steps =
-        numbered().filter(|(_, step)| !matches!(step.kind, StepKind::Finish { .. } | StepKind::Parallel { .. }));
-    let checks = numbered()
-        .filter(|(_, step)| step.work().and_then(|work| work.check.as_ref()).is_some_and(|check| check.advisory));
+    let steps = numbered().filter(|(_, step)| has_figures(step));
+    let checks = numbered().filter(|(_, step)| has_advisory_check(step));
     ProcessFigures {
         process: scope.process.clone(),
         version: scope.version,
@@ -42,6 +40,14 @@ pub fn report(
         steps: steps.map(|(position, step)| step_figures(total, position, step, all_ms)).collect(),
         checks: checks.map(|(position, step)| check_figures(total, position, step)).collect(),
     }
+}
+
+pub(super) fn has_figures(step: &Step) -> bool {
+    !matches!(step.kind, StepKind::Finish { .. } | StepKind::Parallel { .. })
+}
+
+pub(super) fn has_advisory_check(step: &Step) -> bool {
+    step.work().and_then(|work| work.check.as_ref()).is_some_and(|check| check.advisory)
 }
 
 fn value(tally: &Tally, counter: &Counter) -> u64 {

@@ -1,10 +1,13 @@
 //! Reads the name of a figure, such as `rejected:approve`.
 
-use agentprocess::Process;
+use std::collections::BTreeSet;
+
+use agentprocess::{Process, Step, StepKind, truncate_for_issue};
 use quorate_proto::Refusal;
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, bucket};
 
 use super::invalid;
+use super::report::{has_advisory_check, has_figures};
 use super::tables::time;
 use crate::sentence::title;
 
@@ -24,6 +27,9 @@ pub struct Selection {
 impl Selection {
     pub fn parse(process: &Process, figure: &str) -> Result<Self, Refusal> {
         let (kind, rest) = figure.split_once(':').unwrap_or((figure, ""));
+        if let Some(issue) = wrong_name(process, kind, rest) {
+            return Err(invalid(vec![issue]));
+        }
         of_runs(kind, rest).or_else(|| of_step(process, kind, rest)).ok_or_else(|| {
             invalid(vec![format!(
                 "figure: must be {FORMS}. STEP is the id of a step of this version, and PERCENT one of {THRESHOLDS:?}"
@@ -37,13 +43,51 @@ impl Selection {
     }
 }
 
+/// An issue if no run can have this outcome, or this figure of a step. An empty list would hide the mistake.
+fn wrong_name(process: &Process, kind: &str, rest: &str) -> Option<String> {
+    let steps = |fits: fn(&Step) -> bool| -> BTreeSet<&str> {
+        process.steps.iter().filter(|step| fits(step)).map(|step| step.id.as_str()).collect()
+    };
+    let (what, known) = match kind {
+        "outcome" => ("outcomes", outcomes(process)),
+        "now" | "reached" | "completed" | "repeated" | "escalated" | "waiting" | "working" => {
+            ("steps with figures", steps(has_figures))
+        }
+        "rejected" => ("approval steps", steps(|step| matches!(step.kind, StepKind::Approve { .. }))),
+        "disagreed" | "approved_after" | "rejected_after" | "passes" | "rejected_passes" => {
+            ("steps with an advisory check", steps(has_advisory_check))
+        }
+        _ => return None,
+    };
+    let given = if kind == "outcome" { rest } else { rest.split(':').next().unwrap_or_default() };
+    if known.contains(given) {
+        return None;
+    }
+    if known.is_empty() {
+        return Some(format!("figure: this version has no {what}; use another figure or version"));
+    }
+    let (given, known) = (truncate_for_issue(given), known.into_iter().collect::<Vec<_>>().join(", "));
+    Some(format!("figure: “{given}” is not one of the {what} of this version; use one of: {known}"))
+}
+
+/// Those of the finish steps, and the two with which a person can end a run.
+fn outcomes(process: &Process) -> BTreeSet<&str> {
+    let mut outcomes = BTreeSet::from(["failed", "rejected"]);
+    for step in &process.steps {
+        if let StepKind::Finish { outcome } = &step.kind {
+            outcomes.insert(outcome.as_str());
+        }
+    }
+    outcomes
+}
+
 fn of_runs(kind: &str, rest: &str) -> Option<Selection> {
     let one = |counter: Counter| vec![(counter.clone(), counter)];
     let (counters, title) = match (kind, rest) {
         ("started", "") => (one(Counter::Started), "All runs".to_owned()),
         ("open", "") => (one(Counter::Open), "Open runs".to_owned()),
         ("cancelled", "") => (one(Counter::Ended(None)), "Cancelled runs".to_owned()),
-        ("outcome", outcome) if !outcome.is_empty() => {
+        ("outcome", outcome) => {
             (one(Counter::Ended(Some(outcome.to_owned()))), format!("Runs that ended as {outcome}"))
         }
         ("duration", ms) => {

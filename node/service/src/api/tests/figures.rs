@@ -145,6 +145,26 @@ fn verdicts_are_compared_with_the_decision_that_followed() {
 }
 
 #[test]
+fn a_mistyped_figure_is_an_error_that_names_the_choices() {
+    let server = server(1);
+    for (figure, fix) in [
+        ("outcome:payed", "use one of: failed, paid, rejected"),
+        ("outcome", "use one of: failed, paid, rejected"),
+        ("now:aprove", "use one of: approve, review"),
+        ("reached:done", "use one of: approve, review"),
+        ("rejected:review", "use one of: approve"),
+        ("passes:approve:90", "use one of: review"),
+        ("passes:review:91", "PERCENT one of"),
+        ("rejcted:approve", "rejected:STEP"),
+    ] {
+        let query = FigureRunsQuery { figure: figure.to_owned(), version: None, from: None, to: None, cursor: None };
+        let refusal = wait(server.api.figure_runs("demo", "p", &query)).map(|_| ()).unwrap_err();
+        assert!(refusal.code == Code::Invalid && refusal.issues[0].contains(fix), "{figure}: {refusal:?}");
+    }
+    assert!(runs_of(&server, "outcome:paid").is_empty() && runs_of(&server, "outcome:failed").is_empty());
+}
+
+#[test]
 fn runs_that_start_or_change_while_a_batch_is_on_its_way_count_once() {
     let server = server(1);
     let runs: Vec<_> = (0..20).map(|number| start(&server, number)).collect();

@@ -42,7 +42,13 @@ async fn wrong_parameters_and_other_organizations_get_an_error() {
         assert_eq!(browser.open(OtherOperator, &format!("{PAGE}{rest}")).await.status, StatusCode::NOT_FOUND, "{rest}");
     }
     assert_eq!(browser.open(Person, &format!("{PAGE}?version=2")).await.status, StatusCode::NOT_FOUND);
-    for (rest, issue) in [("?from=today", "from: must be a date"), ("/runs?figure=now:nothing", "figure: must be")] {
+    for (rest, issue) in [
+        ("?from=today", "from: must be a date"),
+        ("/runs?figure=nothing", "figure: must be"),
+        ("/runs?figure=now:nothing", "is not one of the steps"),
+        ("/runs?figure=outcome:onborded", "is not one of the outcomes"),
+        ("/runs?figure=disagreed:check_vendor", "has no steps with an advisory check"),
+    ] {
         let page = browser.open(Person, &format!("{PAGE}{rest}")).await;
         assert!(page.status == StatusCode::UNPROCESSABLE_ENTITY && page.text.contains(issue), "{}", page.text);
     }
