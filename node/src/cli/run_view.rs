@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use agentprocess::json::Value;
+use quorate_model::admin::StopRequest;
 use quorate_model::sentence::quantity;
 use quorate_model::view::instruction::{self, Values, in_utc};
 use quorate_model::view::shown::{self, Cell, Table};
@@ -14,7 +15,7 @@ use super::terminal::{Colour, complete_table, line, paint, plain, relative, tabl
 /// The body of a run's process, and the names of its people. Without them, a command still works with ids.
 pub(super) async fn context(mcp: &Mcp, run: &str) -> RunContext {
     read_context(mcp, run).await.unwrap_or_else(|error| {
-        eprintln!("warning: the text of the process and the names of people are missing: {}", line(&error.to_string()));
+        eprintln!("warning: the process text, names and any request to stop are missing: {}", line(&error.to_string()));
         RunContext::default()
     })
 }
@@ -53,11 +54,12 @@ pub(super) fn run_text(view: &RunView, context: &RunContext) -> String {
         [step.id.clone(), step.kind.clone(), step.state.clone().unwrap_or_else(|| "-".to_owned()), due]
     });
     let mut text = format!(
-        "{}\n{}\nStarted {} by {}\n\n{}",
+        "{}\n{}\nStarted {} by {}\n{}\n{}",
         paint(Colour::Bold, &title),
         state_text(run, context),
         started(run),
         line(context.name(&run.started_by)),
+        stop_text(context),
         table(["STEP", "KIND", "STATE", "DUE"], &steps.collect::<Vec<_>>())
     );
     let values = Values { data: &view.data.json, time: &in_utc };
@@ -78,6 +80,7 @@ pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext) -
     let mut text = format!("{}\n{} for {}{due}\n", paint(Colour::Bold, &title), item.id, assignee(item, context));
     // Writing to a string cannot fail.
     let _ = writeln!(text, "Started {} by {}", started(&view.run), line(context.name(&view.run.started_by)));
+    text.push_str(&stop_text(context));
     for sentence in &context.own_part {
         let _ = writeln!(text, "{}", line(sentence));
     }
@@ -106,6 +109,12 @@ pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext) -
         let _ = write!(text, "\n\n{}\n{}", paint(Colour::Bold, "About this process"), body.trim());
     }
     text
+}
+
+/// A line about the open request to stop the run, or nothing.
+fn stop_text(context: &RunContext) -> String {
+    let Some(StopRequest { at, reason }) = &context.stop_request else { return String::new() };
+    format!("The requester asked the operators to stop this run ({}): “{}”\n", relative(at), line(reason))
 }
 
 /// The inputs of a run, and what its steps have brought.

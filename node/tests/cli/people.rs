@@ -222,7 +222,10 @@ fn operators_repair_runs_in_flight() {
     assert!(ok(MIRA, "work deputy set --to fin@example.com --since 2999-01-01").contains("no end"));
     assert_eq!(ok(MIRA, "work deputy remove"), "no deputies\n");
 
+    assert!(!ok(OPS, &format!("runs show {run}")).contains("to stop this run"));
     ok(MIRA, &format!("runs request-stop {run} --reason Twice"));
+    let shown = ok(OPS, &format!("runs show {run}"));
+    assert!(shown.contains("asked the operators to stop this run") && shown.contains("“Twice”"), "{shown}");
     assert!(ok(OPS, "runs stuck").contains("Twice"));
     dev.fails(OPS, &["process", "retire", "stock-count", "--version", "1"], "is the latest");
     for (process, version) in [("stock-cuont", "1"), ("stock-count", "9")] {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::RunView;
+use crate::admin::StopRequest;
 use crate::sentence::title;
 
 /// The MCP resource `inputs://PROCESS/VERSION` has the declared inputs of a version. `list_processes` has only those of the latest.
@@ -24,6 +25,9 @@ pub struct RunContext {
     pub case: Option<String>,
     /// Name and address of the person who started it, or the id of the agent.
     pub requester: Option<String>,
+    /// Set while the person who started the run asks to stop it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_request: Option<StopRequest>,
 }
 
 impl RunContext {

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use agentprocess::json::{Object, Value};
+use quorate_model::admin::StopRequest;
 use quorate_model::sentence::subject_name;
-use quorate_model::view::{RunContext, RunView, own_part};
+use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups};
@@ -16,6 +17,7 @@ use quorate_statemachine::shard::subject::subject;
 use super::Api;
 use super::envelope::{self, Envelope, retry};
 use super::route::group_of;
+use super::search::RunQueries;
 
 /// Nothing waits longer for names. It shows ids instead.
 const NAMES_LIMIT: Duration = Duration::from_secs(1);
@@ -98,12 +100,25 @@ impl<G: Groups> Api<G> {
         let (org, run) = (&caller.org, &view.run);
         let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
         let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
+        let stop_request = self.stop_request(org, run).await?;
         let names = Names::read(&*self.groups, org).await;
         let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
         let requester = Some(names.of(&run.started_by));
-        let context = RunContext { body: version.body, people, own_part: own_part(&view, &caller.id), case, requester };
+        let own_part = own_part(&view, &caller.id);
+        let context = RunContext { body: version.body, people, own_part, case, requester, stop_request };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 4).map_err(|_| retry("cannot write the context of the run"))
+    }
+
+    async fn stop_request(&self, org: &str, run: &Run) -> Result<Option<StopRequest>, Refusal> {
+        if run.has_ended() {
+            return Ok(None);
+        }
+        let unexpected = || retry("unexpected answer of the shard");
+        let id: RunId = run.id.parse().map_err(|_| unexpected())?;
+        let found = RunQueries::find(self, org, id).await?;
+        let Some(request) = found.get("stopRequest") else { return Ok(None) };
+        serde_json::from_str(&request.to_string()).map(Some).map_err(|_| unexpected())
     }
 }
