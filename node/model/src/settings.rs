@@ -1,6 +1,8 @@
 //! Errors in the settings.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
+
+use crate::input::is_invisible;
 
 /// An error or a warning about one setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,9 +19,30 @@ impl ConfigError {
     }
 }
 
+/// Writes invisible characters like `<U+200B>`.
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.path, self.message)
+        for c in self.path.chars().chain(": ".chars()).chain(self.message.chars()) {
+            if invisible_name(c).is_some() {
+                write!(f, "<U+{:04X}>", u32::from(c))?;
+            } else {
+                f.write_char(c)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The name of a character that people cannot see, or cannot tell from an ordinary space.
+pub fn invisible_name(c: char) -> Option<&'static str> {
+    match c {
+        '\u{a0}' | '\u{202f}' => Some("no-break space"),
+        '\u{ad}' => Some("soft hyphen"),
+        '\u{200b}' => Some("zero-width space"),
+        '\u{feff}' => Some("byte order mark"),
+        _ if is_invisible(c) => Some("formatting mark"),
+        _ if c.is_whitespace() && !c.is_ascii() => Some("Unicode space"),
+        _ => None,
     }
 }
 

@@ -191,7 +191,7 @@ impl Config {
         let mut loaded = Self::load_settings(file, environment);
         // It is the cause of errors about keys that look correct.
         if let Some(cause) = file.filter(|_| !loaded.errors.is_empty()).and_then(parse::no_break_spaces) {
-            loaded.errors = vec![cause];
+            (loaded.errors, loaded.warnings) = (vec![cause], Vec::new());
         }
         loaded
     }
@@ -207,7 +207,6 @@ impl Config {
         };
         environment::apply(&mut settings, environment, &mut loaded);
         loaded.settings.clone_from(&settings);
-        warnings::warn_of_curly_quotes("", &settings, &mut loaded.warnings);
         let (config, parse_errors) = parse::parse::<Config>(settings);
         if let Some(config) = config {
             // A setting that did not parse has a placeholder value, which is not worth an error of its own.
@@ -224,6 +223,7 @@ impl Config {
             }
         }
         loaded.errors.extend(parse_errors);
+        warnings::report_pasted_text(&mut loaded);
         loaded.errors.sort_by(|a, b| a.path.cmp(&b.path));
         loaded
     }

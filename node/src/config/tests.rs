@@ -52,6 +52,23 @@ fn no_break_spaces_in_settings_are_one_error() {
 }
 
 #[test]
+fn invisible_characters_in_settings_are_named() {
+    let shown = |all: &[ConfigError]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
+    let key = shown(&load(&format!("{VALID}lease\u{200b}_s: 5\n"), &[]).errors);
+    assert!(key.starts_with("lease<U+200B>_s: character 6 of the key is an invisible zero-width space"), "{key}");
+
+    let value = shown(&load(VALID, &[("QUORATE_LOG__FORMAT", "js\u{feff}on")]).errors);
+    assert!(value.starts_with("log.format: character 3 of the value is an invisible byte order mark"), "{value}");
+
+    let accepted = load(&VALID.replace("[portal]", "[\"portal\u{a0}\"]"), &[]);
+    assert_eq!(paths(&accepted.warnings), ["auth.issuers[0].identities[0].clients.one_of[0]"]);
+    assert!(shown(&accepted.warnings).contains("no-break space (U+00A0)") && accepted.config.is_some());
+
+    let variable = shown(&load(VALID, &[("QUORATE_LEASE_S\u{200b}", "5")]).warnings);
+    assert_eq!(variable, "QUORATE_LEASE_S<U+200B>: unknown setting; ignored");
+}
+
+#[test]
 fn valid_settings_have_no_errors() {
     let loaded = load(VALID, &[]);
     assert_eq!((loaded.errors, loaded.warnings), (vec![], vec![]));

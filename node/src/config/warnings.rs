@@ -2,32 +2,53 @@
 
 use quorate_adapters::http_client::names_private_address;
 use quorate_env::delivery::parse_channel;
+use quorate_model::settings::invisible_name;
 use reqwest::Url;
 use serde_json::Value;
 
-use super::{Config, ConfigError, Errors};
+use super::{Config, ConfigError, Errors, LoadedConfig};
 
-/// Word processors replace straight quotes, and YAML takes the curly ones as a part of the text.
-pub(super) fn warn_of_curly_quotes(path: &str, setting: &Value, warnings: &mut Vec<ConfigError>) {
+/// Finds characters that come with pasted text. Call it after all other checks: it adds to their errors.
+pub(super) fn report_pasted_text(loaded: &mut LoadedConfig) {
     const QUOTES: [char; 6] = ['“', '”', '„', '‘', '’', '‚'];
-    let is_quoted = |text: &str| text.starts_with(QUOTES) || text.ends_with(['“', '”']);
-    let warning =
-        |path: &str| ConfigError::new(path, "the curly quotes are a part of the text; use straight ones (\")");
+    let LoadedConfig { settings, errors, warnings, .. } = loaded;
+    for_each_text("", settings, &mut |path, part, text| {
+        // Word processors replace straight quotes, and YAML takes the curly ones as a part of the text.
+        if text.starts_with(QUOTES) || text.ends_with(['“', '”']) {
+            warnings.push(ConfigError::new(path, "the curly quotes are a part of the text; use straight ones (\")"));
+        }
+        let Some(message) = invisible_character(part, text) else { return };
+        match errors.iter_mut().find(|error| error.path == path) {
+            Some(error) => error.message = format!("{message}; {}", error.message),
+            None => warnings.push(ConfigError::new(path, message)),
+        }
+    });
+}
+
+/// Names the first one. It does not quote the text, which can be a secret URL.
+fn invisible_character(part: &str, text: &str) -> Option<String> {
+    let (index, c, name) = text.chars().enumerate().find_map(|(index, c)| Some((index, c, invisible_name(c)?)))?;
+    let (position, code) = (index + 1, u32::from(c));
+    Some(format!("character {position} of the {part} is an invisible {name} (U+{code:04X}), so type the {part} again"))
+}
+
+/// `visit` gets the path, `key` or `value`, and the text.
+fn for_each_text(path: &str, setting: &Value, visit: &mut dyn FnMut(&str, &str, &str)) {
     match setting {
-        Value::String(text) if is_quoted(text) => warnings.push(warning(path)),
+        Value::String(text) => visit(path, "value", text),
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                warn_of_curly_quotes(&format!("{path}[{index}]"), item, warnings);
+                for_each_text(&format!("{path}[{index}]"), item, visit);
             }
         }
         Value::Object(members) => {
             for (name, member) in members {
                 let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-                warnings.extend(is_quoted(name).then(|| warning(&path)));
-                warn_of_curly_quotes(&path, member, warnings);
+                visit(&path, "key", name);
+                for_each_text(&path, member, visit);
             }
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 

@@ -142,7 +142,7 @@ fn boolean(text: &str) -> Option<bool> {
 }
 
 /// Characters that come along when people copy text: soft hyphens, spaces without width, and marks of direction.
-fn is_invisible(c: char) -> bool {
+pub(crate) fn is_invisible(c: char) -> bool {
     matches!(
         c,
         '\u{ad}' | '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}'
