@@ -6,6 +6,7 @@ use agentprocess::{is_valid_person, same_person};
 use quorate_model::admin::AssignedTo;
 use quorate_proto::{Assigned, Caller};
 use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, PersonRow};
 use quorate_statemachine::catalog::roles::is_group;
 use quorate_statemachine::store::Fatal;
@@ -33,7 +34,7 @@ pub(super) fn people<'a>(
     all.into_iter().filter_map(|who| Some((who.to_owned(), find(who)?))).collect()
 }
 
-/// Those who have signed in with this address or identity id.
+/// Those who have signed in to the pages with this address or identity id.
 pub(super) fn known(catalog: &GroupState, org: &str, name: &str) -> Result<Vec<(String, PersonRow)>, Fatal> {
     let mut people = read::people(catalog, org)?;
     people.retain(|(id, row)| id == name || row.address.as_ref().is_some_and(|address| same_person(address, name)));
@@ -58,17 +59,21 @@ impl Admin {
     pub(super) fn assignee(
         &self,
         catalog: &GroupState,
-        org: &str,
+        caller: &Caller,
         field: &str,
         given: &AssignedTo,
     ) -> Result<(Assigned, Option<String>), AdminError> {
+        let org = caller.org.as_str();
         match (given.group.as_deref().map(str::trim), &given.person) {
             (Some(group), None) => self.group(catalog, org, field, group),
             (None, Some(name)) => {
                 let person = person(catalog, org, &format!("{field}.person"), name)?;
-                let warning = format!("Nobody has signed in as {} yet. Is the address correct?", person.name());
-                let is_unknown = known(catalog, org, person.name())?.is_empty();
-                Ok((person, is_unknown.then_some(warning)))
+                let warning = format!("Nobody has signed in to the pages as {} yet. Is the address correct?", person.name());
+                // People who only use commands have a name, but no row for notices.
+                let is_known = person.is_same(&own(caller))
+                    || label(catalog, org, person.name())?.is_some()
+                    || !known(catalog, org, person.name())?.is_empty();
+                Ok((person, (!is_known).then_some(warning)))
             }
             (Some(_), Some(_)) | (None, None) => Err(invalid(format!("{field}: must have either group or person"))),
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use agentprocess::time::Timestamp;
+use agentprocess::time::{Span, Timestamp};
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{AbsentPerson, DeputyList, ErrorBody, RemoveDeputyRequest, SetDeputyRequest, read_time};
@@ -16,6 +16,9 @@ use super::Admin;
 use super::assignees::{self, invalid, own};
 use super::error::AdminError;
 use super::extract::{Human, JsonChange};
+
+/// An earlier start is a mistyped year. It would move all work at once.
+const SINCE_AGE_MAX: Span = Span(180 * 24 * 3_600_000);
 
 /// Lists the deputies. People who are not operators see their own.
 #[utoipa::path(get, path = "/admin/v1/deputies", tag = "work", responses((status = 200, body = DeputyList)))]
@@ -43,8 +46,11 @@ pub(super) async fn set_deputy(
 ) -> Result<Json<DeputyList>, AdminError> {
     let (catalog, now) = (admin.backend.catalog().await?, admin.backend.clock().now());
     let person = absent_person(&catalog, &caller, request.person.as_deref())?;
-    let (deputy, warning) = admin.assignee(&catalog, &caller.org, "deputy", &request.deputy)?;
+    let (deputy, warning) = admin.assignee(&catalog, &caller, "deputy", &request.deputy)?;
     let since = time("since", request.since.as_deref())?.unwrap_or(now);
+    if since.plus(SINCE_AGE_MAX) < now {
+        return Err(invalid("since: is more than 180 days ago; correct the year, or leave it out".to_owned()));
+    }
     let until = time("until", request.until.as_deref())?;
     if until.is_some_and(|until| until <= since.max(now)) {
         return Err(invalid("until: must be in the future, and after since".to_owned()));

@@ -88,7 +88,7 @@ pub(super) async fn reassign(
     }
     let mut seen = BTreeSet::new();
     items.retain(|item| seen.insert(item.clone()));
-    let (to, unknown) = admin.assignee(&admin.backend.catalog().await?, &caller.org, "to", &to)?;
+    let (to, unknown) = admin.assignee(&admin.backend.catalog().await?, &caller, "to", &to)?;
     let bulk =
         Bulk { admin: &admin, caller: &caller, id, to: &to, reason: &reason, deadline: Instant::now() + TIME_LIMIT };
     let entries = futures_util::stream::iter(items).map(|name| bulk.plan(name));

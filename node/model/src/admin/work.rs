@@ -194,9 +194,9 @@ pub struct SetDeputyRequest {
     /// E-mail address or identity id of the absent person. Default: the caller. Only operators name others.
     pub person: Option<String>,
     pub deputy: AssignedTo,
-    /// When the absence starts (RFC 3339, or a date for its start in UTC). Default: now.
+    /// When the absence starts (RFC 3339, or a date for its start in UTC), at most 180 days ago. Default: now.
     pub since: Option<String>,
-    /// When the person is back. Default: never.
+    /// When the person is back, in the same form. Default: never.
     pub until: Option<String>,
 }
 

@@ -6,6 +6,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
 use quorate_model::input::Declared;
 use quorate_proto::Refusal;
+use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read as catalog;
 
 use super::{Posted, read, warned_name};
@@ -37,7 +38,9 @@ pub(crate) async fn warn_of_strangers(
         catalog::people(&state, &visitor.caller.org).map_err(|error| PageError::internal(&error.to_string()))?;
     let known = people.into_iter().filter_map(|(_, person)| person.address).chain(visitor.caller.person.clone());
     let known: BTreeSet<String> = known.map(|address| address.to_ascii_lowercase()).collect();
-    named.retain(|(_, address)| !known.contains(&address.to_ascii_lowercase()));
+    // People who only use commands have a name, but no row for notices.
+    let has_name = |address: &str| label(&state, &visitor.caller.org, address).is_ok_and(|name| name.is_some());
+    named.retain(|(_, address)| !known.contains(&address.to_ascii_lowercase()) && !has_name(address));
     let warn = |(name, address): (&str, &str)| {
         posted.set(warned_name(name), address.to_owned());
         let (name, address) = (truncate_for_issue(name), truncate_for_issue(address));

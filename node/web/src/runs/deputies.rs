@@ -9,6 +9,7 @@ use axum::extract::{Form, Query, State};
 use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
+use jiff::civil::Time;
 use quorate_model::admin::{AbsentPerson, DeputyList};
 use quorate_service::api::Names;
 use serde_json::json;
@@ -55,10 +56,21 @@ struct Row {
 
 impl Row {
     fn new(AbsentPerson { person, absence }: AbsentPerson, clock: &Clock, names: &Names) -> Self {
-        let moment = |text: &str| clock.moment(Timestamp::parse(text).unwrap_or_default());
         let deputy = Who::new(if absence.deputy.group.is_some() { "group" } else { "" }, absence.deputy.name());
-        let (name, since) = (names.of(&person), moment(&absence.since));
-        Self { person, name, deputy: deputy.named(names), since, until: absence.until.as_deref().map(moment) }
+        let (name, since) = (names.of(&person), show_day(&absence.since, clock, false));
+        let until = absence.until.as_deref().map(|until| show_day(until, clock, true));
+        Self { person, name, deputy: deputy.named(names), since, until }
+    }
+}
+
+/// The first or the last day of an absence, as the form asks for it. With the time, unless that is midnight at the visitor's place.
+fn show_day(text: &str, clock: &Clock, is_end: bool) -> Moment {
+    let at = Timestamp::parse(text).unwrap_or_default();
+    let local = clock.zone().to_datetime(jiff::Timestamp::from_millisecond(at.0).unwrap_or_default());
+    let date = if is_end { local.date().yesterday().ok() } else { Some(local.date()) };
+    match date.filter(|_| local.time() == Time::midnight()) {
+        Some(date) => Moment { datetime: at.to_string(), text: date.strftime("%-d %B %Y").to_string() },
+        None => clock.exact(at),
     }
 }
 
@@ -87,10 +99,10 @@ async fn show(
 }
 
 /// The start of the day in a field, or its end, at the visitor's place.
-fn day(form: &Posted, field: &str, clock: &Clock, is_end: bool) -> Result<Option<String>, PageError> {
+fn day(form: &Posted, field: &str, clock: &Clock, is_end: bool) -> Result<Option<Timestamp>, PageError> {
     let Some(text) = form.filled(field) else { return Ok(None) };
     let unreadable = || PageError::refused("invalid", "Write each day like this: 2026-01-31.");
-    Ok(Some(clock.midnight(text.trim(), is_end).ok_or_else(unreadable)?.to_string()))
+    Ok(Some(clock.midnight(text.trim(), is_end).ok_or_else(unreadable)?))
 }
 
 async fn set(
@@ -101,6 +113,10 @@ async fn set(
     let form: Posted = form.into_iter().collect();
     let deputy = assignee(&form).ok_or_else(|| PageError::refused("invalid", "Name who gets the work."))?;
     let (since, until) = (day(&form, "first", &visitor.clock, false)?, day(&form, "last", &visitor.clock, true)?);
+    if until.is_some_and(|until| visitor.clock.is_past(until) || since.is_some_and(|since| until <= since)) {
+        return Err(PageError::refused("invalid", "The last day must not be in the past, or before the first day."));
+    }
+    let [since, until] = [since, until].map(|at| at.as_ref().map(Timestamp::to_string));
     let body = json!({ "person": form.filled("person"), "deputy": deputy, "since": since, "until": until }).to_string();
     let list: DeputyList =
         web.change(&visitor.caller, (Method::PUT, PATH), form.one("request").unwrap_or_default(), body).await?;

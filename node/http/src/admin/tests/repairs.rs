@@ -111,6 +111,32 @@ async fn a_deputy_gets_work_only_during_the_absence() {
     assert_eq!(server.ok("GET", "/record", "").await["items"][0]["what"], "deputy_removed");
 }
 
+/// A colleague whose identity id is not her address.
+async fn kim(server: &TestServer) -> Caller {
+    let mira = server.authenticator.get().authenticate(server.token(TestCaller::Person)).await.unwrap();
+    Caller { id: "7f3a".to_owned(), person: Some("kim@example.com".to_owned()), ..mira }
+}
+
+#[tokio::test]
+async fn only_an_unknown_deputy_gets_a_warning() {
+    let server = TestServer::new();
+    server.api.name_person(&kim(&server).await, None).await.unwrap();
+    for (deputy, warnings) in [("Kim@example.com", 0), ("ops@example.com", 0), ("kin@example.com", 1)] {
+        let request = json!({ "person": "sam@example.com", "deputy": { "person": deputy } });
+        let list = server.ok("PUT", "/deputies", request.to_string()).await;
+        assert_eq!(list["warnings"].as_array().unwrap().len(), warnings, "{list}");
+    }
+}
+
+#[tokio::test]
+async fn an_absence_does_not_start_in_a_mistyped_year() {
+    let server = TestServer::new();
+    let request = |since: &str| json!({ "deputy": { "group": "g_seen" }, "since": since }).to_string();
+    let (code, issues) = server.error("PUT", "/deputies", request("2026-02-01")).await;
+    assert!(code == "invalid" && issues[0].contains("correct the year"), "{issues:?}");
+    server.ok("PUT", "/deputies", request("2027-01-08")).await;
+}
+
 #[tokio::test]
 async fn a_retired_version_cannot_be_started_and_its_runs_are_found() {
     let server = with_items(2).await;

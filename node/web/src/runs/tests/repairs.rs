@@ -70,8 +70,12 @@ async fn people_name_and_remove_their_deputy() {
     assert_eq!(browser.send(Person, "/deputies", Some(form)).await.location, "/deputies");
     assert_in_order(
         &browser.show(Operator, "/deputies").await,
-        &["Absences", "g_seen", "2027-02-01T00", "2027-02-04T00"],
+        &["Absences", "g_seen", "2027-02-01T00", ">1 February 2027<", "2027-02-04T00", ">3 February 2027<"],
     );
+    for days in ["first=2027-02-03&last=2027-02-02", "last=2027-01-14"] {
+        let refused = browser.send(Person, "/deputies", Some(&format!("request=3&kind=group&to=g_seen&{days}"))).await;
+        assert!(refused.text.contains("The last day must not be"), "{days}: {}", refused.text);
+    }
     browser.send(Person, "/deputies/remove", Some("request=2")).await;
     assert!(browser.show(Person, "/deputies").await.contains("You have no deputy."));
 }
