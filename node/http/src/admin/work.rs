@@ -47,9 +47,11 @@ pub(super) async fn list_work(
             let name = person.trim();
             assigned.extend([Assigned::Person(name.to_owned()), Assigned::Identity(name.to_owned())]);
             for (id, row) in known(&admin.backend.catalog().await?, &caller.org, name)? {
+                if caller.operator || id == caller.id {
+                    groups.extend(row.groups);
+                }
                 assigned.insert(Assigned::Identity(id));
                 assigned.extend(row.address.map(Assigned::Person));
-                groups.extend(row.groups);
             }
         }
         (Some(_), Some(_)) | (None, None) => return Err(invalid("person, group: give one of the two".to_owned())),

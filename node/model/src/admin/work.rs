@@ -54,7 +54,8 @@ pub struct WorkPage {
     pub items: Vec<WaitingItem>,
     /// The `cursor` value for the next page. `null` on the last page. A page can have fewer items than the limit, even if more follow.
     pub next: Option<String>,
-    /// The groups of the person at the last sign-in. The person may decide their items, too.
+    /// The groups of the person at the last sign-in. The person may decide their items, too. Empty unless the caller is an
+    /// operator or that person.
     pub groups: Vec<String>,
 }
 

@@ -118,6 +118,27 @@ async fn kim(server: &TestServer) -> Caller {
 }
 
 #[tokio::test]
+async fn only_operators_and_the_person_see_the_groups_of_a_person() {
+    let server = with_items(1).await;
+    let items = items_of(&server, "mira").await;
+    let request = json!({ "items": items, "to": { "person": "kim@example.com" }, "reason": "r" });
+    server.ok("POST", "/work/reassign", request.to_string()).await;
+    let mira = server.authenticator.get().authenticate(server.token(TestCaller::Person)).await.unwrap();
+    for person in [mira, kim(&server).await] {
+        server.api.remember_person(&person, None).await.unwrap();
+    }
+    for (caller, person, groups, items) in [
+        (TestCaller::Operator, "kim%40example.com", json!(["g_seen"]), 1),
+        (TestCaller::Person, "mira%40example.com", json!(["g_seen"]), 0),
+        (TestCaller::Person, "kim%40example.com", json!([]), 1),
+        (TestCaller::Person, "7f3a", json!([]), 1),
+    ] {
+        let (_, page) = server.call(caller, "GET", &format!("/work?person={person}"), "").await;
+        assert_eq!((&page["groups"], page["items"].as_array().unwrap().len()), (&groups, items), "{person}");
+    }
+}
+
+#[tokio::test]
 async fn only_an_unknown_deputy_gets_a_warning() {
     let server = TestServer::new();
     server.api.name_person(&kim(&server).await, None).await.unwrap();
