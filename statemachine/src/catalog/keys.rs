@@ -23,6 +23,7 @@
 //! | `u` | org, identity id | [`PersonRow`](super::rows::PersonRow) |
 //! | `N` | org, identity id | [`NameRow`](super::names::NameRow); since feature level 2 |
 //! | `A` | org, e-mail address in lower case | the identity id of a name with this address; since feature level 2 |
+//! | `C` | org | the number of names (`u32`); since feature level 2 |
 //! | `r` | sequence | [`ExecutedRow`](super::rows::ExecutedRow) of a recent command |
 //! | `t` | number | the retention [`Rules`](quorate_proto::retention::Rules) of a node; since feature level 2 |
 //! | `x` | | [`DeletionRow`](super::rows::DeletionRow); since feature level 2, and after each restore |
@@ -63,6 +64,7 @@ pub enum Key<'a> {
     Address(&'a str, &'a str),
     RetiredVersion(&'a str, &'a str, u32),
     Absence(&'a str, bool, &'a str),
+    NameCount(&'a str),
 }
 
 impl Key<'_> {
@@ -94,6 +96,7 @@ impl Key<'_> {
             Self::Address(org, address) => Writer::new(b'A').text(org).text(address),
             Self::RetiredVersion(org, process, number) => Writer::new(b'R').text(org).text(process).u32(number),
             Self::Absence(org, is_address, person) => Writer::new(b'D').text(org).byte(is_address.into()).text(person),
+            Self::NameCount(org) => Writer::new(b'C').text(org),
         };
         key.done()
     }

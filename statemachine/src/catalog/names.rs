@@ -3,7 +3,7 @@
 //! Names stay longer than the people who get notices: a record is read years after its approver has left.
 
 use quorate_proto::catalog::CatalogReply;
-use quorate_proto::{Code, Refusal, codec};
+use quorate_proto::codec;
 use serde::{Deserialize, Serialize};
 
 use super::apply::CommandResult;
@@ -12,7 +12,9 @@ use super::read::{self, row};
 use crate::store::{Fatal, Read, Store};
 
 /// Of an organization. Then a new name replaces that of a person who no longer signs in to the pages.
-const NAMES_MAX: usize = 40_000;
+pub(super) const NAMES_MAX: u32 = 40_000;
+/// How many names are considered for that, so that a new name costs little.
+pub(super) const CANDIDATES_MAX: usize = 32;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameRow {
@@ -57,8 +59,8 @@ pub fn label(store: &dyn Read, org: &str, who: &str) -> Result<Option<String>, F
 
 pub(super) fn remember(store: &mut dyn Store, (org, id): (&str, &str), new: NameRow) -> Result<CommandResult, Fatal> {
     let earlier = by_id(store, org, id)?;
-    if earlier.is_none() && !make_room(store, org)? {
-        return Ok(Err(Refusal::new(Code::Conflict, format!("{org} has the names of {NAMES_MAX} people."))));
+    if earlier.is_none() {
+        make_room(store, org, id)?;
     }
     forget(store, org, id)?;
     let name = new.or(earlier.unwrap_or_default());
@@ -81,17 +83,23 @@ fn forget(store: &mut dyn Store, org: &str, id: &str) -> Result<(), Fatal> {
     Ok(())
 }
 
-/// Returns whether there is room for another name.
-fn make_room(store: &mut dyn Store, org: &str) -> Result<bool, Fatal> {
-    let names = store.scan(keys::processes(b'N', org, None), false, NAMES_MAX)?;
-    if names.len() < NAMES_MAX {
-        return Ok(true);
+/// Counts the name of a new id. At the limit, it forgets one of the names that follow this id instead.
+fn make_room(store: &mut dyn Store, org: &str, new: &str) -> Result<(), Fatal> {
+    let count = row::<u32>(store, &Key::NameCount(org))?.unwrap_or(0);
+    if count < NAMES_MAX {
+        store.put(Key::NameCount(org).encode(), codec::encode(&(count + 1)));
+        return Ok(());
     }
-    for id in names.iter().filter_map(|(key, _)| keys::process_of(key)) {
-        if read::person(store, org, &id)?.is_none() {
-            forget(store, org, &id)?;
-            return Ok(true);
+    let mut names = store.scan(keys::processes(b'N', org, Some(new)), false, CANDIDATES_MAX)?;
+    if names.len() < CANDIDATES_MAX {
+        names.extend(store.scan(keys::processes(b'N', org, None), false, CANDIDATES_MAX - names.len())?);
+    }
+    let ids: Vec<String> = names.iter().filter_map(|(key, _)| keys::process_of(key)).collect();
+    for id in &ids {
+        if read::person(store, org, id)?.is_none() {
+            return forget(store, org, id);
         }
     }
-    Ok(false)
+    // All of them sign in to the pages. The next token of this person brings the name back.
+    ids.first().map_or(Ok(()), |id| forget(store, org, id))
 }
