@@ -52,7 +52,10 @@ pub(super) fn start_tasks(
         spawn_until(stop, watch.run()),
         spawn_until(
             stop,
-            async move { crate::deputies::run(&**deputies.groups(), deputies.clock(), deputies_leads).await },
+            async move {
+                let groups = &**deputies.groups();
+                crate::deputies::run(groups, deputies.clock(), deputies_leads, |group| groups.local_state(group)).await;
+            },
         ),
         spawn_until(stop, async move { retention.run(leads).await }),
         spawn_until(stop, async move { followed.follow_changes().await }),

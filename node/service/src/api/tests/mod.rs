@@ -6,6 +6,7 @@ mod audit;
 mod checks;
 mod clock_jumps;
 mod deletion;
+mod deputies;
 mod document_schema;
 mod figures;
 mod files;
