@@ -68,7 +68,8 @@ impl Admin {
             (Some(group), None) => self.group(catalog, org, field, group),
             (None, Some(name)) => {
                 let person = person(catalog, org, &format!("{field}.person"), name)?;
-                let warning = format!("Nobody has signed in to the pages as {} yet. Is the address correct?", person.name());
+                let warning =
+                    format!("Nobody has signed in to the pages as {} yet. Is the address correct?", person.name());
                 // People who only use commands have a name, but no row for notices.
                 let is_known = person.is_same(&own(caller))
                     || label(catalog, org, person.name())?.is_some()

@@ -50,13 +50,10 @@ pub(super) fn start_tasks(
     [
         AbortOnDropHandle::new(tokio::spawn(outbox)),
         spawn_until(stop, watch.run()),
-        spawn_until(
-            stop,
-            async move {
-                let groups = &**deputies.groups();
-                crate::deputies::run(groups, deputies.clock(), deputies_leads, |group| groups.local_state(group)).await;
-            },
-        ),
+        spawn_until(stop, async move {
+            let groups = &**deputies.groups();
+            crate::deputies::run(groups, deputies.clock(), deputies_leads, |group| groups.local_state(group)).await;
+        }),
         spawn_until(stop, async move { retention.run(leads).await }),
         spawn_until(stop, async move { followed.follow_changes().await }),
         spawn_until(stop, key_ring::follow(Arc::clone(api))),
