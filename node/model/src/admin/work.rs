@@ -54,7 +54,8 @@ pub struct WorkPage {
     pub items: Vec<WaitingItem>,
     /// The `cursor` value for the next page. `null` on the last page. A page can have fewer items than the limit, even if more follow.
     pub next: Option<String>,
-    /// The groups of the person at the last sign-in. The person may decide their items, too.
+    /// The groups of the person at the last sign-in. The person may decide their items, too. Empty unless the caller is an
+    /// operator or that person.
     pub groups: Vec<String>,
 }
 
@@ -194,9 +195,9 @@ pub struct SetDeputyRequest {
     /// E-mail address or identity id of the absent person. Default: the caller. Only operators name others.
     pub person: Option<String>,
     pub deputy: AssignedTo,
-    /// When the absence starts (RFC 3339, or a date for its start in UTC). Default: now.
+    /// When the absence starts (RFC 3339, or a date for its start in UTC), at most 180 days ago. Default: now.
     pub since: Option<String>,
-    /// When the person is back. Default: never.
+    /// When the person is back, in the same form. Default: never.
     pub until: Option<String>,
 }
 
