@@ -217,6 +217,15 @@ mod tests {
     }
 
     #[test]
+    fn dates_and_times_in_arguments_are_read_as_in_forms() {
+        let declared = agentprocess::json::parse(br#"{"day":"date","at":"datetime"}"#, 9).unwrap();
+        let given = ["day=24.12.2026", "at=2027-03-01 10:00"].map(|text| parse_value(text).unwrap());
+        let read = values_or_ask(declared.as_object().unwrap(), &given, false).unwrap().to_string();
+        // The offset is that of this machine.
+        assert!(read.starts_with(r#"{"day":"2026-12-24","at":"2027-03-01T10:00:00"#), "{read}");
+    }
+
+    #[test]
     fn a_script_can_pass_any_json_number() {
         let declared = agentprocess::json::parse(br#"{"rate":"number"}"#, 9).unwrap().as_object().unwrap().clone();
         let read = |text| values_or_ask(&declared, &[parse_value(text).unwrap()], false);

@@ -52,6 +52,12 @@ fn no_break_spaces_in_settings_are_one_error() {
 }
 
 #[test]
+fn tabs_in_settings_are_named() {
+    let errors = load(&VALID.replace("  issuers", "\tissuers"), &[]).errors;
+    assert!(errors.len() == 1 && errors[0].message.contains("tabs"), "{errors:?}");
+}
+
+#[test]
 fn valid_settings_have_no_errors() {
     let loaded = load(VALID, &[]);
     assert_eq!((loaded.errors, loaded.warnings), (vec![], vec![]));
@@ -255,6 +261,21 @@ fn oauth_for_mail_is_checked() {
     let all =
         ["client_id", "client_secret_env", "scope", "token_url"].map(|name| format!("notices.email.oauth.{name}"));
     assert_eq!(paths(&load("oauth: { token_url: 'http://a.example/t' }").errors), all);
+}
+
+#[tokio::test]
+async fn mail_greets_with_the_host_of_the_public_url() {
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let email = format!("server: 'smtp://{}', insecure: true, from: q@example.com", listener.local_addr().unwrap());
+    let config = load(&format!("{VALID}\nnotices: {{ email: {{ {email} }} }}"), &[]).config.unwrap();
+    let mail = config.delivery(|_| None, b"").unwrap().mail.unwrap();
+    tokio::spawn(async move { mail.try_login().await });
+    let accepted = tokio::time::timeout(std::time::Duration::from_secs(30), listener.accept()).await.unwrap();
+    let (mut stream, mut greeting) = (BufReader::new(accepted.unwrap().0), String::new());
+    stream.write_all(b"220 ready\r\n").await.unwrap();
+    stream.read_line(&mut greeting).await.unwrap();
+    assert_eq!(greeting, "EHLO quorate.example.com\r\n");
 }
 
 #[test]

@@ -73,6 +73,11 @@ fn colon_in_text_is_named() {
 }
 
 #[test]
+fn tabs_are_named() {
+    assert_issues(LOAN.replace("  - id: agree", "\t- id: agree"), &[("frontmatter", "tabs")]);
+}
+
+#[test]
 fn no_break_spaces_are_one_issue() {
     let file = LOAN.replace("  ", "\u{a0}\u{a0}");
     assert_issues(&file, &[("frontmatter", "no-break spaces")]);

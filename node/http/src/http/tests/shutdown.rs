@@ -105,6 +105,19 @@ async fn accepted_sockets_have_nodelay() {
 }
 
 #[tokio::test]
+async fn a_load_balancer_learns_that_a_node_is_not_ready_but_not_why() {
+    let readiness: crate::http::health::Readiness = Arc::new(|| {
+        let mut problems = quorate_raft::raft::Problems::default();
+        problems.blocking.push("this node is stopping".to_owned());
+        Box::pin(async move { problems })
+    });
+    let request = axum::extract::Request::get("/readyz").body(axum::body::Body::empty()).unwrap();
+    let response = tower::ServiceExt::oneshot(crate::http::health::public_health(readiness), request).await.unwrap();
+    assert_eq!(response.status().as_u16(), 503);
+    assert_eq!(axum::body::to_bytes(response.into_body(), 1 << 20).await.unwrap(), "not ready\n");
+}
+
+#[tokio::test]
 async fn health_and_metrics() {
     let metrics = Arc::new(Metrics::default());
     let problems = Arc::new(std::sync::Mutex::new(quorate_raft::raft::Problems::default()));

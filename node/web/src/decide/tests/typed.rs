@@ -92,12 +92,13 @@ fn a_rejected_task_starts_with_its_earlier_answers_and_files() {
     let (site, fin) = (published(), finance("fin"));
     let (run, path, page) = visit(&site);
     let typed = [("field.rooms", "Hall"), ("field.rooms", "Atic"), ("summary", "Saw both."), ("links", "INV-7")];
-    site.submit(&fin, &path, &page, &typed, &[("hall.txt", "text/plain", b"Large.")]);
+    site.submit(&fin, &path, &page, &typed, &[("Büro 広間.txt", "text/plain", b"Large.")]);
     let path = site.item(&run);
     site.submit(&fin, &path, &site.page(&fin, &path), &[("decision", "rejected"), ("note", "Typo in row 2")], &[]);
     let path = site.item(&run);
     let page = site.page(&fin, &path);
     assert_eq!(values(&page, "field.rooms"), ["Hall", "Atic"]);
+    assert!(page.contains("Büro 広間.txt"), "{page}");
     assert_eq!([values(&page, "summary"), values(&page, "links")].concat(), ["Saw both.", "INV-7"]);
     assert_eq!(site.submit(&fin, &path, &page, &[], &[]).status, StatusCode::SEE_OTHER);
     assert_eq!([text(&site.run(&run), "data.steps.report.evidence.0.ref")].to_vec(), values(&page, "uploaded"));
