@@ -29,7 +29,7 @@ auth:
 
 # Several nodes. See docs/operators/cluster.md.
 #cluster:
-#  listen: 0.0.0.0:7000
+#  listen: "[::]:7000"
 #  address: quorate-0.example.com:7000
 #  bootstrap_expect: 3
 #  join: [quorate-0.example.com:7000, quorate-1.example.com:7000, quorate-2.example.com:7000]
