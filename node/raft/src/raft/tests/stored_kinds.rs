@@ -78,7 +78,7 @@ catalog_keys! {
     Clock, FeatureLevel, SigningKey(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
     InitialVoters(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
     Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Deletion, Name("", ""), Address("", ""),
-    RetiredVersion("", "", 0), Absence("", false, "")
+    RetiredVersion("", "", 0), Absence("", false, ""), NameCount("")
 }
 
 /// The kinds that were found so far.
