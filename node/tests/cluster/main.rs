@@ -17,6 +17,7 @@ mod isolation;
 mod keys;
 mod leaving;
 mod listeners;
+mod lost_shard;
 mod metrics;
 mod problems;
 mod recover;
