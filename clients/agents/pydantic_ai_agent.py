@@ -21,6 +21,9 @@ async def add_request_id(context, call_tool, name, arguments):
     if "requestId" in arguments:
         # An id that starts with the id of its run is fastest.
         run = arguments.get("runId") or RUN_OF_TOKEN.get(arguments.get("token"))
+        if name == "upload":
+            # The file is for the latest claim.
+            run = next(reversed(RUN_OF_TOKEN.values()), None)
         arguments = {**arguments, "requestId": f"{run}:{uuid.uuid4()}" if run else str(uuid.uuid4())}
     result = await call_tool(name, arguments)
     if name in ("claim", "renew") and result["ok"]:

@@ -106,7 +106,7 @@ impl Decide {
         arguments.set("decision", decision.name());
         if decision == Decision::Completed {
             arguments.set("output", output);
-            arguments.set("evidence", self.evidence(mcp).await?);
+            arguments.set("evidence", self.evidence(mcp, &view.run.id).await?);
         }
         for (name, text) in
             [("note", &self.note), ("summary", &self.summary), ("next", &self.next), ("reason", &self.reason)]
@@ -115,7 +115,7 @@ impl Decide {
                 arguments.set(name, text.as_str());
             }
         }
-        let decided = mcp.change("decide", arguments).await?;
+        let decided = mcp.change(Some(view.run.id.as_str()), "decide", arguments).await?;
         let context = context(mcp, &view.run.id).await;
         mcp.print(&decided, |view: &RunView| {
             println!("Sent. Run {} is {}.", view.run.id, state_text(&view.run, &context));
@@ -178,7 +178,7 @@ impl Decide {
         Ok(())
     }
 
-    async fn evidence(&self, mcp: &Mcp) -> anyhow::Result<Vec<Value>> {
+    async fn evidence(&self, mcp: &Mcp, run: &str) -> anyhow::Result<Vec<Value>> {
         let item = |kind: &str, reference: &str| {
             let mut item = Object::new();
             item.set("kind", kind).set("ref", reference);
@@ -186,19 +186,19 @@ impl Decide {
         };
         let mut evidence: Vec<_> = self.links.iter().map(|link| item("link", link)).collect();
         for file in &self.files {
-            evidence.push(item("file", &upload(mcp, file).await?));
+            evidence.push(item("file", &upload(mcp, run, file).await?));
         }
         Ok(evidence)
     }
 }
 
 /// Returns the id of the file.
-async fn upload(mcp: &Mcp, file: &Path) -> anyhow::Result<String> {
+async fn upload(mcp: &Mcp, run: &str, file: &Path) -> anyhow::Result<String> {
     let bytes = std::fs::read(file).with_context(|| format!("cannot read --file {}", file.display()))?;
     let name = file.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
     let mut arguments = Object::new();
     arguments.set("fileName", name).set("contentType", content_type(file)).set("contentBase64", STANDARD.encode(bytes));
-    Ok(read::<Uploaded>(&mcp.change("upload", arguments).await?)?.id)
+    Ok(read::<Uploaded>(&mcp.change(Some(run), "upload", arguments).await?)?.id)
 }
 
 fn content_type(file: &Path) -> &'static str {

@@ -147,10 +147,15 @@ impl Mcp {
         }
     }
 
-    /// Calls a tool that changes something.
-    pub(super) async fn change(&self, tool: &str, mut arguments: Object) -> anyhow::Result<Box<RawValue>> {
+    /// Calls a tool that changes something, for `run` if it exists already.
+    pub(super) async fn change(
+        &self,
+        run: Option<&str>,
+        tool: &str,
+        mut arguments: Object,
+    ) -> anyhow::Result<Box<RawValue>> {
         // With the run's id first, the call needs no other shard.
-        let run = arguments.get("runId").and_then(|run| run.as_str()).map(|run| format!("{run}:")).unwrap_or_default();
+        let run = run.map(|run| format!("{run}:")).unwrap_or_default();
         arguments.set("requestId", format!("{run}{}", uuid::Uuid::new_v4()));
         self.call(tool, arguments).await
     }

@@ -236,7 +236,7 @@ impl Start {
         if self.test {
             arguments.set("mode", "test");
         }
-        let started = mcp.change("start_run", arguments).await?;
+        let started = mcp.change(None, "start_run", arguments).await?;
         mcp.print(&started, |view: &RunView| {
             let run = &view.run;
             println!("Run {} of {} has started. To follow it: quorate runs watch {}", run.id, run.process, run.id);
@@ -251,7 +251,7 @@ async fn cancel(mcp: &Mcp, run: &str, reason: &str, yes: bool) -> anyhow::Result
     confirm(&question, yes || view.run.has_ended())?;
     let mut arguments = Object::new();
     arguments.set("runId", run).set("reason", reason);
-    let cancelled = mcp.change("cancel", arguments).await?;
+    let cancelled = mcp.change(Some(run), "cancel", arguments).await?;
     let context = context(mcp, run).await;
     mcp.print(&cancelled, |view: &RunView| println!("Run {} is {}.", view.run.id, state_text(&view.run, &context)))
 }

@@ -88,7 +88,7 @@ const upload = async (input, file) => {
   body.append("request", find("[name=request]")[0].value);
   body.append("file", file);
   try {
-    const response = await fetch(`${document.documentElement.dataset.base}uploads`, { method: "POST", body, redirect: "error", signal: AbortSignal.timeout(600_000) });
+    const response = await fetch(`${document.documentElement.dataset.base}uploads?run=${input.dataset.run}`, { method: "POST", body, redirect: "error", signal: AbortSignal.timeout(600_000) });
     if (response.status === 403) return `${file.name} is not attached: you are signed out. Reload the page, and choose it again.`;
     /** @type {{ files: string[], issues: string[] }} */
     const { files, issues } = await response.json();

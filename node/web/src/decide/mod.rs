@@ -66,7 +66,7 @@ async fn decide(
 ) -> Result<Response, PageError> {
     let caller = &visitor.caller;
     let mut run = Run::read(&web, caller, &run_id).await?;
-    let (mut posted, issues) = send::receive(&web, caller, &bodies, request).await?;
+    let (mut posted, issues) = send::receive(&web, caller, &run_id, &bodies, request).await?;
     let mut refused = ErrorDetails { code: "not_accepted".to_owned(), message: String::new(), issues };
     if let Some(item) = run.item(&id).filter(|_| !posted.asks_to_show()) {
         if send::decision(&posted).is_none() {

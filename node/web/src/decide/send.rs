@@ -11,7 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_http::http::body::{BodyReader, RequestBody};
 use quorate_model::admin::ErrorDetails;
-use quorate_proto::Caller;
+use quorate_proto::{Caller, RunId};
 use quorate_statemachine::shard::data::hex;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
@@ -30,6 +30,7 @@ use crate::visitor::Visitor;
 pub(super) async fn receive(
     web: &Web,
     caller: &Caller,
+    run: &str,
     bodies: &BodyReader,
     request: Request,
 ) -> Result<(Posted, Vec<String>), PageError> {
@@ -69,7 +70,7 @@ pub(super) async fn receive(
         if file.is_empty() && content.is_empty() {
             continue;
         }
-        let arguments = upload(posted.one("request").unwrap_or_default(), &file, &content_type, &content);
+        let arguments = upload(run, posted.one("request").unwrap_or_default(), &file, &content_type, &content);
         drop(content);
         let _running = bodies.memory.start_call(caller).await.map_err(|_| busy())?;
         let _memory = bodies.memory.reserve_call(caller, arguments.as_bytes()).await.map_err(|_| busy())?;
@@ -92,14 +93,16 @@ struct Stored {
     id: String,
 }
 
-/// The arguments as text. The request id depends on the file, so that sending a form twice stores its files once.
-fn upload(request: &str, name: &str, content_type: &str, content: &[u8]) -> String {
+/// The arguments as text. The request id depends on the file, so that sending a form twice stores its files once. It starts with
+/// the id of the run, if that is valid, so that the file goes to the run's shard.
+fn upload(run: &str, request: &str, name: &str, content_type: &str, content: &[u8]) -> String {
     let mut hash = Sha256::new();
     for part in [request.as_bytes(), name.as_bytes(), content_type.as_bytes(), content] {
         hash.update((part.len() as u64).to_be_bytes());
         hash.update(part);
     }
-    let (name, content_type, id) = (Value::from(name), Value::from(content_type), hex(&hash.finalize()));
+    let id = run.parse::<RunId>().map(|run| format!("{run}:")).unwrap_or_default() + &hex(&hash.finalize());
+    let (name, content_type) = (Value::from(name), Value::from(content_type));
     let content = STANDARD.encode(content);
     format!(r#"{{"fileName":{name},"contentType":{content_type},"requestId":"{id}","contentBase64":"{content}"}}"#)
 }
@@ -183,3 +186,15 @@ fn busy() -> PageError {
 
 /// For handlers.
 pub(super) type Bodies = axum::Extension<Arc<BodyReader>>;
+
+#[cfg(test)]
+mod tests {
+    use super::upload;
+
+    #[test]
+    fn the_request_id_of_a_file_starts_with_its_run() {
+        let arguments = |run| upload(run, "r", "a.txt", "text/plain", b"a");
+        assert!(arguments("r_0004ech4d6wgfxchejwg").contains(r#""requestId":"r_0004ech4d6wgfxchejwg:"#));
+        assert_eq!(arguments(r#"no "run""#), arguments(""));
+    }
+}

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::{Query, Request, State};
 use serde::{Deserialize, Serialize};
 
 use super::send::{Bodies, receive};
@@ -18,13 +18,21 @@ pub(super) struct Uploaded {
     issues: Vec<String>,
 }
 
+#[derive(Deserialize)]
+pub(super) struct Target {
+    /// The run of the form.
+    #[serde(default)]
+    run: String,
+}
+
 pub(super) async fn post(
     State(web): State<Arc<Web>>,
     visitor: Visitor,
+    Query(target): Query<Target>,
     bodies: Bodies,
     request: Request,
 ) -> Result<Json<Uploaded>, PageError> {
-    let (posted, issues) = receive(&web, &visitor.caller, &bodies, request).await?;
+    let (posted, issues) = receive(&web, &visitor.caller, &target.run, &bodies, request).await?;
     let issues = issues.iter().map(|issue| issue.trim_start_matches("evidence ").to_owned()).collect();
     Ok(Json(Uploaded { files: posted.all("uploaded").to_vec(), issues }))
 }
