@@ -227,6 +227,8 @@ fn operators_repair_runs_in_flight() {
     let shown = ok(OPS, &format!("runs show {run}"));
     assert!(shown.contains("asked the operators to stop this run") && shown.contains("“Twice”"), "{shown}");
     assert!(ok(OPS, "runs stuck").contains("Twice"));
+    ok(OPS, &format!("runs decline-stop {run} --reason Needed"));
+    assert!(!ok(OPS, "runs stuck").contains("Twice"));
     dev.fails(OPS, &["process", "retire", "stock-count", "--version", "1"], "is the latest");
     for (process, version) in [("stock-cuont", "1"), ("stock-count", "9")] {
         dev.fails(OPS, &["runs", "cancel-version", process, "--version", version, "--dry-run"], "not_found");
@@ -246,6 +248,10 @@ fn work_list_has_the_case_and_versions_keep_their_types() {
     let start = ["runs", "start", "stock-count", "item=4711", "expected=1", "--version", "1", "--json"];
     let started = dev.ok(MIRA, &start);
     assert!(started.contains(r#""item":"4711""#), "{started}");
+    dev.ok(OPS, &["process", "retire", "stock-count", "--version", "1"]);
+    assert_ne!(dev.run(MIRA, &start).0, 0, "a retired version has started");
+    dev.ok(OPS, &["process", "restore", "stock-count", "--version", "1"]);
+    dev.ok(MIRA, &start);
     let list = dev.ok(FIN, &["work", "list"]);
     assert!(list.contains("4711  mira@example.com  Count the items."), "{list}");
 }

@@ -91,6 +91,7 @@ async fn a_deputy_gets_work_only_during_the_absence() {
     // The clock is at 2027-01-15.
     let own = json!({ "deputy": { "person": "sam@example.com" }, "since": "2027-01-16", "until": "2027-01-18" });
     assert_eq!(server.call(TestCaller::Person, "PUT", "/deputies", own.to_string()).await.0, StatusCode::OK);
+    assert_eq!(server.ok("GET", "/record", "").await["items"][0]["what"], "deputy_set");
     let of_sam = |deputy: &str| json!({ "person": "sam@example.com", "deputy": { "person": deputy } }).to_string();
     assert_eq!(server.call(TestCaller::Person, "PUT", "/deputies", of_sam("a@b")).await.0, StatusCode::FORBIDDEN);
     assert_eq!(after_hand_over(&server).await, [3, 0, 0]);
@@ -174,5 +175,6 @@ async fn a_retired_version_cannot_be_started_and_its_runs_are_found() {
     assert_eq!(server.error("GET", "/runs?version=1", "").await.0, "invalid");
     assert_eq!(server.ok("GET", "/record", "").await["items"][0]["what"], "version_retired");
     server.ok("POST", "/processes/p/versions/1/restore", "").await;
+    assert_eq!(server.ok("GET", "/record", "").await["items"][0]["what"], "version_restored");
     assert_eq!(start(&server, 1, "old").await["ok"], true);
 }

@@ -50,6 +50,10 @@ async fn stuck_runs_name_who_is_late_and_who_asks_to_stop() {
     );
     assert_eq!(browser.send(Operator, &format!("{path}/decline-stop"), form).await.location, path);
     assert!(!browser.show(Operator, "/stuck").await.contains("Asked to stop"));
+    for act in ["stop_requested", "stop_declined"] {
+        let log = browser.server.ok("GET", &format!("/audit/entries?text={act}"), "").await;
+        assert_eq!(log["items"][0]["what"], act, "{log}");
+    }
 }
 
 #[tokio::test]
