@@ -1,5 +1,4 @@
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use serde_json::Value;
@@ -8,11 +7,10 @@ use crate::client::Client;
 use crate::history::{History, Staleness, StepKey, Write};
 use crate::stop_signal::StopSignal;
 
-static NEXT_REQUEST: AtomicU64 = AtomicU64::new(1);
-
-/// A new `requestId`, unique across the processes of this machine.
+/// A new `requestId`: a random UUID, as most clients use.
 pub fn request_id() -> String {
-    format!("load-{}-{}", std::process::id(), NEXT_REQUEST.fetch_add(1, Ordering::Relaxed))
+    let hex = format!("{:032x}", rand::random::<u128>());
+    format!("{}-{}-4{}-a{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
 }
 
 /// An agent or a person that writes and records the outcomes.

@@ -41,6 +41,8 @@ pub struct Client {
     /// The node that calls go to first.
     node: usize,
     token: String,
+    /// Whether [`crate::calls::complete_run`] starts its request ids with the id of the run.
+    pub binds_ids: bool,
 }
 
 /// A cut-off node does not even refuse connections.
@@ -66,7 +68,7 @@ pub fn http_from(address: Option<IpAddr>, connections: usize) -> Result<reqwest:
 impl Client {
     /// `node` may exceed the number of URLs: it wraps around.
     pub fn new(http: reqwest::Client, urls: impl Into<Endpoints>, node: usize, token: impl Into<String>) -> Self {
-        Self { http, endpoints: urls.into(), node, token: token.into() }
+        Self { http, endpoints: urls.into(), node, token: token.into(), binds_ids: false }
     }
 
     /// The same identity, first calling another node.

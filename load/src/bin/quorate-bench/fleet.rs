@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_load::Error;
+use quorate_load::actor::request_id;
 use quorate_load::client::{Client, Outcome, http};
 use quorate_load::listener::Listener;
 use quorate_load::quorate_cluster::QuorateCluster;
@@ -238,7 +239,7 @@ async fn work(agent: Client, counts: SharedCounts) -> Result<(), Error> {
         counts.get().lists += 1;
         let page = call(&agent, "get_work", json!({})).await.data()?;
         let Some(item) = page["items"].get(0) else { return Ok(()) };
-        let claim = json!({ "runId": item["runId"], "stepId": item["stepId"], "requestId": uuid() });
+        let claim = json!({ "runId": item["runId"], "stepId": item["stepId"], "requestId": request_id() });
         let claim = call(&agent, "claim", claim).await;
         if matches!(&claim, Outcome::Refused(code, _) if code == "conflict") {
             counts.get().lost_claims += 1;
@@ -248,7 +249,7 @@ async fn work(agent: Client, counts: SharedCounts) -> Result<(), Error> {
         let since = item["readySince"].as_str().ok_or("an item lacks `readySince`")?;
         counts.get().claimed.push(since.to_owned());
         sleep(STEP_TIME).await;
-        let submit = json!({ "token": token, "output": {}, "summary": "Done.", "requestId": uuid() });
+        let submit = json!({ "token": token, "output": {}, "summary": "Done.", "requestId": request_id() });
         call(&agent, "submit", submit).await.data()?;
         counts.get().done += 1;
         counts.get().last_done = Some(Instant::now());
@@ -256,17 +257,15 @@ async fn work(agent: Client, counts: SharedCounts) -> Result<(), Error> {
 }
 
 async fn start_run(client: Client) -> Result<(), Error> {
-    call(&client, "start_run", json!({ "process": NAME, "inputs": {}, "requestId": uuid() })).await.data().map(drop)
+    call(&client, "start_run", json!({ "process": NAME, "inputs": {}, "requestId": request_id() }))
+        .await
+        .data()
+        .map(drop)
 }
 
 async fn call(client: &Client, tool: &str, arguments: Value) -> Outcome {
     let start = Instant::now();
     client.call_with_retries(tool, &arguments, || start.elapsed() > RETRY_LIMIT).await.0
-}
-
-fn uuid() -> String {
-    let hex = format!("{:032x}", rand::random::<u128>());
-    format!("{}-{}-4{}-a{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
 }
 
 #[cfg(test)]

@@ -30,6 +30,9 @@ pub(super) struct Options {
     /// Also measure clusters that this binary of an earlier release has created with three nodes and one shard
     #[arg(long, value_name = "PATH")]
     grown_from: Option<std::path::PathBuf>,
+    /// Start the request ids of claims and submissions with the id of their run, as the sample agents do
+    #[arg(long)]
+    run_bound: bool,
     /// Duration of each measurement, in seconds
     #[arg(long, default_value_t = 8)]
     seconds: u64,
@@ -61,6 +64,9 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
             let name = format!("{size}_nodes_grown");
             subjects.push(Subject::create(name, binary, data, size, Origin::Release(release)).await?);
         }
+    }
+    for client in subjects.iter_mut().flat_map(|subject| &mut subject.clients) {
+        client.binds_ids = options.run_bound;
     }
     for run in 1..=options.runs {
         println!("run {run} of {}", options.runs);
