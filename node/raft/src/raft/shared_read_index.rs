@@ -1,8 +1,12 @@
 //! Concurrent reads share one read index (Raft §6.4): the leader confirms its leadership once for all of them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use tokio::sync::Mutex;
+
+/// How long a read waits for the request of another. On a slow network, two requests in a row take longer than a list may.
+const WAIT_MAX: Duration = Duration::from_millis(50);
 
 pub(super) struct SharedReadIndex<T> {
     /// Number of requests that were started.
@@ -24,7 +28,7 @@ impl<T: Clone> SharedReadIndex<T> {
         F: Future<Output = Result<T, E>>,
     {
         let before = self.started.load(Ordering::SeqCst);
-        let mut last = self.last.lock().await;
+        let Ok(mut last) = tokio::time::timeout(WAIT_MAX, self.last.lock()).await else { return request().await };
         if let (number, Some(result)) = &*last
             && *number > before
         {
@@ -41,14 +45,13 @@ impl<T: Clone> SharedReadIndex<T> {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
 
-    use std::time::Duration;
-
     use futures_util::future::join_all;
 
     use super::*;
 
-    #[tokio::test]
-    async fn concurrent_callers_share_a_request_that_started_after_their_call() {
+    /// For callers that arrive at these times: the number of the request that answers each, and when.
+    async fn answers(request_ms: u64, arrivals_ms: [u64; 4]) -> Vec<(u64, u128)> {
+        let start = tokio::time::Instant::now();
         let (shared, requests) = (SharedReadIndex::default(), AtomicU64::new(0));
         let get = |after_ms| {
             let (shared, requests) = (&shared, &requests);
@@ -56,14 +59,23 @@ mod tests {
                 tokio::time::sleep(Duration::from_millis(after_ms)).await;
                 let request = async || {
                     let number = requests.fetch_add(1, Ordering::SeqCst);
-                    tokio::time::sleep(Duration::from_millis(200)).await;
+                    tokio::time::sleep(Duration::from_millis(request_ms)).await;
                     Ok::<_, ()>(number)
                 };
-                shared.get(request).await.unwrap()
+                (shared.get(request).await.unwrap(), start.elapsed().as_millis())
             }
         };
-        assert_eq!(join_all([get(0), get(50), get(60), get(70)]).await, [0, 1, 1, 1]);
-        assert_eq!(get(0).await, 2);
+        join_all(arrivals_ms.map(get)).await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn concurrent_callers_share_a_request_that_started_after_their_call() {
+        assert_eq!(answers(20, [0, 5, 6, 45]).await, [(0, 20), (1, 40), (1, 40), (2, 65)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn callers_do_not_wait_for_a_slow_request() {
+        assert_eq!(answers(600, [0, 10, 20, 30]).await, [(0, 600), (1, 660), (2, 670), (3, 680)]);
     }
 
     #[tokio::test]
