@@ -11,7 +11,7 @@ use futures_util::StreamExt as _;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::WriteResult;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::timeout;
 
 use super::type_config::{EncodedEntry, Raft, TypeConfig};
 
@@ -19,7 +19,6 @@ use super::type_config::{EncodedEntry, Raft, TypeConfig};
 const BUSY_PROPOSALS_MIN: usize = 4;
 /// The next round starts after this time, even if the disks or the network are slower.
 const ROUND_MAX: Duration = Duration::from_millis(20);
-const ROUND_MIN: Duration = Duration::from_millis(0);
 
 pub(super) type Written = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>;
 type Proposal = (EncodedEntry, oneshot::Sender<Written>);
@@ -70,11 +69,7 @@ impl Rounds {
 
     async fn run(self: Arc<Self>) {
         while let Some(round) = self.take_round() {
-            let start = Instant::now();
             drop(timeout(ROUND_MAX, tokio::spawn(write_all(self.raft.clone(), round))).await);
-            if start.elapsed() < ROUND_MIN {
-                sleep_until(start + ROUND_MIN).await;
-            }
         }
     }
 

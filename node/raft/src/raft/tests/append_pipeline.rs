@@ -118,3 +118,16 @@ async fn the_number_of_pipelined_appends_is_limited() {
     assert!(results.next().now_or_never().is_none());
     assert_eq!(*prepared.calls.lock().unwrap(), PIPELINED_APPENDS_MAX);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_waits_for_the_next_append_only_after_several_entries() {
+    let with = |previous: u64, count: u64| {
+        let entries = (1..=count).map(|n| LogEntry::new_blank(log_id(previous + n))).collect();
+        AppendEntriesRequest { entries, ..append(previous) }
+    };
+    let appends = [with(1, 1), with(2, 0), with(2, 2), with(4, 0), with(4, 2), with(6, 0)];
+    let (client, _) = client((0..6).map(|_| Ok(SUCCESS)).collect());
+    let results = client.pipeline_appends(stream::iter(appends).chain(stream::pending()), Duration::from_secs(1));
+    let matching: Vec<_> = results.take(5).map(|result| result.unwrap().unwrap().unwrap().index()).collect().await;
+    assert_eq!(matching, [2, 2, 4, 6, 6], "only the commit of 4 is left out");
+}

@@ -37,6 +37,7 @@ struct CountingTransport {
     peer: u64,
     concurrent: Arc<AtomicUsize>,
     concurrent_max: Arc<AtomicUsize>,
+    total: Arc<AtomicUsize>,
 }
 
 impl Transport for CountingTransport {
@@ -46,6 +47,7 @@ impl Transport for CountingTransport {
         let response = self.network.call(peer, group, request);
         let (concurrent, concurrent_max) = (Arc::clone(&self.concurrent), Arc::clone(&self.concurrent_max));
         if counts {
+            self.total.fetch_add(1, Ordering::Relaxed);
             concurrent_max.fetch_max(concurrent.fetch_add(1, Ordering::Relaxed) + 1, Ordering::Relaxed);
         }
         Box::pin(async move {
@@ -59,7 +61,19 @@ impl Transport for CountingTransport {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn appends_are_sent_before_the_previous_responses_arrive() {
-    let network = TestNetwork::default();
+    assert!(write_each_millisecond(32).await.0 > 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_leader_sends_one_append_for_each_round_trip() {
+    // Ten round trips. The pipeline alone would send four appends in each.
+    let (_, appends) = write_each_millisecond(200).await;
+    assert!(appends <= 20, "{appends} appends");
+}
+
+/// Returns the number of appends: at the same time, and in total.
+async fn write_each_millisecond(count: u32) -> (usize, usize) {
+    let (network, total) = (TestNetwork::default(), Arc::new(AtomicUsize::new(0)));
     let (concurrent, concurrent_max) = (Arc::default(), Arc::new(AtomicUsize::new(0)));
     let mut nodes = Vec::new();
     for node in 1..=2 {
@@ -68,13 +82,14 @@ async fn appends_are_sent_before_the_previous_responses_arrive() {
             peer: 3 - node,
             concurrent: Arc::clone(&concurrent),
             concurrent_max: Arc::clone(&concurrent_max),
+            total: Arc::clone(&total),
         });
         let (members, engine) = (BTreeSet::from([1, 2]), Arc::new(Memory::new()));
         nodes
             .push(network.start(Options { node, default_initial_voters: members, transport, ..options(engine) }).await);
     }
     let leader = Arc::clone(&nodes[wait_for_leader(&nodes).await]);
-    let writes = (0..32_u32).map(|index| {
+    let writes = (0..count).map(|index| {
         let leader = Arc::clone(&leader);
         tokio::spawn(async move {
             tokio::time::sleep(Duration::from_millis(u64::from(index))).await;
@@ -84,9 +99,9 @@ async fn appends_are_sent_before_the_previous_responses_arrive() {
     for write in writes.collect::<Vec<_>>() {
         assert_eq!(write.await.unwrap().unwrap(), Ok(Reply::Done));
     }
-    assert_eq!(written(&nodes[0], 99).await, (0..32).collect::<Vec<_>>());
-    assert!(concurrent_max.load(Ordering::Relaxed) > 1);
+    assert_eq!(written(&nodes[0], 2 * count).await, (0..count).collect::<Vec<_>>());
     shut_down(&nodes).await;
+    (concurrent_max.load(Ordering::Relaxed), total.load(Ordering::Relaxed))
 }
 
 #[tokio::test(start_paused = true)]
