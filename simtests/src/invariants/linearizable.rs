@@ -59,17 +59,42 @@ pub fn check(run: &Run, attempts: &[Attempt]) {
             operations.push((attempt.sent, answer.received, Operation::Read(fitting)));
         }
     }
-    let mut actions = Vec::new();
-    for (client, (sent, received, operation)) in operations.iter().cloned().enumerate() {
-        actions
-            .extend([(sent, client, Action::Call(operation.clone())), (received, client, Action::Response(operation))]);
+    require!(is_linearizable(operations.clone()), "no order explains the calls about {id}: {operations:.3?}");
+}
+
+/// An operation with the times of its call and its response.
+type Timed = (Duration, Duration, Operation);
+
+/// The checker tries the calls in their order, and after a wrong guess all subsets of the concurrent ones. So each call is delayed
+/// until its turn. A history that is linearizable with later calls is so with the real ones.
+fn is_linearizable(operations: Vec<Timed>) -> bool {
+    let Some(operations) = in_order_of_revisions(operations) else { return false };
+    let (mut actions, mut called) = (Vec::new(), Duration::ZERO);
+    for (client, (sent, received, operation)) in operations.into_iter().enumerate() {
+        called = called.max(sent);
+        if called > received {
+            return false;
+        }
+        actions.push((called, client, Action::Call(operation.clone())));
+        actions.push((received, client, Action::Response(operation)));
     }
-    actions.sort_by_key(|(at, ..)| *at);
+    actions.sort_by_key(|(at, _, action)| (*at, matches!(action, Action::Response(_))));
     let history = History::from_actions(actions.into_iter().map(|(_, client, action)| (client, action)).collect());
-    require!(
-        WGLChecker::<Revision>::is_linearizable(history),
-        "no order explains the calls about {id}: {operations:.3?}"
-    );
+    WGLChecker::<Revision>::is_linearizable(history)
+}
+
+/// Each read gets the first revision that the responses before its call allow. Revisions only rise, so if any order is right, this one is.
+fn in_order_of_revisions(mut operations: Vec<Timed>) -> Option<Vec<Timed>> {
+    operations.sort_by_key(|(sent, ..)| *sent);
+    let mut placed: Vec<(u64, Timed)> = Vec::new();
+    for timed in operations {
+        let earlier = placed.iter().filter(|(_, (_, received, _))| *received < timed.0);
+        let present = earlier.map(|(revision, _)| *revision).max().unwrap_or(0);
+        let (fits, revision) = Revision::apply(&timed.2, &present);
+        placed.push((fits.then_some(revision)?, timed));
+    }
+    placed.sort_by_key(|(revision, (.., operation))| (*revision, matches!(operation, Operation::Read(_))));
+    Some(placed.into_iter().map(|(_, timed)| timed).collect())
 }
 
 /// `None` if the answer says nothing about the state of the run.
