@@ -48,7 +48,7 @@ pub struct FairSharing {
 
 impl Default for FairSharing {
     fn default() -> Self {
-        Self { busy_percent: 60, busy_bytes_per_s: 32 << 20, hold_s: 30, requests_per_s: 200, yield_ms: 20, wait_s: 10 }
+        Self { busy_percent: 60, busy_bytes_per_s: 32 << 20, hold_s: 30, requests_per_s: 200, yield_ms: 50, wait_s: 10 }
     }
 }
 
