@@ -134,10 +134,30 @@ pub trait Groups: Send + Sync + 'static {
 
     /// Sends a request to the API of another node that leads `group`, and returns the response. Fails early if the
     /// group gets another leader.
-    fn ask(&self, node: u64, _: GroupId, _: Vec<u8>) -> impl Future<Output = Result<Vec<u8>, Unavailable>> + Send {
-        std::future::ready(Err(Unavailable(format!("node {node} cannot be reached"))))
+    fn send(&self, node: u64, _: GroupId, _: Vec<u8>) -> impl Future<Output = Result<Vec<u8>, NoAnswer>> + Send {
+        std::future::ready(Err(NoAnswer { why: format!("node {node} cannot be reached"), late: None }))
+    }
+
+    /// The same for a request that changes nothing.
+    fn ask(
+        &self,
+        node: u64,
+        group: GroupId,
+        request: Vec<u8>,
+    ) -> impl Future<Output = Result<Vec<u8>, Unavailable>> + Send {
+        async move { self.send(node, group, request).await.map_err(|e| Unavailable(e.why)) }
     }
 }
+
+/// Why a request to another node has no response.
+pub struct NoAnswer {
+    pub why: String,
+    /// `None` if the node does not execute the request.
+    pub late: Option<LateAnswer>,
+}
+
+/// Returns `true` when the node has finished a request, and `false` if that stays unknown.
+pub type LateAnswer = futures_util::future::BoxFuture<'static, bool>;
 
 /// How often to check whether shards were added.
 const ADDED_SHARDS_CHECK_INTERVAL: Duration = Duration::from_millis(500);

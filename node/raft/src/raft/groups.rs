@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
+use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either, select};
 use openraft::AsyncRuntime as _;
 use quorate_env::clock::Clock;
@@ -25,7 +26,7 @@ use super::open::GroupContext;
 use super::status::Warnings;
 use super::transport::call_peer;
 use super::type_config::{Runtime, name};
-use crate::groups::{Changes, GroupState, Groups, Leader, REMOVED, Shards, Unavailable};
+use crate::groups::{Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable};
 
 /// Pause before the leader is asked again.
 const RETRY: Duration = Duration::from_millis(10);
@@ -377,18 +378,22 @@ impl Groups for RaftGroups {
         }
     }
 
-    async fn ask(&self, node: u64, id: GroupId, request: Vec<u8>) -> Result<Vec<u8>, Unavailable> {
-        let group = self.group(id)?;
-        let asked = call_peer(self.context.transport.as_ref(), node, id, &Request::Api(request));
-        match self.until_leader_changes(&group, node, asked).await {
+    async fn send(&self, node: u64, id: GroupId, request: Vec<u8>) -> Result<Vec<u8>, NoAnswer> {
+        let group = self.group(id).map_err(|e| NoAnswer { why: e.0, late: None })?;
+        let mut asked = Box::pin(call_peer(self.context.transport.as_ref(), node, id, &Request::Api(request)));
+        match self.until_leader_changes(&group, node, &mut asked).await {
             Some(Ok(Response::Api(response))) => Ok(response),
-            Some(Ok(Response::Failed(why))) => Err(Unavailable(why)),
-            Some(Ok(_)) => Err(unexpected(id)),
+            Some(Ok(Response::Failed(why))) => Err(NoAnswer { why, late: None }),
+            Some(Ok(_)) => Err(NoAnswer { why: unexpected(id).0, late: None }),
             Some(Err(error)) => {
                 group.forget_leader(node);
-                Err(Unavailable(error.to_string()))
+                let late = error.may_have_run.then(|| std::future::ready(false).boxed());
+                Err(NoAnswer { why: error.to_string(), late })
             }
-            None => Err(Unavailable(format!("node {node} does not lead {} any more", name(id)))),
+            None => {
+                let late = asked.map(|answer| !answer.is_err_and(|error| error.may_have_run)).boxed();
+                Err(NoAnswer { why: format!("node {node} does not lead {} any more", name(id)), late: Some(late) })
+            }
         }
     }
 }

@@ -1,12 +1,14 @@
 //! Forwards tool calls between nodes.
 //!
 //! The node that leads a run's shard executes the calls about the run. A node that does not lead the shard returns the
-//! leader instead. A call without an answer is sent again. This is safe, because every write has a request id.
+//! leader instead. A call without an answer is sent again. This is safe, because every write has a request id. But
+//! the earlier copy may run later, so a refusal is final only when all copies have ended.
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use quorate_proto::{Caller, Code, GroupId, Refusal, WorkKey, codec};
-use quorate_raft::groups::{Changes, Groups, Leader, Unavailable};
+use quorate_raft::groups::{Changes, Groups, LateAnswer, Leader, Unavailable};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -73,13 +75,20 @@ pub(super) enum CallResponse {
     RetryInShard(u16),
 }
 
+fn decode_response(node: u64, response: &[u8]) -> Result<PeerResponse, Unavailable> {
+    codec::decode(response).map_err(|e| Unavailable(format!("node {node} sent an unreadable response: {e}")))
+}
+
 impl<G: Groups> Api<G> {
     /// Executes a call on the leader of its shard, or here if any node can execute it.
     pub(super) async fn route(&self, mut call: Call) -> Envelope {
         call.shard = self.shard_of(&call);
+        let mut copies = Vec::new();
         loop {
             let forwarded = match call.shard.map(GroupId::Shard) {
-                Some(group) => tokio::time::timeout(call.tool.time_limit(), self.forward(group, &call)).await,
+                Some(group) => {
+                    tokio::time::timeout(call.tool.time_limit(), self.forward(group, &call, &mut copies)).await
+                }
                 None => Ok(None),
             };
             let response = match forwarded {
@@ -89,6 +98,15 @@ impl<G: Groups> Api<G> {
                 Err(_) => return envelope::refused(&retry(NO_LEADER)),
             };
             match response {
+                // An earlier copy may take effect although this one was refused. When all have ended, the call is executed again.
+                CallResponse::Done(Envelope { error_code: Some(code), .. })
+                    if code != Code::Retry && !copies.is_empty() && call.arguments.str("requestId").is_some() =>
+                {
+                    let ended = tokio::time::timeout(LONG_ANSWER, join_all(std::mem::take(&mut copies))).await;
+                    if !ended.is_ok_and(|ended| ended.iter().all(|ended| *ended)) {
+                        return envelope::refused(&retry("an earlier leader may still execute this call"));
+                    }
+                }
                 CallResponse::Done(envelope) => {
                     self.offers.note_answer(&call, &envelope);
                     return envelope;
@@ -100,8 +118,9 @@ impl<G: Groups> Api<G> {
         }
     }
 
-    /// Sends the call to the leader of its shard until it answers. Returns `None` if this node is the leader.
-    async fn forward(&self, group: GroupId, call: &Call) -> Option<CallResponse> {
+    /// Sends the call to the leader of its shard until it answers. Returns `None` if this node is the leader. Adds the
+    /// copies that may still run to `copies`.
+    async fn forward(&self, group: GroupId, call: &Call, copies: &mut Vec<LateAnswer>) -> Option<CallResponse> {
         let (mut request, mut named, mut hops, mut searching_since) = (None, None, 0, Instant::now());
         loop {
             match named.take().map_or_else(|| self.groups.leader(group), Leader::Node) {
@@ -111,7 +130,13 @@ impl<G: Groups> Api<G> {
                         request.get_or_insert_with(|| codec::encode(&PeerRequest::Call(Box::new(call.clone()))));
                     let asked_at = Instant::now();
                     let span = tracing::trace_span!("forward", node, otel.kind = "client");
-                    let response = self.ask_peer(node, group, request.clone()).instrument(span).await;
+                    let response = match self.groups.send(node, group, request.clone()).instrument(span).await {
+                        Ok(response) => decode_response(node, &response),
+                        Err(no_answer) => {
+                            copies.extend(no_answer.late);
+                            Err(Unavailable(no_answer.why))
+                        }
+                    };
                     if asked_at.elapsed() >= LONG_ANSWER {
                         searching_since = Instant::now();
                     }
@@ -172,8 +197,7 @@ impl<G: Groups> Api<G> {
         group: GroupId,
         request: Vec<u8>,
     ) -> Result<PeerResponse, Unavailable> {
-        let response = self.groups.ask(node, group, request).await?;
-        codec::decode(&response).map_err(|e| Unavailable(format!("node {node} sent an unreadable response: {e}")))
+        decode_response(node, &self.groups.ask(node, group, request).await?)
     }
 
     async fn execute(&self, call: &Call) -> CallResponse {
