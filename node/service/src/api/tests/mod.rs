@@ -12,6 +12,7 @@ mod figures;
 mod files;
 mod fleets;
 mod formats;
+mod forwarding;
 mod homes;
 mod limits;
 mod lists;
