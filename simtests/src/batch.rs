@@ -113,6 +113,9 @@ fn run_seeds(options: &Options) -> Totals {
 impl Totals {
     fn add(&mut self, seed: u64, report: Report) {
         self.seeds.insert(seed, Sha256::digest(report.timeline).into());
+        if let Some((invariant, _)) = &report.violation {
+            eprintln!("seed {seed} fails ({invariant})");
+        }
         self.failures.extend(report.violation.map(|violation| (seed, violation)));
         self.virtual_s += report.virtual_s;
         for (topic, names) in report.coverage {

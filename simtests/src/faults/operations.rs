@@ -25,13 +25,7 @@ pub(super) static REPLACING: Mutex<()> = Mutex::const_new(());
 /// Waits a little until the cluster is healthy, and each group can lose a replica.
 pub(super) async fn wait_for_redundancy() -> Option<()> {
     (world().setup.replication_factor >= 3 && world().machines.get().len() >= 3).then_some(())?;
-    let is_redundant = async || {
-        liveness::is_healthy().await?;
-        // The status shows a new voter before the old ones have agreed to it.
-        let is_changing = world().nodes().iter().any(|node| node.groups.stats().iter().any(|replica| replica.is_joint));
-        if is_changing { Err("the voters of a group are changing".to_owned()) } else { Ok(()) }
-    };
-    within(Duration::from_secs(5), is_redundant).await.ok()
+    within(Duration::from_secs(5), liveness::is_healthy).await.ok()
 }
 
 async fn change_nodes(command: NodeCommand) -> Option<()> {

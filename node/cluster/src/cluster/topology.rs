@@ -136,7 +136,7 @@ impl Topology {
         }
         let voters = |(group, (_, leader)): (GroupId, (u64, &ReplicaStats))| match group {
             GroupId::Catalog => None,
-            GroupId::Shard(shard) => Some((shard, leader.voters.clone())),
+            GroupId::Shard(shard) => Some((shard, leader.agreed_voters())),
         };
         input.voters = reported_leaders(reports).into_iter().filter_map(voters).collect();
         input
@@ -148,8 +148,9 @@ impl Topology {
         let alive = reports.iter().filter(|(node, report)| report.is_ok() && nodes.contains(node));
         let health = |group| {
             let Some((node, leader)) = leaders.get(&group) else { return GroupHealth::default() };
-            let in_sync = leader.voters.iter().filter(|voter| *voter == node || leader.in_sync.contains(voter));
-            GroupHealth { voters: leader.voters.clone(), in_sync: in_sync.copied().collect() }
+            let mut in_sync = leader.agreed_voters();
+            in_sync.retain(|voter| voter == node || leader.in_sync.contains(voter));
+            GroupHealth { voters: leader.voters.clone(), in_sync }
         };
         let shards = self.placement.keys().map(|shard| (format!("shard {shard}"), health(GroupId::Shard(*shard))));
         RemovalInput {

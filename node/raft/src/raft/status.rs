@@ -39,6 +39,7 @@ pub struct ReplicaStats {
     pub leads: bool,
     pub leader: Option<u64>,
     pub voters: BTreeSet<u64>,
+    /// A new voter is also a learner until its promotion is committed. See [`Self::agreed_voters`].
     pub learners: BTreeSet<u64>,
     /// Whether the group is in a joint configuration.
     pub is_joint: bool,
@@ -78,6 +79,12 @@ impl ReplicaStats {
             differs: false,
             stopped: None,
         }
+    }
+
+    /// The voters that can replace a lost one. Until its promotion is committed, a new voter cannot: the group may
+    /// still need a majority of the old ones.
+    pub fn agreed_voters(&self) -> BTreeSet<u64> {
+        &self.voters - &self.learners
     }
 
     /// Whether the replica has a log or a state.
@@ -252,12 +259,15 @@ impl Group {
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
         let index = |log: Option<LogId>| log.map_or(0, |log| log.index());
+        // The first set of a joint configuration has the old voters. A new group has committed none yet.
+        let old_voters = metrics.committed_membership_config.membership().get_joint_config().first();
+        let new_voters = membership.voter_ids().filter(|voter| old_voters.is_some_and(|old| !old.contains(voter)));
         ReplicaStats {
             group: self.id,
             leads,
             leader: metrics.current_leader,
             voters: membership.voter_ids().collect(),
-            learners: membership.learner_ids().collect(),
+            learners: membership.learner_ids().chain(new_voters).collect(),
             is_joint: membership.get_joint_config().len() > 1,
             in_sync: if leads { in_sync } else { BTreeSet::new() },
             term: metrics.current_term,

@@ -153,8 +153,8 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
     let leader = replicas.iter().filter(|(_, stats)| stats.leads).max_by_key(|(_, stats)| stats.term);
     let latest = leader.or_else(|| replicas.iter().max_by_key(|(_, stats)| (stats.term, stats.last)));
     let (term, last) = latest.map_or((0, 0), |(_, stats)| (stats.term, stats.last));
-    let members = |members: fn(&ReplicaStats) -> &BTreeSet<u64>| {
-        latest.map(|(_, stats)| members(stats).iter().copied().collect()).unwrap_or_default()
+    let members = |members: fn(&ReplicaStats) -> BTreeSet<u64>| {
+        latest.map(|(_, stats)| members(stats).into_iter().collect()).unwrap_or_default()
     };
     let replica = |(node, stats): &(u64, ReplicaStats)| ReplicaStatus {
         node: *node,
@@ -169,8 +169,8 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
         group: group_name(group),
         leader: leader.map(|(node, _)| *node),
         term,
-        voters: members(|stats| &stats.voters),
-        learners: members(|stats| &stats.learners),
+        voters: members(ReplicaStats::agreed_voters),
+        learners: members(|stats| stats.learners.clone()),
         wanted: Some(planned_voters.clone()),
         planned_voters,
         last,

@@ -187,6 +187,30 @@ async fn the_only_replica_of_a_shard_can_move() {
     cluster.shut_down().await;
 }
 
+/// If the status showed three voters here, an operator would believe that the shard survives the loss of one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_voter_counts_only_when_the_old_ones_have_agreed() {
+    let cluster = Cluster::with_one_voter(TestNetwork::default()).await;
+    let (leader, shard) = (Arc::clone(&cluster.nodes[&1]), || cluster.nodes[&1].all_stats().swap_remove(1));
+    write(&leader, 0).await.unwrap();
+    cluster.set_hosts(&[1, 4, 5]);
+    cluster.change_members(&[1, 4]).await;
+    leader.change_members(SHARD, MemberChange::AddLearner(5)).await;
+    cluster.network.disconnect(4);
+    let promotion = tokio::spawn(async move { leader.change_members(SHARD, MemberChange::Promote(5)).await });
+    while !shard().is_joint {
+        assert!(!promotion.is_finished(), "the promotion has not begun");
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    assert_eq!((shard().voters, shard().agreed_voters()), ([1, 4, 5].into(), [1, 4].into()));
+
+    cluster.network.connect(&cluster.nodes[&4]);
+    promotion.await.unwrap();
+    cluster.change_members(&[1, 4, 5]).await;
+    assert!(cluster.connected().any(|groups| groups.all_stats()[1].agreed_voters() == [1, 4, 5].into()));
+    cluster.shut_down().await;
+}
+
 /// The new replica first receives the old log, in which its node is the only voter. It must not elect itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_former_only_voter_does_not_lead_when_its_replica_returns() {
