@@ -85,15 +85,7 @@ async fn grown_cluster() -> Cluster {
     cluster.admin(0, "POST", "/drafts", PROCESS).await;
     cluster.admin(0, "POST", "/processes/work/publish", r#"{"roles":{}}"#).await;
     cluster.admin(0, "POST", "/cluster/shards", r#"{"add":5}"#).await;
-    let since = Instant::now();
-    loop {
-        let status = cluster.status(0).await;
-        if status["groups"].as_array().unwrap().len() == 7 && status["requestIdMove"].is_null() {
-            break;
-        }
-        assert!(since.elapsed() < TIMEOUT, "{status}");
-        tokio::time::sleep(PAUSE).await;
-    }
+    cluster.wait_for_shards(0, 6).await;
     cluster.start(LOST_NODE);
     cluster.wait_until_ready(LOST_NODE).await;
     cluster.wait_until_settled(0, &[1, 2, 3, 4]).await;

@@ -60,15 +60,7 @@ async fn a_cluster_without_the_setting_gets_a_shard_for_each_node() {
         cluster.start(index);
         cluster.wait_until_ready(index).await;
     }
-    let start = Instant::now();
-    loop {
-        let status = cluster.status(0).await;
-        if status["groups"].as_array().unwrap().len() == 4 && status["requestIdMove"].is_null() {
-            break;
-        }
-        assert!(start.elapsed() < TIMEOUT, "{status}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    cluster.wait_for_shards(0, 3).await;
     for (n, run) in runs.iter().enumerate() {
         assert_eq!(cluster.start_run(n % 3, &format!("before-{n}")).await, *run);
     }

@@ -235,4 +235,17 @@ impl Cluster {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }
+
+    /// Waits until the cluster has this number of shards, and the request ids have moved to them.
+    pub async fn wait_for_shards(&self, index: usize, shards: usize) {
+        let start = Instant::now();
+        loop {
+            let status = self.status(index).await;
+            if status["groups"].as_array().unwrap().len() == shards + 1 && status["requestIdMove"].is_null() {
+                return;
+            }
+            assert!(start.elapsed() < TIMEOUT, "{status}");
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    }
 }
