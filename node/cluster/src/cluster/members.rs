@@ -27,7 +27,9 @@ pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option
     if let Some(new) = planned.voters.iter().chain(&planned.learners).find(|node| !is_member(node)) {
         return Some(change(MemberChange::AddLearner(*new)));
     }
-    let ready = planned.voters.iter().find(|node| group.learners.contains(node) && group.in_sync.contains(node));
+    // The leader is a learner if it has ended a joint configuration that was to remove it.
+    let in_sync = |member: &u64| *member == node || group.in_sync.contains(member);
+    let ready = planned.voters.iter().find(|member| group.learners.contains(member) && in_sync(member));
     if let Some(ready) = ready {
         let promote = change(MemberChange::Promote(*ready));
         return keeps_majority(node, group, |voters| voters.insert(*ready)).then_some(promote);
@@ -41,7 +43,6 @@ pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option
         return None;
     }
     let gone = *group.voters.difference(&planned.voters).next()?;
-    let in_sync = |voter: &u64| *voter == node || group.in_sync.contains(voter);
     // The new voter may have died. Then the old one is still needed.
     if in_sync(&gone) && !planned.voters.iter().all(in_sync) {
         return None;
@@ -127,6 +128,11 @@ mod tests {
     #[test]
     fn a_leader_hands_over_before_it_leaves() {
         assert_eq!(step(&[1, 2, 3], &[], &[2, 3], &[2, 3]), TRANSFER);
+    }
+
+    #[test]
+    fn a_leader_that_is_a_learner_can_become_a_voter_again() {
+        assert_eq!(step(&[2, 3, 4], &[1], &[2, 3, 4], &[1, 3, 4]), Some(change(Promote(1))));
     }
 
     #[test]
