@@ -66,7 +66,9 @@ impl BackupMonitor {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(groups) = &self.groups {
             let (led, now) = (groups.stats().into_iter().filter(|stats| stats.leads), self.clock.now());
-            state.stored = led.map(|led| (led.group, state.stored.get(&led.group).copied().unwrap_or(now))).collect();
+            // A time in the future is from a clock that was ahead. The backup would never be overdue.
+            let since = |group| state.stored.get(&group).map_or(now, |known| now.min(*known));
+            state.stored = led.map(|led| (led.group, since(led.group))).collect();
         }
         state
     }
@@ -76,7 +78,7 @@ impl BackupMonitor {
         let (now, mut state) = (self.clock.now(), self.state());
         for (group, through) in stored {
             let known = state.stored.entry(group).or_insert(now);
-            *known = through.unwrap_or(*known);
+            *known = through.filter(|through| *through <= now).unwrap_or(*known);
         }
     }
 

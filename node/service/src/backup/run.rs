@@ -104,7 +104,7 @@ impl Backup {
         // Opened each time, so that a missing mount is noticed.
         let storage = state.storage.insert(self.open().await?).clone();
         let checks_files = state.checked_at.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL);
-        let round = Round { progress: storage.progress().await?, storage, started_at, checks_files };
+        let round = Round { progress: storage.credible_progress(started_at).await?, storage, started_at, checks_files };
         let leads: BTreeMap<_, _> = self
             .groups
             .stats()

@@ -92,7 +92,7 @@ impl ClusterBackup for NodeBackup {
     fn status(&self) -> BoxFuture<'_, Result<BackupStatus, String>> {
         Box::pin(async {
             let storage = self.backup().open().await.map_err(|error| error.to_string())?;
-            let progress = storage.progress().await.map_err(|error| error.to_string())?;
+            let progress = storage.credible_progress(self.clock.now()).await.map_err(|error| error.to_string())?;
             let mut checked = Vec::new();
             for group in std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()) {
                 if let Some(claimed) = progress.iter().find(|progress| progress.group == folder(group))

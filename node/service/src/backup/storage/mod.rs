@@ -15,7 +15,7 @@ mod chain;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use agentprocess::time::Timestamp;
+use agentprocess::time::{Span, Timestamp};
 use futures_util::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
@@ -264,6 +264,17 @@ impl Storage {
 
     /// The latest progress of each group. Ignores files that cannot be read, such as those with another key.
     pub async fn progress(&self) -> Result<Vec<GroupProgress>, StorageError> {
+        self.progress_until(Timestamp(i64::MAX)).await
+    }
+
+    /// Like [`Self::progress`], without claims about the future. They are from a clock that was ahead, and would cover later writes.
+    pub async fn credible_progress(&self, now: Timestamp) -> Result<Vec<GroupProgress>, StorageError> {
+        // Far more than the clocks of healthy nodes differ.
+        const SKEW_MAX: Span = Span(60_000);
+        self.progress_until(now.plus(SKEW_MAX)).await
+    }
+
+    async fn progress_until(&self, end: Timestamp) -> Result<Vec<GroupProgress>, StorageError> {
         let mut latest: Vec<GroupProgress> = Vec::new();
         for file in listed_in_time(self.store.list_with_delimiter(Some(&self.path("")))).await?.objects {
             let name = file.location.filename().unwrap_or_default();
@@ -275,7 +286,7 @@ impl Storage {
                     continue;
                 }
             };
-            for group in groups {
+            for group in groups.into_iter().filter(|group| group.through <= end) {
                 match latest.iter_mut().find(|other| other.group == group.group) {
                     Some(other) if (other.index, other.through) < (group.index, group.through) => *other = group,
                     Some(_) => {}

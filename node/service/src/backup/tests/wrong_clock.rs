@@ -32,3 +32,23 @@ async fn a_restore_claims_no_time_of_a_wrong_clock() {
     assert!(report.gaps.iter().any(|gap| gap.contains("a wrong clock said")), "{report:?}");
     assert_eq!(report.through(), start);
 }
+
+/// `quorate backup now` would report success before the new writes are stored.
+#[tokio::test(start_paused = true)]
+async fn a_claim_of_a_wrong_clock_does_not_count() {
+    let now = system_time();
+    let node = TestNode::start_at(now.plus(Span(30 * 60_000)), Folder::new(), Arc::new(Memory::new())).await;
+    node.mount();
+    node.write(0..1).await;
+    node.back_up().await;
+    let storage = node.storage();
+    assert_eq!(storage.credible_progress(node.clock.now()).await.unwrap().len(), 2);
+    assert_eq!(storage.credible_progress(now).await.unwrap(), []);
+
+    let clock = Arc::new(Clock::test(now));
+    let monitor = BackupMonitor::new(Arc::clone(&clock), Duration::from_mins(1));
+    monitor.set_stored([(SHARD, Some(node.clock.now()))].into_iter());
+    clock.advance(Span(6 * 60_000));
+    assert!(monitor.problem().is_some_and(|problem| problem.contains("no new data")));
+    node.stop().await;
+}
