@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::RunId;
+use quorate_proto::{RunId, codec};
+use quorate_statemachine::shard::event::Event;
 
 use crate::clients::call::{Attempt, run_id};
 use crate::record::{Run, decode};
@@ -25,7 +26,15 @@ pub fn check(runs: &[Run], attempts: &[Attempt]) {
     }
 }
 
-/// A replica writes a journal row that was written before.
+/// A replica writes a journal row that was written before. Only the issues of refused work may be replaced, by later ones.
 pub fn check_row(run: RunId, revision: u64, before: &[u8], now: &[u8]) {
-    require!(before == now, "row {revision} of {run} was {:?}, and is {:?}", decode(before), decode(now));
+    let is_same = before == now || without_issues(before) == without_issues(now);
+    require!(is_same, "row {revision} of {run} was {:?}, and is {:?}", decode(before), decode(now));
+}
+
+/// `None` if the row has nothing else.
+fn without_issues(row: &[u8]) -> Option<Vec<u8>> {
+    let mut row = decode(row);
+    row.events.retain(|event| !matches!(event, Event::Refused { .. }));
+    (row.write.is_some() || !row.events.is_empty()).then(|| codec::encode(&row))
 }
