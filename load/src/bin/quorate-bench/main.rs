@@ -130,9 +130,9 @@ async fn main() -> Result<ExitCode, Error> {
     let options = Options::parse();
     let data = std::env::temp_dir().join(format!("quorate-bench-{}", std::process::id()));
     std::fs::create_dir_all(&data)?;
-    let figures = measure(&options, &data).await;
+    // After an error, the folder stays: the message can name a log in it.
+    let figures = Value::Object(measure(&options, &data).await?);
     std::fs::remove_dir_all(&data)?;
-    let figures = Value::Object(figures?);
     println!("{figures}");
     let targets = [refusals::TARGET_MET, fleet::TARGET_MET, process_figures::TARGET_MET];
     let is_missed = targets.iter().any(|target| figures[*target] == false);

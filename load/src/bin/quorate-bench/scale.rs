@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_load::Error;
+use quorate_load::actor::request_id;
 use quorate_load::calls::write_until;
 use quorate_load::client::{Client, http};
 use quorate_load::cluster::Cluster as _;
@@ -118,7 +119,11 @@ impl Subject {
         if let Origin::Release(_) = origin {
             write(&clients[..initial], WARM_UP).await?;
             stop(&mut cluster).await?;
+            // The new nodes need it to join.
+            let secret = data.join(&name).join("cluster-secret");
+            std::fs::write(&secret, request_id())?;
             for node in &mut cluster.nodes {
+                node.set("cluster", "secret_file", json!(secret))?;
                 node.set("cluster", "upgrade_after_s", json!(0))?;
                 node.process.replace_binary(binary);
             }
