@@ -9,13 +9,15 @@ mod tests;
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
 use std::num::NonZero;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use quorate_env::fair_semaphore::{FairPermits, FairSemaphore};
 use serde::Deserialize;
 use tokio::runtime::Handle;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use clients::Clients;
 
@@ -25,8 +27,18 @@ const BYTES_PER_REQUEST: u64 = 16 << 10;
 const COST_MAX: Duration = Duration::from_secs(1);
 /// The load is measured over this time.
 const WINDOW: Duration = Duration::from_millis(500);
+/// A window ends early after enough bytes to make the node busy, but not after fewer than these.
+const WINDOW_BYTES_MIN: u64 = 16 << 20;
+/// How many requests the limited clients can have in progress: 8 MiB for a caller, and 16 MiB for an organization.
+const IN_PROGRESS_MAX: u32 = 2048;
+/// No request in progress counts as more, so a caller can have four of any size.
+const IN_PROGRESS_SIZE_MAX: u32 = 128;
+/// How much longer a request waits if only those of its own client are in the way.
+const OWN_QUEUE_WAIT: Duration = Duration::from_mins(1);
 /// Shortest time until a waiting request checks again whether others still call.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
+/// How long after its slot a request waits for a moment in which no request of others runs. This does not lower the rate.
+const PATIENCE: Duration = Duration::from_millis(100);
 
 /// The settings `fair_sharing`.
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -78,6 +90,7 @@ pub struct RateLimit {
     /// An organization may send this many times the rate of one caller.
     organization_factor: u32,
     busy_time: BusyTime,
+    in_progress: FairSemaphore,
     state: Arc<Mutex<State>>,
 }
 
@@ -103,6 +116,7 @@ pub struct Turn {
     state: Arc<Mutex<State>>,
     /// The hash of the client and the number of the request, among callers and among organizations.
     requests: [(RateExceeded, u64, u64); 2],
+    _in_progress: Option<FairPermits>,
 }
 
 impl Drop for Turn {
@@ -141,17 +155,33 @@ impl RateLimit {
             hasher: RandomState::new(),
             organization_factor,
             busy_time,
+            in_progress: FairSemaphore::new(IN_PROGRESS_MAX),
             state: Arc::new(Mutex::new(state)),
         }
     }
 
     /// Waits until the caller may send another request. Fails if that takes too long.
     pub async fn wait(&self, (org, caller): (&str, &str), bytes: u64) -> Result<Turn, RateExceeded> {
-        let (deadline, cost) = (self.arrive(), self.cost(bytes));
+        let (mut deadline, cost) = (self.arrive(), self.cost(bytes));
         let shares = [
             (RateExceeded::Caller, self.hasher.hash_one((org, caller)), cost),
             (RateExceeded::Organization, self.hasher.hash_one(org), cost / self.organization_factor),
         ];
+        let mut in_progress = None;
+        if let Some(limit) = self.find(shares, |clients, client, now| clients.is_limited(client, now)) {
+            // The queue of a flood forms here, where it can still yield to others.
+            let mut permits = pin!(self.in_progress.acquire(org, caller, size(bytes).min(IN_PROGRESS_SIZE_MAX)));
+            if let Ok(permits) = timeout_at(deadline, &mut permits).await {
+                in_progress = permits;
+            } else if let Some(limit) =
+                self.find(shares, |clients, client, now| clients.yields_until(client, now).is_some())
+            {
+                return Err(limit);
+            } else {
+                in_progress = timeout(OWN_QUEUE_WAIT, permits).await.map_err(|_| limit)?;
+                deadline = self.arrive();
+            }
+        }
         for (limit, client, cost) in shares {
             self.wait_for_others(limit, client, cost, deadline).await?;
         }
@@ -159,7 +189,17 @@ impl RateLimit {
         state.bytes_in_window = state.bytes_in_window.saturating_add(bytes);
         let requests =
             shares.map(|(limit, client, cost)| (limit, client, state.clients(limit).start(client, cost, now)));
-        Ok(Turn { state: Arc::clone(&self.state), requests })
+        Ok(Turn { state: Arc::clone(&self.state), requests, _in_progress: in_progress })
+    }
+
+    /// The first limit whose client meets the condition.
+    fn find(
+        &self,
+        shares: [(RateExceeded, u64, Duration); 2],
+        condition: impl Fn(&mut Clients, u64, Instant) -> bool,
+    ) -> Option<RateExceeded> {
+        let (mut state, now) = (lock(&self.state), Instant::now());
+        shares.into_iter().find_map(|(limit, client, _)| condition(state.clients(limit), client, now).then_some(limit))
     }
 
     /// Slows a client that has no valid token, whatever the load.
@@ -174,8 +214,9 @@ impl RateLimit {
     fn arrive(&self) -> Instant {
         let (mut state, now) = (lock(&self.state), Instant::now());
         let length = now - state.window_start;
-        if length >= WINDOW {
-            let FairSharing { busy_percent, busy_bytes_per_s, hold_s, .. } = self.settings;
+        let FairSharing { busy_percent, busy_bytes_per_s, hold_s, .. } = self.settings;
+        let window_bytes = (u128::from(busy_bytes_per_s) * WINDOW.as_millis() / 1000).max(WINDOW_BYTES_MIN.into());
+        if length >= WINDOW || u128::from(state.bytes_in_window) >= window_bytes {
             let busy_time = (self.busy_time)();
             let worked = busy_time.saturating_sub(state.busy_time_at_start);
             let is_busy = worked.as_millis() * 100 >= length.as_millis() * u128::from(busy_percent)
@@ -188,7 +229,7 @@ impl RateLimit {
         now + Duration::from_secs(self.settings.wait_s)
     }
 
-    /// A limited client waits for its next slot, or until the others pause.
+    /// A limited client waits for its next slot and a pause of the others, or until they stop calling.
     async fn wait_for_others(
         &self,
         limit: RateExceeded,
@@ -209,15 +250,24 @@ impl RateLimit {
             let Some(later) = yields_until(now) else { return Ok(()) };
             until = later;
         }
-        slot.map(drop).ok_or(limit)
+        let latest = slot.ok_or(limit)? + PATIENCE;
+        while now < latest && !lock(&self.state).clients(limit).others_pause(now) {
+            sleep_until((now + PAUSE_MIN).min(latest)).await;
+            now = Instant::now();
+        }
+        Ok(())
     }
 
     /// The time that a request takes of its caller's rate.
     fn cost(&self, bytes: u64) -> Duration {
         let interval = Duration::from_nanos(1_000_000_000 / self.settings.requests_per_s.max(1));
-        let requests = u32::try_from(1 + bytes / BYTES_PER_REQUEST).unwrap_or(u32::MAX);
-        interval.saturating_mul(requests).min(COST_MAX)
+        interval.saturating_mul(size(bytes)).min(COST_MAX)
     }
+}
+
+/// How many requests one with this body counts as.
+fn size(bytes: u64) -> u32 {
+    u32::try_from(1 + bytes / BYTES_PER_REQUEST).unwrap_or(u32::MAX)
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {

@@ -11,6 +11,8 @@ const BURST: Duration = Duration::from_millis(400);
 const YIELD_MAX: Duration = Duration::from_secs(1);
 /// An older request waits for something else than this node, such as a model.
 const RUNNING_MAX: Duration = Duration::from_millis(500);
+/// A shorter gap between two requests is no pause.
+const GAP_MAX: Duration = Duration::from_millis(2);
 
 pub(super) struct Clients {
     /// The cost of each client's requests in this window.
@@ -19,6 +21,7 @@ pub(super) struct Clients {
     /// When the running requests of the others started, by their number.
     running: BTreeMap<u64, Instant>,
     last_request: u64,
+    last_finish: Instant,
     yield_per_request: Duration,
     yield_until: Instant,
 }
@@ -36,6 +39,7 @@ impl Clients {
             limited: HashMap::new(),
             running: BTreeMap::new(),
             last_request: 0,
+            last_finish: now,
             yield_per_request,
             yield_until: now,
         }
@@ -60,14 +64,22 @@ impl Clients {
         self.limited.entry(client).or_insert(Limited { until, next: now }).until = until;
     }
 
-    fn is_limited(&self, client: u64, now: Instant) -> bool {
+    pub(super) fn is_limited(&self, client: u64, now: Instant) -> bool {
         self.limited.get(&client).is_some_and(|limited| limited.until > now)
+    }
+
+    fn others_run(&self, now: Instant) -> bool {
+        self.running.last_key_value().is_some_and(|(_, start)| now < *start + RUNNING_MAX)
+    }
+
+    pub(super) fn others_pause(&self, now: Instant) -> bool {
+        !self.others_run(now) && now >= self.last_finish + GAP_MAX
     }
 
     /// `None` if the client has no maximum rate now. Otherwise it has one at least until this time.
     pub(super) fn yields_until(&mut self, client: u64, now: Instant) -> Option<Instant> {
+        let others_run = self.others_run(now);
         let limited = self.limited.get_mut(&client).filter(|limited| limited.until > now)?;
-        let others_run = self.running.last_key_value().is_some_and(|(_, start)| now < *start + RUNNING_MAX);
         if others_run || now < self.yield_until {
             return Some(self.yield_until.min(limited.until));
         }
@@ -98,6 +110,7 @@ impl Clients {
 
     pub(super) fn finish(&mut self, client: u64, request: u64, now: Instant) {
         if self.running.remove(&request).is_some() && !self.is_limited(client, now) {
+            self.last_finish = now;
             self.yield_until = (self.yield_until.max(now) + self.yield_per_request).min(now + YIELD_MAX);
         }
     }

@@ -1,4 +1,7 @@
+use std::cell::Cell;
+
 use futures_util::future::join_all;
+use tokio::sync::Semaphore;
 use tokio::time::{advance, sleep};
 
 use super::*;
@@ -66,7 +69,7 @@ async fn an_import_keeps_its_rate_beside_a_light_caller() {
 #[tokio::test(start_paused = true)]
 async fn uploads_are_not_refused_beside_a_light_caller() {
     let (rate, refused) = beside(&node(FairSharing::default(), BUSY), &[HEAVY], 10 << 20, COLLEAGUE, 490).await;
-    assert!(rate >= 1500 && refused == 0, "{rate}, {refused}");
+    assert!(rate >= 340 && refused == 0, "four at a time make 400: {rate}, {refused}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -82,6 +85,49 @@ async fn a_flood_gets_the_configured_rate_while_others_call_steadily() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_flood_uses_the_pauses_of_others() {
+    let limit = node(FairSharing::default(), BUSY);
+    let start = Instant::now();
+    let (limited, end) = (start + Duration::from_secs(2), start + Duration::from_secs(7));
+    let other_runs = Cell::new(false);
+    let other = async {
+        while Instant::now() < end {
+            let turn = limit.wait(COLLEAGUE, 0).await;
+            other_runs.set(true);
+            sleep(Duration::from_millis(30)).await;
+            other_runs.set(false);
+            drop(turn);
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let flood = (0..50).map(async |_| {
+        let mut calls = 0;
+        while Instant::now() < end {
+            let _turn = limit.wait(HEAVY, 0).await;
+            if Instant::now() > limited {
+                assert!(!other_runs.get());
+                calls += 1;
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+        calls
+    });
+    let calls: u32 = tokio::join!(join_all(flood), other).0.into_iter().sum();
+    assert!((950..1100).contains(&calls), "200 a second: {calls}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_connection_gets_the_whole_rate_although_others_never_pause() {
+    let limit = node(FairSharing { requests_per_s: 50, ..FairSharing::default() }, BUSY);
+    let others = join_all((0..20).map(|n| (n, n.to_string())).map(async |(n, name)| {
+        sleep(Duration::from_millis(2 * n)).await;
+        connection(&limit, ("a", &name), 0, 30).await
+    }));
+    let ((calls, refused), _) = tokio::join!(connection(&limit, HEAVY, 0, 0), others);
+    assert!((500..600).contains(&calls) && refused == 0, "{calls}, {refused}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_organization_with_many_callers_is_limited_as_a_whole() {
     let names: Vec<_> = (0..20).map(|n| n.to_string()).collect();
     let greedy: Vec<_> = names.iter().map(|name| ("greedy", name.as_str())).collect();
@@ -93,6 +139,48 @@ async fn an_organization_with_many_callers_is_limited_as_a_whole() {
 async fn a_flood_of_large_bodies_makes_the_node_busy_and_is_refused() {
     let limit = node(FairSharing { wait_s: 2, ..FairSharing::default() }, IDLE);
     assert!(beside(&limit, &[HEAVY], 10 << 20, COLLEAGUE, 5).await.1 > 0);
+}
+
+/// Calls a node that stores one body after another, at 100 MiB a second. Returns how long the call took.
+async fn store(limit: &RateLimit, disk: &Semaphore, caller: (&str, &str), mib: u64) -> Result<Duration, RateExceeded> {
+    let start = Instant::now();
+    let _turn = limit.wait(caller, mib << 20).await?;
+    let _writing = disk.acquire().await;
+    sleep(Duration::from_millis(10 * mib)).await;
+    Ok(start.elapsed())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_of_uploads_builds_no_queue_in_front_of_others() {
+    let names: Vec<_> = (0..16).map(|n| n.to_string()).collect();
+    let organization = names.iter().map(|name| ("greedy", name.as_str())).collect();
+    for (flooders, pause_s) in [(vec![HEAVY], 0), (vec![HEAVY], 3), (organization, 0)] {
+        let (limit, disk) = (node(FairSharing::default(), IDLE), Semaphore::new(1));
+        // The limit ends three times.
+        let end = Instant::now() + Duration::from_secs(100);
+        let flood = flooders.iter().cycle().take(300).map(async |caller| {
+            while Instant::now() < end {
+                let _ = store(&limit, &disk, *caller, 1).await;
+            }
+        });
+        let other = async {
+            while Instant::now() < end {
+                sleep(Duration::from_millis(10) + Duration::from_secs(pause_s)).await;
+                let duration = store(&limit, &disk, STRANGER, 0).await;
+                // All 300 uploads take 3 seconds.
+                assert!(duration.is_ok_and(|duration| duration < Duration::from_millis(500)), "{duration:?}");
+            }
+        };
+        tokio::join!(join_all(flood), other);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_alone_is_not_refused_when_its_queue_is_long() {
+    let (limit, disk, start) = (node(FairSharing::default(), IDLE), Semaphore::new(1), Instant::now());
+    let stored = join_all((0..200).map(|_| store(&limit, &disk, HEAVY, 10))).await;
+    assert!(stored.iter().all(Result::is_ok));
+    assert_eq!(start.elapsed().as_secs(), 20, "the disk is never idle");
 }
 
 #[tokio::test(start_paused = true)]
