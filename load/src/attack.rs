@@ -259,6 +259,8 @@ async fn send_all(target: &Target, call: &[u8]) {
     let connection = || {
         repeat(async || {
             let mut connection = target.connect().await?;
+            // Otherwise the kernel would send the buffered calls after the attack, and slow the calls that it is compared with.
+            connection.set_zero_linger()?;
             let ((mut reader, mut writer), mut answers) = (connection.split(), tokio::io::sink());
             tokio::select! {
                 ended = tokio::io::copy(&mut reader, &mut answers) => ended.map(drop),
