@@ -29,7 +29,7 @@ const COST_MAX: Duration = Duration::from_secs(1);
 const WINDOW: Duration = Duration::from_millis(500);
 /// A window ends early after enough bytes to make the node busy, but not after fewer than these.
 const WINDOW_BYTES_MIN: u64 = 16 << 20;
-/// How many requests the limited clients can have in progress: 8 MiB for a caller, and 16 MiB for an organization.
+/// The size of the large requests that limited clients can have in progress: 8 MiB for a caller, and 16 MiB for an organization.
 const IN_PROGRESS_MAX: u32 = 2048;
 /// No request in progress counts as more, so a caller can have four of any size.
 const IN_PROGRESS_SIZE_MAX: u32 = 128;
@@ -168,7 +168,10 @@ impl RateLimit {
             (RateExceeded::Organization, self.hasher.hash_one(org), cost / self.organization_factor),
         ];
         let mut in_progress = None;
-        if let Some(limit) = self.find(shares, |clients, client, now| clients.is_limited(client, now)) {
+        // Small calls, such as the renewal of a lease, must not wait for slow uploads.
+        if size(bytes) > 1
+            && let Some(limit) = self.find(shares, |clients, client, now| clients.is_limited(client, now))
+        {
             // The queue of a flood forms here, where it can still yield to others.
             let mut permits = pin!(self.in_progress.acquire(org, caller, size(bytes).min(IN_PROGRESS_SIZE_MAX)));
             if let Ok(permits) = timeout_at(deadline, &mut permits).await {

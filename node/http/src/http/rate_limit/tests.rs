@@ -184,6 +184,19 @@ async fn an_import_alone_is_not_refused_when_its_queue_is_long() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_uploads_do_not_hold_up_small_calls() {
+    let (limit, start) = (node(FairSharing::default(), IDLE), Instant::now());
+    assert!(limit.wait(HEAVY, 20 << 20).await.is_ok(), "makes the node busy");
+    let mut uploads = Vec::new();
+    while let Ok(turn) = timeout(WINDOW, limit.wait(HEAVY, 10 << 20)).await {
+        uploads.push(turn);
+    }
+    assert_eq!(uploads.len(), 4);
+    assert!(limit.wait(HEAVY, 0).await.is_ok());
+    assert_eq!(start.elapsed(), WINDOW);
+}
+
+#[tokio::test(start_paused = true)]
 async fn invalid_tokens_wait_only_while_others_call() {
     let (limit, start) = (node(FairSharing::default(), IDLE), Instant::now());
     let flood = || join_all((0..100).map(|_| limit.wait_for_address(None)));
