@@ -29,16 +29,16 @@ const COST_MAX: Duration = Duration::from_secs(1);
 const WINDOW: Duration = Duration::from_millis(500);
 /// A window ends early after enough bytes to make the node busy, but not after fewer than these.
 const WINDOW_BYTES_MIN: u64 = 16 << 20;
-/// The size of the large requests that limited clients can have in progress: 8 MiB for a caller, and 16 MiB for an organization.
+/// The total weight of the large requests in progress of all limited clients. This allows 8 MiB for a caller, and 16 MiB for an organization.
 const IN_PROGRESS_MAX: u32 = 2048;
-/// No request in progress counts as more, so a caller can have four of any size.
-const IN_PROGRESS_SIZE_MAX: u32 = 128;
-/// How much longer a request waits if only those of its own client are in the way.
+/// The maximum weight of one request in progress. So a caller can have four of any size.
+const WEIGHT_MAX: u32 = 128;
+/// A large request waits this much longer in the queue if no other client calls.
 const OWN_QUEUE_WAIT: Duration = Duration::from_mins(1);
 /// Shortest time until a waiting request checks again whether others still call.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// How long after its slot a request waits for a moment in which no request of others runs. This does not lower the rate.
-const PATIENCE: Duration = Duration::from_millis(100);
+const IDLE_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// The settings `fair_sharing`.
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -169,15 +169,15 @@ impl RateLimit {
         ];
         let mut in_progress = None;
         // Small calls, such as the renewal of a lease, must not wait for slow uploads.
-        if size(bytes) > 1
-            && let Some(limit) = self.find(shares, |clients, client, now| clients.is_limited(client, now))
+        if weight(bytes) > 1
+            && let Some(limit) = self.first_limit(shares, |clients, client, now| clients.is_limited(client, now))
         {
             // The queue of a flood forms here, where it can still yield to others.
-            let mut permits = pin!(self.in_progress.acquire(org, caller, size(bytes).min(IN_PROGRESS_SIZE_MAX)));
+            let mut permits = pin!(self.in_progress.acquire(org, caller, weight(bytes).min(WEIGHT_MAX)));
             if let Ok(permits) = timeout_at(deadline, &mut permits).await {
                 in_progress = permits;
             } else if let Some(limit) =
-                self.find(shares, |clients, client, now| clients.yields_until(client, now).is_some())
+                self.first_limit(shares, |clients, client, now| clients.yields_until(client, now).is_some())
             {
                 return Err(limit);
             } else {
@@ -196,7 +196,7 @@ impl RateLimit {
     }
 
     /// The first limit whose client meets the condition.
-    fn find(
+    fn first_limit(
         &self,
         shares: [(RateExceeded, u64, Duration); 2],
         condition: impl Fn(&mut Clients, u64, Instant) -> bool,
@@ -232,7 +232,7 @@ impl RateLimit {
         now + Duration::from_secs(self.settings.wait_s)
     }
 
-    /// A limited client waits for its next slot and a pause of the others, or until they stop calling.
+    /// A limited client waits for its next slot, and then for an idle moment. It stops waiting when the others stop calling.
     async fn wait_for_others(
         &self,
         limit: RateExceeded,
@@ -253,8 +253,8 @@ impl RateLimit {
             let Some(later) = yields_until(now) else { return Ok(()) };
             until = later;
         }
-        let latest = slot.ok_or(limit)? + PATIENCE;
-        while now < latest && !lock(&self.state).clients(limit).others_pause(now) {
+        let latest = slot.ok_or(limit)? + IDLE_WAIT_MAX;
+        while now < latest && !lock(&self.state).clients(limit).others_are_idle(now) {
             sleep_until((now + PAUSE_MIN).min(latest)).await;
             now = Instant::now();
         }
@@ -264,12 +264,12 @@ impl RateLimit {
     /// The time that a request takes of its caller's rate.
     fn cost(&self, bytes: u64) -> Duration {
         let interval = Duration::from_nanos(1_000_000_000 / self.settings.requests_per_s.max(1));
-        interval.saturating_mul(size(bytes)).min(COST_MAX)
+        interval.saturating_mul(weight(bytes)).min(COST_MAX)
     }
 }
 
-/// How many requests one with this body counts as.
-fn size(bytes: u64) -> u32 {
+/// A request with this body counts as this many small requests.
+fn weight(bytes: u64) -> u32 {
     u32::try_from(1 + bytes / BYTES_PER_REQUEST).unwrap_or(u32::MAX)
 }
 

@@ -11,7 +11,7 @@ const BURST: Duration = Duration::from_millis(400);
 const YIELD_MAX: Duration = Duration::from_secs(1);
 /// An older request waits for something else than this node, such as a model.
 const RUNNING_MAX: Duration = Duration::from_millis(500);
-/// A shorter gap between two requests is no pause.
+/// The others count as idle this long after their last request.
 const GAP_MAX: Duration = Duration::from_millis(2);
 
 pub(super) struct Clients {
@@ -72,7 +72,7 @@ impl Clients {
         self.running.last_key_value().is_some_and(|(_, start)| now < *start + RUNNING_MAX)
     }
 
-    pub(super) fn others_pause(&self, now: Instant) -> bool {
+    pub(super) fn others_are_idle(&self, now: Instant) -> bool {
         !self.others_run(now) && now >= self.last_finish + GAP_MAX
     }
 
