@@ -64,7 +64,12 @@ impl Machine {
                 start_empty: false,
             }),
             health_limits: HealthLimits {
-                digest_every_s: if setup.is_large { HealthLimits::default().digest_every_s } else { 8 },
+                // A digest is a write. Mail must also leave a shard without writes.
+                digest_every_s: if setup.is_large || setup.has_mail {
+                    HealthLimits::default().digest_every_s
+                } else {
+                    8
+                },
                 scrub_every_s: if setup.is_large { HealthLimits::default().scrub_every_s } else { 5 },
                 election_timeout_ms: setup.election_timeout_ms,
                 ..HealthLimits::default()
