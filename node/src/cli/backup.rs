@@ -141,7 +141,8 @@ async fn drill(storage: &Storage, max_age: Span) -> anyhow::Result<()> {
     let (start, now) = (Instant::now(), system_time());
     let folder = TemporaryFolder(std::env::temp_dir().join(format!("quorate-drill-{}", uuid::Uuid::new_v4())));
     // The data before a gap is checked, too.
-    let (options, node) = (RestoreOptions { at: None, accept_data_loss: true }, RestoredNode::Single { shards: None });
+    let (options, node) =
+        (RestoreOptions { at: None, accept_data_loss: true, now }, RestoredNode::Single { shards: None });
     let report = restore_to(&DataFolder::prepare(folder.0.clone())?, storage, options, node).await?;
     let restored_after = start.elapsed();
     let contents = check_contents(&folder, &report)?;

@@ -8,6 +8,7 @@ use agentprocess::time::Timestamp;
 use anyhow::ensure;
 use clap::Args;
 use quorate_adapters::data_folder::{DataFolder, RESTORING, STORE};
+use quorate_env::clock::system_time;
 use quorate_service::backup::restore::{GroupReport, Report};
 use quorate_service::backup::{RestoreOptions, RestoredNode, Storage, folder};
 
@@ -55,7 +56,7 @@ impl Restore {
             },
             None => RestoredNode::Single { shards: config.shards },
         };
-        let options = RestoreOptions { at: self.at, accept_data_loss: self.accept_data_loss };
+        let options = RestoreOptions { at: self.at, accept_data_loss: self.accept_data_loss, now: system_time() };
         let report = restore_to(&folder, &storage, options, node).await?;
         print_report(&report);
         println!(

@@ -37,7 +37,8 @@ impl Fault {
             };
             let (node, storage) =
                 (if setup.founders == 0 { RestoredNode::Single { shards: None } } else { member }, storage.clone());
-            async move { node.restore(&first.disk, &storage, RestoreOptions::default(), |_| ()).await.map(drop) }
+            let options = RestoreOptions { at: None, accept_data_loss: false, now: world().now() };
+            async move { node.restore(&first.disk, &storage, options, |_| ()).await.map(drop) }
         };
 
         let has_data =

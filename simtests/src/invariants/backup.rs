@@ -79,7 +79,7 @@ async fn back_up(wait: Duration) -> Result<(Storage, Timestamp), String> {
 
 /// Fails at a damaged file, but accepts other gaps: a shard that was just added has no backup yet.
 async fn restore(storage: &Storage) -> Result<Disk, String> {
-    let (disk, options) = (Disk::default(), RestoreOptions { at: None, accept_data_loss: true });
+    let (disk, options) = (Disk::default(), RestoreOptions { at: None, accept_data_loss: true, now: world().now() });
     let restored = RestoredNode::Single { shards: None }.restore(&disk, storage, options, |_| ()).await;
     let gaps = restored.map_err(|error| format!("{error:#}"))?.gaps;
     gaps.into_iter().find(|gap| gap.contains("is damaged")).map_or(Ok(disk), Err)

@@ -60,7 +60,7 @@ pub struct Report {
     pub initial_shards: u16,
     /// Writes that the backup should have, but lacks.
     pub gaps: Vec<String>,
-    /// Damaged files that the restore did not need.
+    /// Damaged files that the restore did not need, and times in the future.
     pub problems: Vec<String>,
 }
 
@@ -71,14 +71,25 @@ impl Report {
     }
 }
 
-/// Restores all groups as of `until`, or their latest state. `restored` is called after each group.
+/// Restores all groups as of `until`, or their latest state. `restored` is called after each group. Trusts the times in the backup.
 pub async fn restore(
     storage: &Storage,
     engine: &Arc<dyn Engine>,
     until: Option<Timestamp>,
     restored: impl Fn(&GroupReport),
 ) -> Result<Report, RestoreError> {
-    let source = Source { storage, engine, until, progress: storage.progress().await? };
+    restore_at(Timestamp::MAX, storage, engine, until, restored).await
+}
+
+/// The same at the time `now`. Never reports that the backup is complete up to a time in the future.
+pub(super) async fn restore_at(
+    now: Timestamp,
+    storage: &Storage,
+    engine: &Arc<dyn Engine>,
+    until: Option<Timestamp>,
+    restored: impl Fn(&GroupReport),
+) -> Result<Report, RestoreError> {
+    let source = Source { storage, engine, until, now, progress: storage.progress().await? };
     let (mut groups, mut gaps, mut problems) = (Vec::new(), Vec::new(), Vec::new());
     let catalog = source.restore_group(GroupId::Catalog, &mut problems).await?;
     let (catalog, base, report) = catalog
@@ -163,6 +174,7 @@ struct Source<'a> {
     storage: &'a Storage,
     engine: &'a Arc<dyn Engine>,
     until: Option<Timestamp>,
+    now: Timestamp,
     progress: Vec<GroupProgress>,
 }
 
@@ -175,8 +187,9 @@ impl Source<'_> {
     ) -> Result<Option<(Restored, Base, GroupReport)>, RestoreError> {
         let Some(base) = choose_base(self.storage, group, self.until, problems).await? else { return Ok(None) };
         let state = self.read_base(group, &base).await?;
-        let (restored, end) = self.apply_log(group, &base, state).await?;
-        let (through, gap) = match end {
+        let mut times = vec![base.at];
+        let (restored, end) = self.apply_log(group, &base, state, &mut times).await?;
+        let (mut through, gap) = match end {
             LogEnd::ChosenTime(until) => (until, None),
             LogEnd::WrongClock(at) => {
                 let (name, since) = (folder(group), restored.at());
@@ -190,6 +203,16 @@ impl Source<'_> {
                 (restored.at(), Some(format!("{damage}; the entries since {} are lost", restored.at())))
             }
         };
+        if is_in_future(through, self.now) {
+            let bases = self.storage.bases(group).await?.0;
+            times.extend(bases.iter().filter(|earlier| earlier.index < base.index).map(|earlier| earlier.at));
+            let (name, now) = (folder(group), self.now);
+            problems.push(format!(
+                "{name} ends at {through}, but this machine's clock says {now}; correct the wrong clock. It may have more \
+                 writes than reported"
+            ));
+            through = times.into_iter().filter(|at| *at <= now).max().unwrap_or_default();
+        }
         let through = self.until.map_or(through, |until| through.min(until));
         let report = GroupReport { group, index: restored.index(), through, gap };
         Ok(Some((restored, base, report)))
@@ -207,11 +230,13 @@ impl Source<'_> {
         state.finish_state(base.term, base.index, base.at).map_err(group_error(group))
     }
 
+    /// Adds the time at the end of each file to `times`.
     async fn apply_log(
         &self,
         group: GroupId,
         base: &Base,
         mut restored: Restored,
+        times: &mut Vec<Timestamp>,
     ) -> Result<(Restored, LogEnd), RestoreError> {
         let (segments, _) = continuous(base.index, &self.storage.segments(group, base.index).await?);
         let read = async |segment: Segment| (segment.first, self.storage.read_log(group, segment).await);
@@ -227,6 +252,7 @@ impl Source<'_> {
             });
             let later;
             (restored, later) = applied.await?.map_err(group_error(group))?;
+            times.push(restored.at());
             if let Some((until, later)) = until.zip(later) {
                 // The leader has recorded its time after it had stored this entry.
                 let is_wrong = |progress: &GroupProgress| {
@@ -234,7 +260,7 @@ impl Source<'_> {
                         && progress.index > restored.index()
                         && is_in_future(later, progress.through)
                 };
-                let end = if self.progress.iter().any(is_wrong) {
+                let end = if is_in_future(later, self.now) || self.progress.iter().any(is_wrong) {
                     LogEnd::WrongClock(later)
                 } else {
                     LogEnd::ChosenTime(until)

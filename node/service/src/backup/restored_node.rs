@@ -7,15 +7,17 @@ use quorate_env::engine::{Batch, flush};
 use quorate_env::volume::{Store, Volume};
 use quorate_proto::catalog::Node;
 
-use super::restore::{GroupReport, NODE, Report, restore};
+use super::restore::{GroupReport, NODE, Report, restore_at};
 use super::{Storage, is_unused};
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub struct RestoreOptions {
     /// `None`: the latest state.
     pub at: Option<Timestamp>,
     /// Finishes even if the backup has gaps.
     pub accept_data_loss: bool,
+    /// The present time. Much later ones in the backup are from a wrong clock.
+    pub now: Timestamp,
 }
 
 /// The settings with which the restored node will start.
@@ -44,7 +46,7 @@ impl RestoredNode {
         delete_unused_store(volume).await?;
         volume.delete(Store::Restoring)?;
         let engine = volume.open(Store::Restoring).await?;
-        let report = restore(storage, &engine, options.at, restored).await?;
+        let report = restore_at(options.now, storage, &engine, options.at, restored).await?;
         if !report.gaps.is_empty() && !options.accept_data_loss {
             engine.close()?;
             bail!(
