@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
-use crate::json::{Object, TextSize, Value, measure};
+use crate::json::{Object, Value};
 use crate::{
     CHECK_PROFILE, Document, EvidenceKind, FieldType, Fields, Issue, IssueList, Next, PARALLEL_PROFILE, Process,
-    ServerCapabilities, Step, Target, ValueSchema, is_valid_person, truncate_for_issue,
+    ServerCapabilities, Step, Target, is_valid_person, truncate_for_issue,
 };
 
 /// The former name of [`CHECK_PROFILE`].
@@ -19,20 +19,6 @@ pub const PARALLEL: &str = PARALLEL_PROFILE;
 /// The former name of [`ServerCapabilities`].
 #[deprecated(note = "use `ServerCapabilities`")]
 pub type Offer<'a> = ServerCapabilities<'a>;
-
-/// The former name of [`ValueSchema`].
-#[deprecated(note = "use `ValueSchema`")]
-pub type Shape = ValueSchema;
-
-/// The former name of [`TextSize`].
-#[deprecated(note = "use `TextSize`")]
-pub type Size = TextSize;
-
-/// The former name of [`measure`].
-#[deprecated(note = "use `measure`")]
-pub fn size(text: &[u8]) -> TextSize {
-    measure(text)
-}
 
 /// The former name of [`is_valid_person`].
 #[deprecated(note = "use `is_valid_person`")]

@@ -16,6 +16,7 @@ mod lookup;
 mod person;
 mod read;
 mod similar;
+mod split;
 mod validate;
 mod yaml;
 
@@ -26,5 +27,6 @@ pub use issue_list::{ISSUES_BYTES_MAX, ISSUES_MAX, IssueList, truncate_for_issue
 pub use lookup::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 pub use model::*;
 pub use person::{is_valid_person, same_person};
-pub use read::{FILE_BYTES_MAX, hex};
+pub use read::hex;
+pub use split::FILE_BYTES_MAX;
 pub use validate::is_valid_id;

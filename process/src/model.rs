@@ -5,8 +5,6 @@
 
 use serde::{Deserialize, Serialize};
 
-#[allow(deprecated, reason = "released names")]
-pub use crate::deprecated::Shape;
 use crate::json::{Number, Object, Value};
 use crate::time::Span;
 
@@ -93,6 +91,10 @@ pub struct ValueSchema {
     /// The type and constraints of each list element, or `None` if elements may be anything.
     pub items: Option<Box<ValueSchema>>,
 }
+
+/// The former name of [`ValueSchema`].
+#[deprecated(note = "use `ValueSchema`")]
+pub type Shape = ValueSchema;
 
 /// The type of a field (§2.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::query::RunsKey;
+use crate::runs_key::RunsKey;
 
 pub const DAY_MS: i64 = 86_400_000;
 /// The thresholds in percent for which the figures say what a check would have done.

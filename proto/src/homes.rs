@@ -5,8 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::request::Reservation;
-use crate::shard::ReservedRequest;
+use crate::request::{IdHolder, ReservedRequest};
 
 /// The catalog's row: all ids have reached their homes in the layout `from`, and move to those of the layout `to`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,13 +47,6 @@ pub struct ShardHomes {
     pub from: u16,
     /// Equal to `from` between moves.
     pub to: u16,
-}
-
-/// The call that has a request id, as the id's old home tells the new one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct IdHolder {
-    pub fingerprint: [u8; 32],
-    pub reservation: Reservation,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,6 +18,7 @@ pub mod refusal;
 pub mod reply;
 pub mod request;
 pub mod retention;
+mod runs_key;
 pub mod shard;
 pub mod stored_process;
 pub mod usage;

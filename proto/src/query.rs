@@ -10,6 +10,7 @@ use crate::figures::{Counter, FigureCounts, FigureScope};
 use crate::id::{FileId, RunId, WorkItemId};
 use crate::inbox::{Inbox, InboxQuery};
 use crate::retention::{ExpiredRuns, Rules};
+pub use crate::runs_key::RunsKey;
 use crate::shard::FileCheck;
 use crate::usage::Usage;
 
@@ -141,25 +142,6 @@ pub struct WorkKey {
     pub run: RunId,
     /// Position of the step in the process.
     pub position: u32,
-}
-
-/// The sort key of a run list: newest start first, then by run id (RUNS-LIST).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunsKey {
-    pub started: Timestamp,
-    pub run: RunId,
-}
-
-impl Ord for RunsKey {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        other.started.cmp(&self.started).then(self.run.cmp(&other.run))
-    }
-}
-
-impl PartialOrd for RunsKey {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
 }
 
 /// A row of `get_work`.

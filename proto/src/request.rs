@@ -3,8 +3,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::homes::IdHolder;
-
 /// The state of a write's request id when the write is proposed to the shard that executes it (the target shard).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestIdStatus {
@@ -37,6 +35,21 @@ impl Attempt {
 pub struct Reservation {
     pub target: u16,
     pub attempt: Attempt,
+}
+
+/// A request id that its home shard reserved for a call in another shard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReservedRequest {
+    pub org: String,
+    pub request: String,
+    pub attempt: Attempt,
+}
+
+/// The call that has a request id, as the id's old home tells the new one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdHolder {
+    pub fingerprint: [u8; 32],
+    pub reservation: Reservation,
 }
 
 /// Coordinates a request id between shards.

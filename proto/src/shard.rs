@@ -13,7 +13,8 @@ use crate::check::Evaluation;
 use crate::figures::FigureBatch;
 use crate::homes::HomesCommand;
 use crate::id::{FileId, RunId};
-use crate::request::{Attempt, RequestCommand, RequestIdStatus};
+pub use crate::request::ReservedRequest;
+use crate::request::{RequestCommand, RequestIdStatus};
 use crate::usage::Capacity;
 
 /// A command for a shard group.
@@ -88,14 +89,6 @@ pub struct LastMessage {
     pub at: Timestamp,
     /// Whether the message was sent, or is needless by now.
     pub is_sent: bool,
-}
-
-/// A request id that its home shard reserved for a call in another shard.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReservedRequest {
-    pub org: String,
-    pub request: String,
-    pub attempt: Attempt,
 }
 
 /// A published version, with all that a shard needs to run it.

@@ -4,11 +4,11 @@
 //! A coordinator does no I/O: its caller proposes the commands. If a coordinator is lost, the client repeats the call,
 //! and a new coordinator finds all state in the shards.
 
-use quorate_proto::homes::{HomesCommand, IdHolder, MovedId};
+use quorate_proto::homes::{HomesCommand, MovedId};
 use quorate_proto::shard::{Action, ShardCommand, Write};
 use quorate_proto::{
-    Attempt, Code, Evaluation, Outcome, Refusal, Reply, RequestCommand, RequestIdStatus, RequestReply, Reservation,
-    RunRevision,
+    Attempt, Code, Evaluation, IdHolder, Outcome, Refusal, Reply, RequestCommand, RequestIdStatus, RequestReply,
+    Reservation, RunRevision,
 };
 
 /// How often a call starts over because another call used its id at the same time.

@@ -8,7 +8,9 @@ use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
 
 use super::frame::{Frame, Section, html};
-use super::sign_in::PATH_BYTES_MAX;
+
+/// Longer paths do not fit into the cookie of a sign-in.
+pub(super) const PATH_BYTES_MAX: usize = 1024;
 
 #[derive(Debug)]
 pub(super) enum PageError {

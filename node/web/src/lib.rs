@@ -18,6 +18,7 @@ mod me;
 mod next_item;
 mod path_prefix;
 mod processes;
+mod prose;
 mod runs;
 mod same_origin;
 mod session;

@@ -17,7 +17,7 @@ use quorate_proto::codec;
 use serde::{Deserialize, Serialize};
 
 use super::backend::{DevPerson, Web};
-use super::error::PageError;
+use super::error::{PATH_BYTES_MAX, PageError};
 use super::frame::{Frame, Section, html};
 use super::session::{cookie, cookies, with_cookies};
 
@@ -34,8 +34,6 @@ const HEADER_BYTES_MAX: usize = 3000;
 /// The cookie with the ID token, which the identity provider wants back at sign-out. Only `/sign-out` gets it.
 const ID_COOKIE: &str = "quorate-id";
 const ID_BYTES_MAX: usize = 2200;
-/// Longer paths do not fit into the cookie.
-pub(super) const PATH_BYTES_MAX: usize = 1024;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()

@@ -12,14 +12,22 @@ mod text_size;
 mod value;
 mod write;
 
-#[allow(deprecated, reason = "released names")]
-pub use crate::deprecated::{Size, size};
 pub use number::Number;
 pub use object::Object;
 pub use parse::{DEPTH_MAX, ParseError, parse};
 pub use text_size::{TextSize, measure};
 pub use value::Value;
 pub use write::{canonical, write_canonical};
+
+/// The former name of [`TextSize`].
+#[deprecated(note = "use `TextSize`")]
+pub type Size = TextSize;
+
+/// The former name of [`measure`].
+#[deprecated(note = "use `measure`")]
+pub fn size(text: &[u8]) -> TextSize {
+    measure(text)
+}
 
 #[cfg(test)]
 mod tests;

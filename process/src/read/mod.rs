@@ -1,7 +1,6 @@
 //! Reads a `PROCESS.md` file.
 
 mod spaces;
-mod split;
 
 use std::fmt::Write as _;
 
@@ -10,11 +9,9 @@ use sha2::{Digest, Sha256};
 use crate::issues::{Issues, single_issue};
 use crate::json::{Value, canonical};
 use crate::model::{Document, Issue};
+use crate::split::{self, FILE_BYTES_MAX};
 use crate::workflow::{self, CelSyntax, Workflows};
 use crate::{validate, yaml};
-
-/// Maximum size of a `PROCESS.md` file, in bytes (JSON-LIMITS).
-pub const FILE_BYTES_MAX: usize = 1 << 20;
 
 impl Document {
     /// Parses and validates the content of a `PROCESS.md` file.
@@ -81,14 +78,6 @@ impl Document {
             Some(_) | None => Err(with_lines(issues)),
         }
     }
-}
-
-/// The workflows of a `PROCESS.md` that was validated earlier. Checks nothing, so that a published version keeps its
-/// workflows when the rules change.
-pub fn workflows_of(source: &str) -> Workflows {
-    let parts = split::split(source.as_bytes()).ok();
-    let loaded = parts.and_then(|parts| yaml::load(&parts.frontmatter, split::FRONTMATTER_LINE).ok());
-    loaded.map(|(frontmatter, _)| workflow::workflows_in(&frontmatter)).unwrap_or_default()
 }
 
 fn check_folder_name(folder: &str, frontmatter: &Value, issues: &mut Issues) {

@@ -1,7 +1,7 @@
 //! Finds the characters that look like spaces, but are none for YAML. Web pages and word processors put them into copied text.
 
-use super::split::FRONTMATTER_LINE;
 use crate::model::Issue;
+use crate::split::FRONTMATTER_LINE;
 
 /// One issue instead of all `issues`, if such characters cause any of them. `read` returns the issues of another frontmatter.
 pub(super) fn as_cause(

@@ -20,10 +20,9 @@ use std::collections::BTreeMap;
 use crate::issues::{Issues, error_in_line, single_issue};
 use crate::json::{self, Object, Value};
 use crate::model::Issue;
-use crate::{FILE_BYTES_MAX, yaml};
+use crate::{FILE_BYTES_MAX, split, yaml};
 use place::Place;
 
-pub use crate::read::workflows_of;
 pub use profile::{BYTES_MAX, profile_issues};
 pub(crate) use profile::{check_process, workflows_in};
 
@@ -32,6 +31,14 @@ pub type Workflows = BTreeMap<String, Object>;
 
 /// Parses a CEL expression, and says what is wrong with it. The caller brings the parser, since it is a large dependency.
 pub type CelSyntax = fn(&str) -> Result<(), String>;
+
+/// The workflows of a `PROCESS.md` that was validated earlier. Checks nothing, so that a published version keeps its
+/// workflows when the rules change.
+pub fn workflows_of(source: &str) -> Workflows {
+    let parts = split::split(source.as_bytes()).ok();
+    let loaded = parts.and_then(|parts| yaml::load(&parts.frontmatter, split::FRONTMATTER_LINE).ok());
+    loaded.map(|(frontmatter, _)| workflows_in(&frontmatter)).unwrap_or_default()
+}
 
 /// A valid workflow document.
 #[derive(Clone, Debug, PartialEq, Eq)]

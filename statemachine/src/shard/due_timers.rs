@@ -9,9 +9,9 @@ use agentprocess::time::Timestamp;
 use quorate_proto::{Page, Query, QueryAnswer, RunId};
 
 use super::definitions::Definitions;
+use super::query;
 use super::ranges::timer_range;
 use super::tick::fire_timers_of;
-use crate::query;
 use crate::store::{Fatal, Overlay, Read};
 
 /// How many timers are due at `at`. Counts no further than `limit`.

@@ -5,9 +5,9 @@
 
 use std::ops::Range;
 
-use quorate_proto::homes::{HomesCommand, IdHolder, LeavingIds, MovedId, ShardHomes};
+use quorate_proto::homes::{HomesCommand, LeavingIds, MovedId, ShardHomes};
 use quorate_proto::shard::ReservedRequest;
-use quorate_proto::{Attempt, Code, Outcome, Refusal, Reply, RequestReply, Reservation, codec};
+use quorate_proto::{Attempt, Code, IdHolder, Outcome, Refusal, Reply, RequestReply, Reservation, codec};
 use serde::{Deserialize, Serialize};
 
 use super::keys::Key;

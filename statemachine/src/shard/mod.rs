@@ -31,6 +31,7 @@ pub mod journal;
 pub mod keys;
 pub mod list;
 pub mod material;
+pub mod query;
 pub mod ranges;
 pub mod read;
 mod reassign;

@@ -20,7 +20,7 @@ use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section};
-use crate::processes::prose;
+use crate::prose;
 use crate::time::Moment;
 use crate::visitor::Visitor;
 

@@ -11,7 +11,7 @@ use quorate_proto::FileInfo;
 use quorate_service::api::{FileInfos, Names};
 
 use super::run::Run;
-use crate::processes::prose;
+use crate::prose;
 use crate::table::table;
 use crate::time::{Clock, Moment};
 

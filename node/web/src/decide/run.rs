@@ -13,7 +13,7 @@ use quorate_statemachine::shard::subject::subject;
 
 use crate::Web;
 use crate::error::PageError;
-use crate::processes::prose;
+use crate::prose;
 use crate::time::Clock;
 
 pub(super) struct Run {

@@ -9,7 +9,6 @@ mod examples;
 mod figures;
 mod import;
 mod lines;
-pub(crate) mod prose;
 mod rehearsal;
 mod show;
 mod start;
@@ -98,7 +97,7 @@ impl Maps {
     }
 
     fn of_run(process: &Process, run: Option<&RunMarks>) -> Self {
-        let process = &prose::without_markdown(process);
+        let process = &crate::prose::without_markdown(process);
         let map = |narrow| svg(process, &MapOptions { narrow, standalone: false, run });
         Self { usual: map(false), narrow: map(true) }
     }

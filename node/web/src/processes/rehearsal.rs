@@ -9,9 +9,9 @@ use quorate_model::view::RunData;
 use quorate_service::rehearsal::{IsLate, Rehearsed, rehearse};
 use quorate_statemachine::store::Fatal;
 
-use super::prose::prose;
 use super::words::title;
 use crate::form::{self, Field, Posted};
+use crate::prose::prose;
 use crate::runs::marks::marks;
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;

@@ -14,10 +14,11 @@ use serde::Deserialize;
 
 use super::bindings::{RoleForm, groups};
 use super::steps::{StepText, steps};
-use super::{ChangeForm, Head, Maps, admin_path, catalog, damaged, new_request, prose, version, words};
+use super::{ChangeForm, Head, Maps, admin_path, catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
+use crate::prose;
 use crate::visitor::Visitor;
 
 #[derive(Deserialize)]

@@ -5,9 +5,9 @@ use agentprocess::workflow::Workflows;
 use agentprocess::{Fields, Next, Process, Step, StepKind, Target};
 use quorate_model::input::Declared;
 
-use super::prose::prose;
 use super::words;
 use super::workflow::WorkflowText;
+use crate::prose::prose;
 
 /// A step for `process.html`.
 pub(super) struct StepText {

@@ -102,7 +102,7 @@ async fn show(
     let process = web.process(&caller.org, &found).await?;
     let maps = process.as_ref().map_or_else(Vec::new, |process| {
         let marks: RunMarks = marks(process, &view, &changes);
-        let process = &crate::processes::prose::without_markdown(process);
+        let process = &crate::prose::without_markdown(process);
         let map = |narrow| map::svg(process, &MapOptions { narrow, standalone: false, run: Some(&marks) });
         vec![map(false), map(true)]
     });

@@ -8,7 +8,7 @@ use quorate_model::view::{Change, Event, EventKind, Record};
 use quorate_service::api::Names;
 
 use super::moves::Who;
-use crate::processes::prose;
+use crate::prose;
 
 #[derive(Debug)]
 pub(super) struct Entry {

@@ -2,8 +2,11 @@
 
 use crate::model::Issue;
 
+/// Maximum size of a `PROCESS.md` file, in bytes (JSON-LIMITS).
+pub const FILE_BYTES_MAX: usize = 1 << 20;
+
 /// The line of the file on which the frontmatter starts, after the opening `---` line.
-pub(super) const FRONTMATTER_LINE: usize = 2;
+pub(crate) const FRONTMATTER_LINE: usize = 2;
 
 /// How other kinds of files start, and what to do with them.
 const OTHER_FILES: [(&[u8], &str); 6] = [
@@ -15,14 +18,14 @@ const OTHER_FILES: [(&[u8], &str); 6] = [
     (b"\xfe\xff", "this is UTF-16; save it as UTF-8"),
 ];
 
-pub(super) struct Parts<'a> {
+pub(crate) struct Parts<'a> {
     /// The text between the two `---` lines. All line breaks are converted to `\n`.
     pub frontmatter: String,
     /// The text after the closing `---` line, exactly as written.
     pub body: &'a str,
 }
 
-pub(super) fn split(file: &[u8]) -> Result<Parts<'_>, Issue> {
+pub(crate) fn split(file: &[u8]) -> Result<Parts<'_>, Issue> {
     let issue = |path: &str, message: &str| Issue { path: path.to_owned(), message: message.to_owned(), line: None };
     if let Some((_, message)) = OTHER_FILES.iter().find(|(start, _)| file.starts_with(start)) {
         return Err(issue("file", message));

@@ -5,7 +5,7 @@ use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
-use crate::shard::{Definitions, audit, figures, homes, inbox, read, retention, search, stuck, usage};
+use super::{Definitions, audit, figures, homes, inbox, read, retention, search, stuck, usage};
 use crate::store::{Fatal, Read};
 
 /// How much of a file one answer holds, in bytes; the last chunk may go beyond.

@@ -14,12 +14,12 @@ const LEVELS: [HeadingLevel; 6] =
 pub(crate) const VALUE_START: &str = "<q class=\"value\">";
 
 /// Returns safe HTML. Its highest heading has the level `top`.
-pub(super) fn prose(text: &str, top: usize) -> String {
+pub(crate) fn prose(text: &str, top: usize) -> String {
     to_html(safe(parse(text), top))
 }
 
 /// The same without a title at the start, since the page has one.
-pub(super) fn body(text: &str, top: usize) -> String {
+pub(crate) fn body(text: &str, top: usize) -> String {
     prose(without_title(text), top)
 }
 
