@@ -64,7 +64,7 @@ impl Machine {
                 start_empty: false,
             }),
             health_limits: HealthLimits {
-                // A digest is a write. Mail must also leave a shard without writes.
+                // Digests write log entries. With mail they are rare, to test that idle shards send notices.
                 digest_every_s: if setup.is_large || setup.has_mail {
                     HealthLimits::default().digest_every_s
                 } else {
