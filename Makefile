@@ -39,11 +39,11 @@ package: ## Build the packages of a release: .tar.gz, .deb and container image (
 
 arm64-proof: ## Build the packages for arm64, and run their program under QEMU (BINARY=)
 	@$(if $(BINARY),,scripts/setup --package)
-	@BINARY="$(BINARY)" deploy/package/test-arm64
+	@BINARY="$(BINARY)" tests/packages/test-arm64
 
 install-proof: ## Install from the package and with cargo, and run the README's example (ONLY=package or cargo, BINARY=)
 	@scripts/setup --package
-	@BINARY="$(BINARY)" scripts/install-proof $(ONLY)
+	@BINARY="$(BINARY)" tests/packages/install-proof $(ONLY)
 
 bench: setup ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
 	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
@@ -101,11 +101,11 @@ faults: setup ## Inject faults into a loaded server and a cluster, and check all
 faults-long: setup ## The same with a cluster for half an hour
 	@$(FAULTS) --nodes 3 --seconds 1800 --agents 12 --pause-ms 100
 
-faults-proof: setup ## Check that the fault tests detect the bugs in load/bugs
-	@scripts/faults-proof
+faults-proof: setup ## Check that the fault tests detect the bugs in tests/faults/bugs
+	@tests/faults/faults-proof
 
 upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
-	@scripts/upgrade-proof
+	@tests/faults/upgrade-proof
 
 failover: setup ## Measure how long writes stop when a leader is killed, and compare with etcd
 	@$(FAULTS) --failover 10
@@ -115,7 +115,7 @@ week: setup ## Operate a loaded cluster through a busy week, and check all write
 	  "$$CARGO_TARGET_DIR/release/quorate-week" --binary "$$CARGO_TARGET_DIR/release/quorate" --seconds $(WEEK_S) $(ARGS)
 
 test-kubernetes: setup ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
-	@LIMIT_S=$(KUBERNETES_S) deploy/kubernetes/test $(ARGS)
+	@LIMIT_S=$(KUBERNETES_S) tests/kubernetes/test $(ARGS)
 
 sim: setup ## Simulate clusters under faults, one seed after another (LIMIT_S=60, SEEDS=100, or SEED=7 to replay one)
 	@LIMIT_S=$(LIMIT_S) SEEDS=$(SEEDS) SEED=$(SEED) WITHOUT=$(WITHOUT) simtests/run $(ARGS)
@@ -130,52 +130,52 @@ sim-proof: setup ## Check that the simulation finds the bugs in simtests/bugs (A
 	@simtests/proof $(ARGS)
 
 backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
-	@scripts/backup-proof
+	@tests/services/backup-proof
 
 azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, and restore from it
 	@. scripts/env && cargo test --workspace --locked --test cluster --no-run && \
-	  scripts/azurite/run cargo test --workspace --locked --test cluster -- backup::
+	  tests/services/azurite/run cargo test --workspace --locked --test cluster -- backup::
 
 agentd: setup ## Install agentd 1.21.1 into the cache for tests, and print its path
 	@scripts/agentd
 
 workflow-proof: setup ## Compare the workflow validator with real agentd (ARGS="--count 1000 --seed 1")
 	@. scripts/env && agentd=$$(scripts/agentd) && cargo build --locked --profile quick -p quorate-workflow --example verdicts && \
-	  python3 -B workflow/proof/compare.py "$$agentd" "$$CARGO_TARGET_DIR/quick/examples/verdicts" $(ARGS)
+	  python3 -B process/cel/proof/compare.py "$$agentd" "$$CARGO_TARGET_DIR/quick/examples/verdicts" $(ARGS)
 
 openai-proof: setup ## Check submitted work with a real model server, llama.cpp
-	@scripts/openai-proof
+	@tests/services/openai-proof
 
 worker-faults: setup ## Let eight workers do 2,000 steps while workers and nodes are killed
-	@scripts/worker-proof faults
+	@tests/services/worker-proof faults
 
 worker-model-proof: setup ## Let a real model on llama.cpp do a step
-	@scripts/worker-proof model
+	@tests/services/worker-proof model
 
 worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement
-	@scripts/worker-proof agentd
+	@tests/services/worker-proof agentd
 
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
-	@scripts/worker-proof bench
+	@tests/services/worker-proof bench
 
 .PHONY: egress-proof
 egress-proof: setup ## Send all outgoing calls through a real forward proxy, tinyproxy, with a private CA (BINARY=)
-	@BINARY="$(BINARY)" scripts/egress-proof
+	@BINARY="$(BINARY)" tests/services/egress-proof
 
 mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
-	@scripts/mail-proof
+	@tests/services/mail-proof
 
 pages-proof: setup ## Use the pages with a real browser, as three people do (SCREENSHOTS=folder)
-	@. scripts/env && cargo build --locked --bin quorate && clients/pages/run $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
+	@. scripts/env && cargo build --locked --bin quorate && tests/browser/pages/run $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
 
 repair-proof: setup ## Reassign the work of an approver who has left, with a real browser (SCREENSHOTS=folder)
-	@. scripts/env && cargo build --locked --bin quorate && clients/pages/repair $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
+	@. scripts/env && cargo build --locked --bin quorate && tests/browser/pages/repair $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
 
 sign-in-proof: setup ## Check access tokens and sign-in with a real OpenID provider, oidc-provider
-	@. scripts/env && cargo build --locked --bin quorate && clients/sign_in/run
+	@. scripts/env && cargo build --locked --bin quorate && tests/browser/sign_in/run
 
 proxy-proof: setup ## Use the pages, a worker and an OAuth client through real nginx with TLS and a path prefix
-	@. scripts/env && cargo build --locked --bin quorate && clients/proxy/test $(ARGS)
+	@. scripts/env && cargo build --locked --bin quorate && tests/browser/proxy/test $(ARGS)
 
 fuzz: setup ## Fuzz the parsers and the API (LIMIT_S=60; needs a nightly compiler and cargo-fuzz)
-	@. scripts/env && scripts/fuzz $(LIMIT_S)
+	@. scripts/env && tests/fuzz/run $(LIMIT_S)

@@ -26,7 +26,7 @@ const EXAMPLES: [(&str, &str); 9] = [
 const BINDINGS: &str = include_str!("../../examples/bindings.json");
 
 fn documents() -> Vec<(&'static str, Document)> {
-    // The tests in `workflow/` check the CEL expressions.
+    // The tests in `process/cel/` check the CEL expressions.
     let read = |name, text: &str| {
         Document::read_with_workflows(None, text.as_bytes(), |_| Ok(()))
             .unwrap_or_else(|issues| panic!("{name}: {issues:#?}"))

@@ -125,7 +125,7 @@ fn only_a_json_type_gets_new_fields_and_only_optional_ones() {
 #[test]
 fn stored_types_only_get_new_variants() {
     let current: BTreeSet<_> = SOURCES.iter().flat_map(|path| describe_all(&in_repository(path))).collect();
-    let releases = in_repository("released");
+    let releases = in_repository("tests/released");
     let lists = entries(&releases).map(|release| release.join("types/types.txt")).filter(|list| list.exists());
     let mut known: BTreeSet<_> = lists.chain([in_repository(UNRELEASED)]).flat_map(|list| lines(&list)).collect();
     known.retain(|old| !current.iter().any(|new| extends(new, old)));

@@ -1,4 +1,4 @@
-"""Freezes what a release stores. See released/README.md."""
+"""Freezes what a release stores. See tests/released/README.md."""
 
 import argparse
 import hashlib
@@ -49,7 +49,7 @@ def write_settings(release: Release, folder: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python3 scripts/freeze", description=__doc__)
     parser.add_argument("binary", type=Path, help="the quorate binary of the release")
-    parser.add_argument("folder", type=Path, help="the folder to create: released/COMMIT/data")
+    parser.add_argument("folder", type=Path, help="the folder to create: tests/released/COMMIT/data")
     arguments = parser.parse_args()
     if arguments.folder.exists():
         raise SystemExit(f"{arguments.folder} exists, and frozen data never changes; name the folder of a new release")

@@ -4,8 +4,8 @@
     python3 scripts/interfaces freeze BINARY SOURCE COMMIT
 
 Each interface is a set of lines, such as `dev --nodes VALUE`. `freeze` writes those of a release, from its binary and
-its source folder, to released/COMMIT/interfaces. `check` fails if this tree lacks a released line. New lines pass,
-except `X requires Y` for a released X: old callers do not send Y. exceptions.txt lists what cannot be kept.
+its source folder, to tests/released/COMMIT/interfaces. `check` fails if this tree lacks a released line. New lines
+pass, except `X requires Y` for a released X: old callers do not send Y. exceptions.txt lists what cannot be kept.
 """
 
 import hashlib
@@ -40,7 +40,7 @@ def describe(binary: Path, source: Path, released_flags: set[str]) -> Interfaces
 
 
 def freeze(binary: Path, source: Path, commit: str) -> None:
-    folder = ROOT / "released" / commit / "interfaces"
+    folder = ROOT / "tests/released" / commit / "interfaces"
     if folder.exists():
         sys.exit(f"{folder} exists, and a release never changes; name the commit of a new release")
     interfaces = describe(binary, source, set())
@@ -86,9 +86,9 @@ def without_exceptions(changes: list[str]) -> list[str]:
 
 
 def check(binary: Path) -> None:
-    releases = {folder.parent.name: read_release(folder) for folder in sorted(ROOT.glob("released/*/interfaces"))}
+    releases = {folder.parent.name: read_release(folder) for folder in sorted(ROOT.glob("tests/released/*/interfaces"))}
     if not releases:
-        sys.exit("released/*/interfaces does not exist; restore it with git")
+        sys.exit("tests/released/*/interfaces does not exist; restore it with git")
 
     def released(name: str) -> set[str]:
         return {line for interfaces in releases.values() for line in interfaces[name]}

@@ -1,5 +1,5 @@
 //! Samples of messages and stored data for each feature level (docs/compatibility.md). Those of a released level are in
-//! `released/COMMIT/level-N`, and never change. Those of a new level are in `node/formats/level-N`.
+//! `tests/released/COMMIT/level-N`, and never change. Those of a new level are in `node/formats/level-N`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,9 +22,9 @@ pub fn levels() -> std::ops::RangeInclusive<u32> {
     FeatureLevels::SUPPORTED.oldest..=FeatureLevels::SUPPORTED.newest
 }
 
-/// The folders in `released/`.
+/// The folders in `tests/released/`.
 pub fn releases() -> impl Iterator<Item = PathBuf> {
-    let entries = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../released")).unwrap();
+    let entries = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released")).unwrap();
     entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir())
 }
 

@@ -1,4 +1,4 @@
-//! `quorate workflow check`. The rules have their tests in `workflow/`.
+//! `quorate workflow check`. The rules have their tests in `process/cel/`.
 
 use crate::binary::{Folder, run};
 

@@ -42,7 +42,7 @@ fn differences(folder: &Path) -> Vec<String> {
 fn frozen_files_match_their_checksums() {
     for release in RELEASES {
         let found = differences(&released().join(release));
-        assert!(found.is_empty(), "released/{release} never changes; restore it from git: {found:?}");
+        assert!(found.is_empty(), "tests/released/{release} never changes; restore it from git: {found:?}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a release has stored works with this tree's binary. The data is in `released/`.
+//! What a release has stored works with this tree's binary. The data is in `tests/released/`.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 #[path = "../support/mod.rs"]

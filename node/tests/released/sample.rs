@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::support::binary::Folder;
 
 pub fn released() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../released")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released")
 }
 
 /// The files keep their modes.

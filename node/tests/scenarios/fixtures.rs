@@ -72,16 +72,20 @@ pub fn check_vendors(server: &dyn TestServer) {
     }
 }
 
-/// `scripts/content_hash.py` computes the hashes with other libraries.
+/// `tests/scenarios/content_hash/content_hash.py` computes the hashes with other libraries.
 #[test]
 fn python_computes_the_same_content_hashes() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let Some(python) = python() else { return };
-    let own = [root.join("examples"), root.join("scenarios/processes")];
+    let own = [root.join("examples"), root.join("tests/scenarios/processes")];
     let mut files: Vec<_> = own.iter().flat_map(|folder| find_documents(folder)).collect();
     files.extend(fixtures().into_iter().map(|(_, path, _)| path));
     assert!(files.len() >= 7, "{files:?}");
-    let out = Command::new(python).arg(root.join("scripts/content_hash.py")).args(&files).output().unwrap();
+    let out = Command::new(python)
+        .arg(root.join("tests/scenarios/content_hash/content_hash.py"))
+        .args(&files)
+        .output()
+        .unwrap();
     assert!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr));
     let lines = String::from_utf8(out.stdout).unwrap();
     assert_eq!(lines.lines().count(), files.len());

@@ -1,4 +1,4 @@
-//! Executes the commands of the scenario files. `scenarios/README.md` describes them.
+//! Executes the commands of the scenario files. `tests/scenarios/README.md` describes them.
 
 mod call;
 mod commands;

@@ -1,4 +1,4 @@
-//! Runs the files of `scenarios/` in memory, over MCP, and on a cluster of three nodes.
+//! Runs the files of `tests/scenarios/` in memory, over MCP, and on a cluster of three nodes.
 //!
 //! `UPDATE_GOLDENFILES=1 cargo test -p quorate --test scenarios in_memory` updates the expected output. Check each
 //! changed line against the specification before you commit it.
@@ -35,7 +35,7 @@ use language::Script;
 use server::{Settings, TestServer};
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/scenarios")
 }
 
 /// Reads the header of a file: `# settings: shards=1` and `# memory-only: <reason>`.
@@ -57,7 +57,7 @@ fn header(name: &str) -> (Settings, Option<String>) {
 fn run_file(server: &dyn TestServer, name: &str) {
     let mut script = Script::new(server);
     let path = folder().join(format!("{name}.txt"));
-    goldenscript::run(&mut script, &path).unwrap_or_else(|e| panic!("scenarios/{name}.txt: {e}"));
+    goldenscript::run(&mut script, &path).unwrap_or_else(|e| panic!("tests/scenarios/{name}.txt: {e}"));
 }
 
 macro_rules! files {
@@ -113,7 +113,7 @@ macro_rules! files {
             fn $test() {
                 let (settings, memory_only) = header($name);
                 match memory_only {
-                    Some(reason) => eprintln!("skipped: scenarios/{}.txt is for memory only: {reason}", $name),
+                    Some(reason) => eprintln!("skipped: tests/scenarios/{}.txt is for memory only: {reason}", $name),
                     None => run_file(&mcp::McpServer::new($name, settings), $name),
                 }
             })*
@@ -157,7 +157,7 @@ macro_rules! files {
             fn $test() {
                 let (settings, memory_only) = header($name);
                 match memory_only {
-                    Some(reason) => eprintln!("skipped: scenarios/{}.txt is for memory only: {reason}", $name),
+                    Some(reason) => eprintln!("skipped: tests/scenarios/{}.txt is for memory only: {reason}", $name),
                     None => run_file(&mcp::McpServer::with_nodes(3, $name, settings), $name),
                 }
             })*

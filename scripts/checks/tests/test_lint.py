@@ -14,8 +14,8 @@ JAVASCRIPT = "#!/usr/bin/env node\nexport const double = number => 2 * missing;\
 class Lint(unittest.TestCase):
     def expect(self, tool, text, suffix, exempt, *, reads_tests):
         """Writes the same fault into several files, and checks which of them the tool reports."""
-        expected = {f"one/module{suffix}": True, "one/run": True, "two/run": True, "tests/case": reads_tests}
-        expected |= {exempt: False, f"node_modules/other{suffix}": False}
+        expected = {f"one/module{suffix}": True, "one/run": True, "two/run": True, "one/tests/case": reads_tests}
+        expected |= {"tests/harness": True, exempt: False, f"node_modules/other{suffix}": False}
         with tempfile.TemporaryDirectory() as root:
             for name in expected:
                 path = Path(root, name)
@@ -31,16 +31,16 @@ class Lint(unittest.TestCase):
         self.assertEqual(result.returncode, 1)
 
     def test_ruff(self):
-        self.expect("ruff", PYTHON, ".py", "clients/run", reads_tests=True)
+        self.expect("ruff", PYTHON, ".py", "tests/clients/run", reads_tests=True)
 
     def test_mypy(self):
-        self.expect("mypy", PYTHON, ".py", "clients/run", reads_tests=False)
+        self.expect("mypy", PYTHON, ".py", "tests/clients/run", reads_tests=False)
 
     def test_shellcheck(self):
         self.expect("shellcheck", SHELL, ".sh", "scripts/setup", reads_tests=True)
 
     def test_eslint(self):
-        self.expect("eslint", JAVASCRIPT, ".mjs", "clients/pages/walk.mjs", reads_tests=True)
+        self.expect("eslint", JAVASCRIPT, ".mjs", "tests/browser/pages/walk.mjs", reads_tests=True)
 
     def test_tsc(self):
-        self.expect("tsc", JAVASCRIPT, ".mjs", "clients/pages/walk.mjs", reads_tests=False)
+        self.expect("tsc", JAVASCRIPT, ".mjs", "tests/browser/pages/walk.mjs", reads_tests=False)

@@ -1,5 +1,5 @@
 //! Runs `quorate worker` against real servers. Both are the `quorate` of this build, or the one in `QUORATE_BINARY`.
-//! `scripts/worker-proof` runs the ignored tests.
+//! `tests/services/worker-proof` runs the ignored tests.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod agentd;

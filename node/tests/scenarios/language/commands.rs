@@ -114,7 +114,7 @@ impl Script<'_> {
         self.call(actor, "decide", arguments, args)
     }
 
-    /// `publish NAME STEP…`, or `publish NAME file=x` for `scenarios/processes/x.md`.
+    /// `publish NAME STEP…`, or `publish NAME file=x` for `tests/scenarios/processes/x.md`.
     pub(super) fn publish(&mut self, actor: &str, args: &Args) -> CommandOutput {
         let (name, source) = self.document(args)?;
         match self.server.publish(org_of(actor), &source, &group_of) {
@@ -139,7 +139,7 @@ impl Script<'_> {
         let full = format!("{name}{}", self.names.suffix);
         let source = match args.get("file") {
             Some(file) => {
-                let path = format!("{}/../scenarios/processes/{file}.md", env!("CARGO_MANIFEST_DIR"));
+                let path = format!("{}/../tests/scenarios/processes/{file}.md", env!("CARGO_MANIFEST_DIR"));
                 std::fs::read_to_string(&path).map_err(|e| format!("{path}: {e}"))?.replacen(
                     &format!("name: {name}\n"),
                     &format!("name: {full}\n"),

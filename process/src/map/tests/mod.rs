@@ -24,7 +24,7 @@ const FILES: [&str; 8] = [
     include_str!("../../../../examples/release-rollout/PROCESS.md"),
     include_str!("../../../../examples/review-reply/PROCESS.md"),
     include_str!("../../../../examples/supplier-onboarding/PROCESS.md"),
-    include_str!("../../../../scenarios/processes/supplier.md"),
+    include_str!("../../../../tests/scenarios/processes/supplier.md"),
 ];
 
 fn cross(a: (usize, usize), b: (usize, usize)) -> bool {

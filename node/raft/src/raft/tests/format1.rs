@@ -43,7 +43,7 @@ fn change(engine: &dyn Engine, fill: impl FnOnce(&mut Batch)) {
 }
 
 fn frozen<const N: usize>(sample: &str, nodes: [&str; N]) -> [Arc<dyn Engine>; N] {
-    let archive = format!("{}/../../released/2b474ee/data/{sample}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    let archive = format!("{}/../../tests/released/2b474ee/data/{sample}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     let (folder, archive) = (Folder::new(), std::fs::File::open(archive).unwrap());
     tar::Archive::new(flate2::read::GzDecoder::new(archive)).unpack(folder.path()).unwrap();
     nodes.map(|node| {

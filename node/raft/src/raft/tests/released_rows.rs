@@ -1,4 +1,4 @@
-//! The rows and logs in the data folders of releases (`released/`).
+//! The rows and logs in the data folders of releases (`tests/released/`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

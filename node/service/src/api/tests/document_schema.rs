@@ -13,12 +13,13 @@ use super::results::{ours, read, upstream, validator};
 /// The parsed frontmatter of all processes in this repository, and of the protocol's if they are available.
 fn frontmatters() -> Vec<Value> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let folders = ["examples", "scenarios/processes", "../shared/upstream/conformance/fixtures"];
+    let folders = ["examples", "tests/scenarios/processes", "../shared/upstream/conformance/fixtures"];
     let entries = folders.iter().filter_map(|folder| std::fs::read_dir(root.join(folder)).ok()).flatten();
     let file = |path: PathBuf| if path.is_dir() { path.join("PROCESS.md") } else { path };
     let mut files: Vec<PathBuf> = entries.map(|entry| file(entry.unwrap().path())).collect();
     files.sort();
-    files.iter().filter(|file| file.extension().is_some_and(|e| e == "md")).map(|file| frontmatter(file)).collect()
+    files.retain(|file| file.extension().is_some_and(|e| e == "md") && file.exists());
+    files.iter().map(|file| frontmatter(file)).collect()
 }
 
 fn frontmatter(file: &Path) -> Value {

@@ -213,7 +213,7 @@ fn write_repair_samples(server: &RaftServer, run: RunId) {
     server.catalog(CatalogCommand::RetireVersion { org: org(), process, version: 1, retired: true, by: by() });
 }
 
-/// Writes rows and log entries. Kinds that the data folders in `released/` lack must be among them.
+/// Writes rows and log entries. Kinds that the data folders in `tests/released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
     run_supplier_process(&server);

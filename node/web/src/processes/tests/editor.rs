@@ -36,7 +36,8 @@ async fn at_approval(browser: &Browser) -> String {
 async fn every_example_opens_with_its_map() {
     let browser = Browser::new().await;
     let list = browser.show(Person, "/editor").await;
-    assert_eq!(examples::all().len(), crate::EXAMPLES.dirs().count());
+    let processes = crate::EXAMPLES.dirs().filter(|folder| !folder.path().ends_with("agents"));
+    assert_eq!(examples::all().len(), processes.count());
     for example in examples::all() {
         let address = format!("/editor?example={}", example.name);
         assert!(list.contains(&address), "{address}");

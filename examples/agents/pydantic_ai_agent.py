@@ -1,0 +1,44 @@
+"""Lets a language model work all ready steps, with Pydantic AI. The skill explains to the model how.
+
+    pip install "pydantic-ai-slim[mcp,openai]"
+    QUORATE_URL=http://127.0.0.1:8080/mcp QUORATE_TOKEN=... OPENAI_API_KEY=... python pydantic_ai_agent.py openai:gpt-5
+
+Outside of Quorate's source tree, set `SKILL` to a copy of its skills/agentprocess/SKILL.md.
+"""
+
+import os
+import sys
+import uuid
+from pathlib import Path
+
+from pydantic_ai import Agent
+from pydantic_ai.mcp import MCPToolset
+
+SKILL = Path(__file__).parents[2] / "skills" / "agentprocess" / "SKILL.md"
+RUN_OF_TOKEN = {}
+
+
+async def add_request_id(context, call_tool, name, arguments):
+    """Models repeat the ids that they make up, so the program makes them."""
+    if "requestId" in arguments:
+        # An id that starts with the id of its run is fastest.
+        run = arguments.get("runId") or RUN_OF_TOKEN.get(arguments.get("token"))
+        if name == "upload":
+            # The file is for the latest claim.
+            run = next(reversed(RUN_OF_TOKEN.values()), None)
+        arguments = {**arguments, "requestId": f"{run}:{uuid.uuid4()}" if run else str(uuid.uuid4())}
+    result = await call_tool(name, arguments)
+    if name in ("claim", "renew") and result["ok"]:
+        RUN_OF_TOKEN[result["data"]["token"]] = arguments.get("runId") or RUN_OF_TOKEN.get(arguments["token"])
+    return result
+
+
+def create_agent(model):
+    headers = {"Authorization": f"Bearer {os.environ['QUORATE_TOKEN']}"}
+    server = MCPToolset(os.environ["QUORATE_URL"], headers=headers, process_tool_call=add_request_id)
+    # Add your own tools here, for example to search the sanctions lists.
+    return Agent(model, instructions=SKILL.read_text(encoding="utf-8"), toolsets=[server])
+
+
+if __name__ == "__main__":
+    print(create_agent(sys.argv[1]).run_sync("Work all ready steps.").output)

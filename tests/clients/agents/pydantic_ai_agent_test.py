@@ -1,0 +1,42 @@
+"""Runs `pydantic_ai_agent.py` with a scripted model, which works one step of the supplier-onboarding example."""
+
+import base64
+import sys
+from pathlib import Path
+
+from pydantic_ai.messages import ModelResponse, TextPart, ToolCallPart, ToolReturnPart
+from pydantic_ai.models.function import FunctionModel
+
+# The binary embeds every file of examples/, and would also embed a __pycache__.
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "examples" / "agents"))
+
+from pydantic_ai_agent import create_agent
+
+
+def answer(messages, info):
+    """Returns the next tool call, which uses the results of the earlier ones."""
+    assert "handoff" in info.instructions, "the model gets the skill"
+    results = {}
+    for part in (part for message in messages for part in message.parts if isinstance(part, ToolReturnPart)):
+        assert part.content["ok"], part.content
+        results[part.tool_name] = part.content["data"]
+    if "get_work" not in results:
+        return call("get_work", process="supplier-onboarding")
+    if "claim" not in results:
+        return call("claim", **results["get_work"]["items"][0]["claim"]["arguments"])
+    if "upload" not in results:
+        report = base64.b64encode(b"No match.").decode()
+        return call("upload", fileName="report.txt", contentType="text/plain", contentBase64=report, requestId="1")
+    if "submit" not in results:
+        work = {"output": {"cleared": True, "summary": "No match."}, "next": "approve", "reason": "No match.",
+                "evidence": [{"kind": "file", "ref": results["upload"]["id"]}], "summary": "Searched both lists."}
+        return call("submit", token=results["claim"]["token"], **work, requestId="1")
+    return ModelResponse(parts=[TextPart(f"The run is {results['submit']['run']['state']}.")])
+
+
+def call(tool, **arguments):
+    return ModelResponse(parts=[ToolCallPart(tool, arguments)])
+
+
+print(create_agent(FunctionModel(answer)).run_sync("Work all ready steps.").output)

@@ -1,0 +1,121 @@
+# Tests of the alerts: promtool test rules alerts_test.yaml
+rule_files: [../../../deploy/monitoring/alerts.yaml]
+evaluation_interval: 30s
+tests:
+  - name: A healthy cluster causes no alert
+    interval: 30s
+    input_series: &healthy
+      - { series: 'quorate_build_info{job="q", instance="a", version="1"}', values: 1x60 }
+      - { series: 'quorate_tool_calls_total{job="q", instance="a", tool="claim", outcome="ok"}', values: 0+300x60 }
+      - { series: 'quorate_tool_calls_total{job="q", instance="a", tool="claim", outcome="retry"}', values: 0+3x60 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="claim", le="0.5"}', values: 0+303x60 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="claim", le="2.5"}', values: 0+303x60 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="claim", le="+Inf"}', values: 0+303x60 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="submit", le="0.5"}', values: 0x60 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="submit", le="+Inf"}', values: 0+303x60 }
+      - { series: 'quorate_group_leads{job="q", instance="a", group="0"}', values: 1x60 }
+      - { series: 'quorate_backup_age_seconds{job="q", instance="a", group="0"}', values: 60x60 }
+      - { series: 'quorate_group_leads{job="q", instance="b", group="0"}', values: 0x60 }
+      - { series: 'quorate_auth_refusals_total{job="q", instance="a", reason="no token"}', values: 0+10x60 }
+      - { series: 'quorate_outbox_oldest_age_seconds{job="q", instance="a", group="0"}', values: 20x60 }
+      - { series: 'quorate_peer_connected{job="q", instance="a", peer="2"}', values: 0x60 }
+      - { series: 'quorate_peer_connected{job="q", instance="b", peer="2"}', values: 1x60 }
+      - { series: 'quorate_group_stopped{job="q", instance="a", group="0"}', values: 0x60 }
+      - { series: 'quorate_group_state_mismatch{job="q", instance="a", group="0"}', values: 0x60 }
+      - { series: 'quorate_disk_free_bytes{job="q", instance="a"}', values: 5000000000x60 }
+      - { series: 'quorate_disk_free_min_bytes{job="q", instance="a"}', values: 1073741824x60 }
+      - { series: 'quorate_node_unfit{job="q", instance="a", reason="slow"}', values: 0x60 }
+      - { series: 'quorate_node_unfit{job="q", instance="a", reason="drained"}', values: 1x60 }
+      - { series: 'quorate_certificate_expiry_seconds{job="q", instance="a"}', values: 2000000x60 }
+    promql_expr_test:
+      - { expr: 'count(ALERTS) or vector(0)', eval_time: 25m, exp_samples: [{ labels: '{}', value: 0 }] }
+
+  - name: Each fault causes its alert, and no other
+    interval: 30s
+    input_series:
+      - { series: 'quorate_build_info{job="q", instance="a", version="1"}', values: 1x60 _x20 }
+      - { series: 'quorate_tool_calls_total{job="q", instance="a", tool="claim", outcome="ok"}', values: 0+300x150 }
+      - { series: 'quorate_tool_calls_total{job="q", instance="a", tool="claim", outcome="retry"}', values: 0+30x150 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="claim", le="0.5"}', values: 0+300x150 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="claim", le="2.5"}', values: 0+330x150 }
+      - { series: 'quorate_tool_call_duration_seconds_bucket{job="q", instance="a", tool="claim", le="+Inf"}', values: 0+330x150 }
+      - { series: 'quorate_group_leads{job="q", instance="a", group="0"}', values: 0x150 }
+      - { series: 'quorate_group_leads{job="q", instance="b", group="0"}', values: 0x150 }
+      - { series: 'quorate_auth_refusals_total{job="q", instance="a", reason="issuer unavailable"}', values: 0+10x150 }
+      - { series: 'quorate_outbox_oldest_age_seconds{job="q", instance="a", group="0"}', values: 1000x150 }
+      - { series: 'quorate_backup_age_seconds{job="q", instance="a", group="0"}', values: 4000x150 }
+      - { series: 'quorate_peer_connected{job="q", instance="a", peer="2"}', values: 0x150 }
+      - { series: 'quorate_peer_connected{job="q", instance="b", peer="2"}', values: 0x150 }
+      - { series: 'quorate_group_stopped{job="q", instance="a", group="0"}', values: 1x150 }
+      - { series: 'quorate_disk_free_bytes{job="q", instance="a"}', values: 2000000000x150 }
+      - { series: 'quorate_disk_free_min_bytes{job="q", instance="a"}', values: 1073741824x150 }
+      - { series: 'quorate_node_unfit{job="q", instance="a", reason="slow"}', values: 1x150 }
+      - { series: 'quorate_node_unfit{job="q", instance="a", reason="clock"}', values: 1x150 }
+      - { series: 'quorate_clock_ahead_ms{job="q", instance="a"}', values: 1500x150 }
+      - { series: 'quorate_certificate_expiry_seconds{job="q", instance="a"}', values: 600000x150 }
+    alert_rule_test:
+      - alertname: QuorateDown
+        eval_time: 75m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: q }
+            exp_annotations:
+              summary: No Quorate node of job q reports metrics
+              runbook_url: docs/operators/runbooks.md#no-node-answers
+      - alertname: QuorateCallsFail
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: q }
+            exp_annotations:
+              summary: 9.091% of the calls fail
+              runbook_url: docs/operators/runbooks.md#calls-fail
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="QuorateBackupFails"}', value: 1 }
+          - { labels: '{alertname="QuorateCallsFail"}', value: 1 }
+          - { labels: '{alertname="QuorateCallsSlow"}', value: 1 }
+          - { labels: '{alertname="QuorateCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="QuorateClockWrong"}', value: 1 }
+          - { labels: '{alertname="QuorateDiskSlow"}', value: 1 }
+          - { labels: '{alertname="QuorateDiskSpaceLow"}', value: 1 }
+          - { labels: '{alertname="QuorateDown"}', value: 1 }
+          - { labels: '{alertname="QuorateGroupWithoutLeader"}', value: 1 }
+          - { labels: '{alertname="QuorateNodeDown"}', value: 1 }
+          - { labels: '{alertname="QuorateNotificationsStuck"}', value: 1 }
+          - { labels: '{alertname="QuorateReplicaDamaged"}', value: 1 }
+          - { labels: '{alertname="QuorateSignInFails"}', value: 1 }
+
+  - name: A backup that has stored data within the last hour may fail for a while
+    interval: 1m
+    input_series:
+      - { series: 'quorate_backup_bytes_total{job="q", instance="a"}', values: 0+100x10 1000x80 }
+      - { series: 'quorate_backup_errors_total{job="q", instance="a"}', values: 0x10 1+1x80 }
+    alert_rule_test:
+      - { alertname: QuorateBackupFails, eval_time: 65m, exp_alerts: [] }
+      - alertname: QuorateBackupFails
+        eval_time: 80m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: q }
+            exp_annotations:
+              summary: The backup fails, and has stored nothing in the last hour
+              runbook_url: docs/operators/runbooks.md#the-backup-fails
+
+  - name: A dead node causes one alert, and the targets of other jobs cause none
+    interval: 1m
+    input_series:
+      - { series: 'quorate_build_info{job="a-quorate-nodes", instance="a"}', values: 1x10 }
+      - { series: 'quorate_peer_connected{job="a-quorate-nodes", instance="a", peer="2"}', values: 0x10 }
+      - { series: 'up{job="a-quorate-nodes", instance="b"}', values: 0x10 }
+      - { series: 'quorate_build_info{job="pods", instance="c"}', values: 1x10 }
+      - { series: 'up{job="pods", instance="d"}', values: 0x10 }
+      - { series: 'up{job="quorate-worker", instance="e"}', values: 0x10 }
+    alert_rule_test:
+      - { alertname: QuorateDown, eval_time: 10m, exp_alerts: [] }
+      - alertname: QuorateNodeDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: a-quorate-nodes, peer: "2" }
+            exp_annotations:
+              summary: No other node reaches node 2
+              runbook_url: docs/operators/runbooks.md#a-node-is-down
