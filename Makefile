@@ -1,9 +1,7 @@
-# `make` lists the targets.
+# `make help-all` prints the comments after `##`, under the headings after `##@`. `make` stops at `help-all`.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-.PHONY: help setup dev test lint bench bench-crowd bench-fleet bench-isolation bench-listeners bench-pages bench-refusals bench-restart faults faults-long \
-  faults-proof upgrade-proof failover week sim sim-large sim-long sim-proof fuzz openai-proof scenario-gaps package test-kubernetes backup-proof azure-proof arm64-proof \
-  agentd workflow-proof pages-proof repair-proof sign-in-proof proxy-proof mail-proof install-proof worker-faults worker-model-proof worker-agentd-proof bench-worker
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
 
 # The durations of `make week` and `make test-kubernetes` in seconds, unless LIMIT_S is set.
 WEEK_S := $(or $(LIMIT_S),600)
@@ -13,112 +11,56 @@ LIMIT_S ?= 60
 # How often `make bench` measures the cluster and etcd.
 RUNS ?= 3
 
-help: ## List the targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-20s %s\n", $$1, $$2 }'
+LIST_TARGETS = awk -F ':.*\#\# ' '/^\#\#@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z0-9-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
+# Builds a release, and runs a program of tests/harness against it: $(call harness,bench) runs quorate-bench.
+harness = . scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
+  "$$CARGO_TARGET_DIR/release/quorate-$(1)" --binary "$$CARGO_TARGET_DIR/release/quorate"
 
-setup: ## Install the tools for building
-	@scripts/setup
+##@ Everyday
 
 dev: setup ## Build and start a server at http://127.0.0.1:8080/mcp (ARGS="--nodes 3 --data DIR")
-	@. scripts/env && cargo run --locked --profile quick --bin quorate -- dev $(ARGS)
+	@. scripts/env && cargo run --locked --bin quorate -- dev $(ARGS)
 
-test: ## Install the tools for testing, and run all checks and tests
+test: ## Run the unit tests, scenarios, commands, released data and clusters
 	@scripts/setup --tests
+	@scripts/test --quick
+
+test-all: ## Run those, the linters, the simulation and the slow end-to-end checks
+	@scripts/setup --all
 	@scripts/test
 
 lint: ## Run the quick checks: format, forbidden code, linters, clippy
 	@. scripts/env && cargo fmt --all --check && scripts/purity && scripts/lint && \
 	  cargo clippy --workspace --all-targets --locked -- -D warnings
 
-scenario-gaps: ## List the scenarios of the specification without a test
-	@scripts/scenario-gaps
+sim: setup ## Simulate clusters under faults, one seed after another (LIMIT_S=60, SEEDS=100, or SEED=7 to replay one)
+	@LIMIT_S=$(LIMIT_S) SEEDS=$(SEEDS) SEED=$(SEED) WITHOUT=$(WITHOUT) simtests/run $(ARGS)
+
+faults: setup ## Inject faults into a loaded server and a cluster, and check all writes (LIMIT_S=60)
+	@$(call harness,faults) --nodes 1,3 --seconds $(LIMIT_S) --agents 32
+
+bench: setup ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
+	@$(call harness,bench) --seconds $(LIMIT_S) --runs $(RUNS)
 
 package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=, ARCH=)
 	@$(if $(BINARY),,scripts/setup --package)
 	@VERSION="$(VERSION)" OUT="$(OUT)" BINARY="$(BINARY)" IMAGE="$(IMAGE)" ARCH="$(ARCH)" deploy/package/build
 
-arm64-proof: ## Build the packages for arm64, and run their program under QEMU (BINARY=)
-	@$(if $(BINARY),,scripts/setup --package)
-	@BINARY="$(BINARY)" tests/packages/test-arm64
+help: ## List these targets
+	@sed '/^help-all:/q' Makefile | $(LIST_TARGETS)
 
-install-proof: ## Install from the package and with cargo, and run the README's example (ONLY=package or cargo, BINARY=)
-	@scripts/setup --package
-	@BINARY="$(BINARY)" tests/packages/install-proof $(ONLY)
+help-all: ## List all targets, in groups
+	@$(LIST_TARGETS) Makefile
 
-bench: setup ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" --seconds $(LIMIT_S) --runs $(RUNS)
+##@ Set-up
 
-bench-restart: setup ## Measure the restart of a node with many runs (ARGS="--open 100000 --ended 1000000")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" restart $(ARGS)
+setup: ## Install the tools for building
+	@scripts/setup
 
-bench-isolation: setup ## Measure how much one client at its worst slows others (ARGS="--rounds 9")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" isolation $(ARGS)
+agentd: setup ## Install agentd 1.21.1 into the cache for tests, and print its path
+	@scripts/agentd
 
-bench-listeners: setup ## Measure clients that wait for work, and how soon they get it (ARGS="--listeners 5000 --seconds 20")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" listeners $(ARGS)
-
-bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an overload (LIMIT_S=60)
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" crowd --seconds $(LIMIT_S) $(ARGS)
-
-bench-fleet: setup ## Check 100 agents that take the first item, and 100 idle subscribers (ARGS="--runs 5 --seconds 10 --nodes 1,3")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" fleet $(ARGS)
-
-bench-refusals: setup ## Check that refused writes do not get slower (ARGS="--count 100000")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" refusals $(ARGS)
-
-.PHONY: bench-scale
-bench-scale: setup ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" scale $(ARGS)
-
-.PHONY: bench-uploads
-bench-uploads: setup ## Measure the bytes that a node writes for each uploaded byte (ARGS="--mib 1024")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" uploads $(ARGS)
-
-.PHONY: bench-figures
-bench-figures: setup ## Measure the figures of a process: their page, and their cost for a write (ARGS="--runs 100000 --rounds 7")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" figures $(ARGS)
-
-bench-pages: setup ## Measure how fast the pages open with many open runs (ARGS="--open 100000")
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-bench" --binary "$$CARGO_TARGET_DIR/release/quorate" pages $(ARGS)
-
-FAULTS = . scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-  "$$CARGO_TARGET_DIR/release/quorate-faults" --binary "$$CARGO_TARGET_DIR/release/quorate"
-
-faults: setup ## Inject faults into a loaded server and a cluster, and check all writes (LIMIT_S=60)
-	@$(FAULTS) --nodes 1,3 --seconds $(LIMIT_S) --agents 32
-
-faults-long: setup ## The same with a cluster for half an hour
-	@$(FAULTS) --nodes 3 --seconds 1800 --agents 12 --pause-ms 100
-
-faults-proof: setup ## Check that the fault tests detect the bugs in tests/faults/bugs
-	@tests/faults/faults-proof
-
-upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
-	@tests/faults/upgrade-proof
-
-failover: setup ## Measure how long writes stop when a leader is killed, and compare with etcd
-	@$(FAULTS) --failover 10
-
-week: setup ## Operate a loaded cluster through a busy week, and check all writes (LIMIT_S=600)
-	@. scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-	  "$$CARGO_TARGET_DIR/release/quorate-week" --binary "$$CARGO_TARGET_DIR/release/quorate" --seconds $(WEEK_S) $(ARGS)
-
-test-kubernetes: setup ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
-	@LIMIT_S=$(KUBERNETES_S) tests/kubernetes/test $(ARGS)
-
-sim: setup ## Simulate clusters under faults, one seed after another (LIMIT_S=60, SEEDS=100, or SEED=7 to replay one)
-	@LIMIT_S=$(LIMIT_S) SEEDS=$(SEEDS) SEED=$(SEED) WITHOUT=$(WITHOUT) simtests/run $(ARGS)
+##@ Simulation
 
 sim-long: setup ## Simulate 5,000 seeds, and fail if a fault, command, code or action was never reached (SEEDS=)
 	@LIMIT_S=14400 SEEDS=$(or $(SEEDS),5000) simtests/run --coverage $(ARGS)
@@ -129,41 +71,47 @@ sim-large: setup ## Simulate 50 nodes with 100 shards, and count the messages fo
 sim-proof: setup ## Check that the simulation finds the bugs in simtests/bugs (ARGS=stale-read)
 	@simtests/proof $(ARGS)
 
-backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
-	@tests/services/backup-proof
+##@ Faults and upgrades of real servers
 
-azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, and restore from it
-	@. scripts/env && cargo test --workspace --locked --test cluster --no-run && \
-	  tests/services/azurite/run cargo test --workspace --locked --test cluster -- backup::
+faults-long: setup ## Inject faults into a loaded cluster for half an hour
+	@$(call harness,faults) --nodes 3 --seconds 1800 --agents 12 --pause-ms 100
 
-agentd: setup ## Install agentd 1.21.1 into the cache for tests, and print its path
-	@scripts/agentd
+faults-proof: setup ## Check that the fault tests detect the bugs in tests/faults/bugs
+	@tests/faults/faults-proof
 
-workflow-proof: setup ## Compare the workflow validator with real agentd (ARGS="--count 1000 --seed 1")
-	@. scripts/env && agentd=$$(scripts/agentd) && cargo build --locked --profile quick -p quorate-workflow --example verdicts && \
-	  python3 -B process/cel/proof/compare.py "$$agentd" "$$CARGO_TARGET_DIR/quick/examples/verdicts" $(ARGS)
+upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
+	@tests/faults/upgrade-proof
 
-openai-proof: setup ## Check submitted work with a real model server, llama.cpp
-	@tests/services/openai-proof
+failover: setup ## Measure how long writes stop when a leader is killed, and compare with etcd
+	@$(call harness,faults) --failover 10
+
+week: setup ## Operate a loaded cluster through a busy week, and check all writes (LIMIT_S=600)
+	@$(call harness,week) --seconds $(WEEK_S) $(ARGS)
 
 worker-faults: setup ## Let eight workers do 2,000 steps while workers and nodes are killed
 	@tests/services/worker-proof faults
 
-worker-model-proof: setup ## Let a real model on llama.cpp do a step
-	@tests/services/worker-proof model
+##@ Benchmarks
 
-worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement
-	@tests/services/worker-proof agentd
+bench-figures: ## Measure the figures of a process: their page, and their cost for a write (ARGS="--runs 100000 --rounds 7")
+bench-fleet: ## Check 100 agents that take the first item, and 100 idle subscribers (ARGS="--runs 5 --seconds 10 --nodes 1,3")
+bench-isolation: ## Measure how much one client at its worst slows others (ARGS="--rounds 9")
+bench-listeners: ## Measure clients that wait for work, and how soon they get it (ARGS="--listeners 5000 --seconds 20")
+bench-pages: ## Measure how fast the pages open with many open runs (ARGS="--open 100000")
+bench-refusals: ## Check that refused writes do not get slower (ARGS="--count 100000")
+bench-restart: ## Measure the restart of a node with many runs (ARGS="--open 100000 --ended 1000000")
+bench-scale: ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
+bench-uploads: ## Measure the bytes that a node writes for each uploaded byte (ARGS="--mib 1024")
+$(addprefix bench-,figures fleet isolation listeners pages refusals restart scale uploads): bench-%: setup
+	@$(call harness,bench) $* $(ARGS)
+
+bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an overload (LIMIT_S=60)
+	@$(call harness,bench) crowd --seconds $(LIMIT_S) $(ARGS)
 
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
 	@tests/services/worker-proof bench
 
-.PHONY: egress-proof
-egress-proof: setup ## Send all outgoing calls through a real forward proxy, tinyproxy, with a private CA (BINARY=)
-	@BINARY="$(BINARY)" tests/services/egress-proof
-
-mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
-	@tests/services/mail-proof
+##@ Browsers
 
 pages-proof: setup ## Use the pages with a real browser, as three people do (SCREENSHOTS=folder)
 	@. scripts/env && cargo build --locked --bin quorate && tests/browser/pages/run $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
@@ -176,6 +124,52 @@ sign-in-proof: setup ## Check access tokens and sign-in with a real OpenID provi
 
 proxy-proof: setup ## Use the pages, a worker and an OAuth client through real nginx with TLS and a path prefix
 	@. scripts/env && cargo build --locked --bin quorate && tests/browser/proxy/test $(ARGS)
+
+##@ Other programs and services
+
+backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
+	@tests/services/backup-proof
+
+azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, and restore from it
+	@. scripts/env && cargo test --workspace --locked --test cluster --no-run && \
+	  tests/services/azurite/run cargo test --workspace --locked --test cluster -- backup::
+
+egress-proof: setup ## Send all outgoing calls through a real forward proxy, tinyproxy, with a private CA (BINARY=)
+	@BINARY="$(BINARY)" tests/services/egress-proof
+
+mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
+	@tests/services/mail-proof
+
+openai-proof: setup ## Check submitted work with a real model server, llama.cpp
+	@tests/services/openai-proof
+
+workflow-proof: setup ## Compare the workflow validator with real agentd (ARGS="--count 1000 --seed 1")
+	@. scripts/env && agentd=$$(scripts/agentd) && cargo build --locked -p quorate-workflow --example verdicts && \
+	  python3 -B process/cel/proof/compare.py "$$agentd" "$$CARGO_TARGET_DIR/debug/examples/verdicts" $(ARGS)
+
+worker-model-proof: setup ## Let a real model on llama.cpp do a step
+	@tests/services/worker-proof model
+
+worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement
+	@tests/services/worker-proof agentd
+
+##@ Packages
+
+install-proof: ## Install from the package and with cargo, and run the README's example (ONLY=package or cargo, BINARY=)
+	@scripts/setup --package
+	@BINARY="$(BINARY)" tests/packages/install-proof $(ONLY)
+
+arm64-proof: ## Build the packages for arm64, and run their program under QEMU (BINARY=)
+	@$(if $(BINARY),,scripts/setup --package)
+	@BINARY="$(BINARY)" tests/packages/test-arm64
+
+test-kubernetes: setup ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
+	@LIMIT_S=$(KUBERNETES_S) tests/kubernetes/test $(ARGS)
+
+##@ Other checks
+
+scenario-gaps: ## List the scenarios of the specification without a test
+	@scripts/scenario-gaps
 
 fuzz: setup ## Fuzz the parsers and the API (LIMIT_S=60; needs a nightly compiler and cargo-fuzz)
 	@. scripts/env && tests/fuzz/run $(LIMIT_S)
