@@ -1,5 +1,5 @@
 //! Feature levels let releases with different formats and rules run in one cluster
-//! (`docs/adr/releases.md`).
+//! (`docs/contributors/adr/releases.md`).
 
 use std::fmt;
 

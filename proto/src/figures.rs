@@ -1,4 +1,4 @@
-//! The counters behind the figures of a process (`docs/adr/figures.md`). Since feature level 2.
+//! The counters behind the figures of a process (`docs/contributors/adr/figures.md`). Since feature level 2.
 
 use std::collections::BTreeMap;
 

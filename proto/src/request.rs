@@ -1,5 +1,5 @@
 //! Messages that ensure that at most one call takes effect with a request id, whichever shard executes it
-//! (`docs/adr/request-ids.md`).
+//! (`docs/contributors/adr/request-ids.md`).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Runs whole nodes under madsim, with faults, clients and an operator (`docs/simulation.md`). Start reading at [`scenario`].
+//! Runs whole nodes under madsim, with faults, clients and an operator (`docs/contributors/simulation.md`). Start reading at [`scenario`].
 #![cfg(madsim)]
 
 mod batch;

@@ -1,5 +1,5 @@
 //! Coordinates a write between two shards: the home shard of its request id, and the target shard that executes the
-//! write (`docs/adr/request-ids.md`).
+//! write (`docs/contributors/adr/request-ids.md`).
 //!
 //! A coordinator does no I/O: its caller proposes the commands. If a coordinator is lost, the client repeats the call,
 //! and a new coordinator finds all state in the shards.

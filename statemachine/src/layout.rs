@@ -1,4 +1,4 @@
-//! Computes the home shard of a request id (`docs/adr/request-ids.md`). Homes store rows, so the results must never change.
+//! Computes the home shard of a request id (`docs/contributors/adr/request-ids.md`). Homes store rows, so the results must never change.
 
 use agentprocess::json::{Value, canonical};
 use quorate_proto::RunId;

@@ -1,4 +1,4 @@
-//! Counts new and changed runs for the figures of processes (`docs/adr/figures.md`). The leader of each shard does this in small
+//! Counts new and changed runs for the figures of processes (`docs/contributors/adr/figures.md`). The leader of each shard does this in small
 //! batches. Its progress is in the shard's state, so a new leader continues.
 
 use std::sync::Arc;

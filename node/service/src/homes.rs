@@ -1,4 +1,4 @@
-//! Moves the homes of request ids to added shards (`docs/adr/request-ids.md`).
+//! Moves the homes of request ids to added shards (`docs/contributors/adr/request-ids.md`).
 //!
 //! The leader of the catalog does this. The catalog and the shards store the progress, and each step can be repeated. So a new leader
 //! continues, and an old one does no harm.

@@ -1,5 +1,5 @@
 //! One client at its worst, on a real server. `quorate-bench isolation` also measures open streams and floods of requests, with
-//! a stricter limit. Their effect depends on the build, so other tests check the limits against them: see `docs/faults.md`.
+//! a stricter limit. Their effect depends on the build, so other tests check the limits against them: see `docs/contributors/faults.md`.
 #![cfg(target_os = "linux")]
 
 use std::path::Path;

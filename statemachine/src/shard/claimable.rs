@@ -1,5 +1,5 @@
 //! Whether a step can be claimed. The leader reads this before it proposes a claim, so that a lost claim needs no log entry
-//! (`docs/adr/request-ids.md`).
+//! (`docs/contributors/adr/request-ids.md`).
 
 use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::{Caller, CallerKind, Code, Refusal, RunId};

@@ -1,4 +1,4 @@
-//! Moves the homes of request ids between shards (`docs/adr/request-ids.md`).
+//! Moves the homes of request ids between shards (`docs/contributors/adr/request-ids.md`).
 //!
 //! One entry ends the old home's say about all ids that leave it. From then on, it tells each coordinator the new home and what it
 //! has stored for the id. The coordinator gives that to the new home first. So no call waits for the rows to be copied.

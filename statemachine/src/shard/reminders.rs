@@ -1,5 +1,5 @@
 //! Tells people about open work items: when one arrives, and again until somebody decides it
-//! (`docs/adr/people.md`).
+//! (`docs/contributors/adr/people.md`).
 //!
 //! Each notice is a row. The node that leads the shard makes messages of them. The next reminder of an item is a row, too, which
 //! is deleted when the item is decided. Nobody is told of test runs (§3.3).

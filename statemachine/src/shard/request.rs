@@ -2,7 +2,7 @@
 //!
 //! The home shard of an id reserves it for one attempt at a time, and numbers the attempts. The target shard executes
 //! the call and records it, or refuses it. The entry that refuses an attempt also fences it: a delayed copy cannot take
-//! effect after the id was freed. `docs/adr/request-ids.md` explains why this
+//! effect after the id was freed. `docs/contributors/adr/request-ids.md` explains why this
 //! is enough.
 
 use quorate_proto::shard::Write;

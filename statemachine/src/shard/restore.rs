@@ -1,4 +1,4 @@
-//! Repairs request ids after a restore (`docs/adr/request-ids.md`).
+//! Repairs request ids after a restore (`docs/contributors/adr/request-ids.md`).
 //!
 //! A backup has each shard as of another moment. So a write can be in its shard although the home shard of its request id does
 //! not know it. Without the repair, another call with the id could take effect, too.

@@ -1,5 +1,5 @@
 //! Deletes ended runs, a little with each entry
-//! (`docs/adr/audit-and-retention.md`).
+//! (`docs/contributors/adr/audit-and-retention.md`).
 //!
 //! A run is deleted in three steps. The node that leads the shard proposes them, and continues after a failure:
 //!

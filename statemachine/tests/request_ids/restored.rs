@@ -1,4 +1,4 @@
-//! Request ids after a restore that has each shard as of another moment (`docs/adr/request-ids.md`).
+//! Request ids after a restore that has each shard as of another moment (`docs/contributors/adr/request-ids.md`).
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! Turns one node into a new cluster after a majority was lost for good (`docs/adr/backup-and-recovery.md`).
+//! Turns one node into a new cluster after a majority was lost for good (`docs/contributors/adr/backup-and-recovery.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Slows the caller that keeps this node busy, while others call. The same holds for an organization and other organizations.
 //!
-//! Nobody has a maximum rate on a node with idle capacity. See `docs/adr/limits.md`.
+//! Nobody has a maximum rate on a node with idle capacity. See `docs/contributors/adr/limits.md`.
 
 mod clients;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What a backup reads from the groups (`docs/adr/backup-and-recovery.md`).
+//! What a backup reads from the groups (`docs/contributors/adr/backup-and-recovery.md`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

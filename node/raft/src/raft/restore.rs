@@ -1,5 +1,5 @@
 //! Restores a group in an empty data folder: a state, and then the log entries after it
-//! (`docs/adr/backup-and-recovery.md`).
+//! (`docs/contributors/adr/backup-and-recovery.md`).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `claim`. The leader refuses a lost claim from its state, without a log entry (`docs/adr/request-ids.md`).
+//! `claim`. The leader refuses a lost claim from its state, without a log entry (`docs/contributors/adr/request-ids.md`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};

@@ -1,4 +1,4 @@
-//! Offers each ready step to one of the competing agents at a time (WORK-SPREAD, `docs/adr/calls.md`).
+//! Offers each ready step to one of the competing agents at a time (WORK-SPREAD, `docs/contributors/adr/calls.md`).
 //!
 //! All of this is a hint in memory. An offer reserves nothing, and losing one costs at most a lost claim.
 

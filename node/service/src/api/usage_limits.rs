@@ -1,5 +1,5 @@
 //! Limits how many open runs and stored bytes an organization has, in all shards together
-//! (`docs/adr/limits.md`).
+//! (`docs/contributors/adr/limits.md`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! Tells waiting agents about new steps in a wave: one agent first, and more while steps stay unclaimed (`docs/adr/calls.md`).
+//! Tells waiting agents about new steps in a wave: one agent first, and more while steps stay unclaimed (`docs/contributors/adr/calls.md`).
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Files for auditors: the record of a run, and the audit log.
 //!
 //! They are JSON Lines. Each line has the hash of the line before it, and the last one is signed by the cluster. So any change can
-//! be found without the server (`docs/adr/audit-and-retention.md`).
+//! be found without the server (`docs/contributors/adr/audit-and-retention.md`).
 
 mod chain;
 mod key;

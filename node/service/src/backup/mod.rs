@@ -1,5 +1,5 @@
 //! Backups of a running cluster in a folder or an object store
-//! (`docs/adr/backup-and-recovery.md`).
+//! (`docs/contributors/adr/backup-and-recovery.md`).
 //!
 //! The leader of each group regularly stores the new log entries ([`log`]), and sometimes the whole state ([`base`]). A restore
 //! ([`restore`]) takes the last state before a time, and applies the entries up to that time.

@@ -1,4 +1,4 @@
-//! Tells people about their work by e-mail and in channels (`docs/adr/people.md`).
+//! Tells people about their work by e-mail and in channels (`docs/contributors/adr/people.md`).
 //!
 //! The state machine writes a notice when a work item is opened, again while nobody decides it, and when a step is overdue. The leader
 //! of the shard finds out who gets it ([`directory`]), and what is one message ([`plan`]). It stores that before it sends the

@@ -1,5 +1,5 @@
 //! Deletes runs some time after their end, with their files and request ids. Their records are stored in an archive first
-//! (`docs/adr/audit-and-retention.md`).
+//! (`docs/contributors/adr/audit-and-retention.md`).
 //!
 //! The leader of each shard does this in small steps. All that is left of a run is in the shard's state, so a new leader continues.
 

@@ -1,5 +1,5 @@
 //! Reports the rules of this node to the catalog, confirms the time, and sets back the clocks of groups that are in the future
-//! (`docs/adr/audit-and-retention.md`).
+//! (`docs/contributors/adr/audit-and-retention.md`).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The retention rules of the nodes, the pause of deletion, and the clock (`docs/adr/audit-and-retention.md`).
+//! The retention rules of the nodes, the pause of deletion, and the clock (`docs/contributors/adr/audit-and-retention.md`).
 
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogReply;

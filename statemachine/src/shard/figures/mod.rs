@@ -1,4 +1,4 @@
-//! The figures of processes (`docs/adr/figures.md`).
+//! The figures of processes (`docs/contributors/adr/figures.md`).
 //!
 //! Each organization has a cursor in its list of runs. The leader computes what the runs after the cursor add to the counters
 //! ([`batch`]), and [`apply`] stores that. A run before the cursor gets a mark when it changes, and the next batch counts the change.
