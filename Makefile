@@ -19,7 +19,8 @@ harness = . scripts/env && cargo build --locked --release -p quorate -p quorate-
 ##@ Everyday
 
 dev: setup ## Build and start a server at http://127.0.0.1:8080/mcp (ARGS="--nodes 3 --data DIR")
-	@. scripts/env && cargo run --locked --bin quorate -- dev $(ARGS)
+	@. scripts/env && cargo build --locked -p quorate -p quorate-features && ln -sf "$$CARGO_TARGET_DIR/debug/quorate" quorate
+	@./quorate dev $(ARGS)
 
 test: ## Run the unit tests, scenarios, commands, released data and clusters
 	@scripts/setup --tests

@@ -2,6 +2,9 @@
 
 A check counts as one test, unless it prints its own counts: "word: 3 passed, 0 failed", or those of `cargo test`.
 A line "skipped: REASON" turns a pass into a skip. A check that fails or exceeds its time limit always adds a failure.
+
+A line such as "[quick]" starts a group. The quick checks run first. Then the slow ones run one after another, while those of
+"[background]" use the CPU time that they leave.
 """
 
 import argparse
@@ -12,7 +15,9 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -23,6 +28,9 @@ CARGO_COUNTS = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+
 # After SIGTERM, the fault tests remove their networks and disks.
 STOP_LIMIT_S = 20
 POLL_S = 0.05
+GROUPS = ("quick", "slow", "background")
+# Set when the runner exits, so that the background check stops, too.
+EXITING = threading.Event()
 
 
 @dataclass(frozen=True)
@@ -30,6 +38,7 @@ class Check:
     name: str
     limit_s: int
     command: str
+    group: str
 
 
 @dataclass(frozen=True)
@@ -45,10 +54,25 @@ class Counts:
         return f"{self.passed} passed, {self.failed} failed, {self.skipped} skipped"
 
 
+@dataclass(frozen=True)
+class Result:
+    name: str
+    counts: Counts
+    skip_reasons: list[str]
+    seconds: float
+
+
 def read_table(text: str) -> list[Check]:
-    lines = text.splitlines()
-    rows = [line.split(None, 2) for line in lines if line.strip() and not line.startswith("#")]
-    return [Check(name, int(limit_s), command) for name, limit_s, command in rows]
+    checks, group = [], GROUPS[0]
+    for line in text.splitlines():
+        if line.startswith("["):
+            group = line.strip("[]")
+            if group not in GROUPS:
+                sys.exit(f"unknown group {line}; choose from {', '.join(GROUPS)}")
+        elif line.strip() and not line.startswith("#"):
+            name, limit_s, command = line.split(None, 2)
+            checks.append(Check(name, int(limit_s), command, group))
+    return checks
 
 
 def skip_reasons(output: str) -> list[str]:
@@ -81,39 +105,64 @@ def stop(process: subprocess.Popen[bytes]) -> None:
     process.wait()
 
 
-def execute(check: Check) -> tuple[str, int | None]:
-    """Shows the output while the check runs. Returns it with the exit status, which is `None` after a time-out."""
+def execute(check: Check, *, is_background: bool) -> tuple[str, int | None]:
+    """Returns the output and the exit status, which is `None` after a time-out. A foreground check also shows its output."""
     deadline = time.monotonic() + check.limit_s
     # A file, since a process that is left behind would keep a pipe open.
     with tempfile.NamedTemporaryFile("ab", prefix="quorate-test.") as log, open(log.name, errors="replace") as reader:
-        command = ["bash", "-euo", "pipefail", "-c", check.command]
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        command = ["nice", "-n", "19" if is_background else "0", "bash", "-euo", "pipefail", "-c", check.command]
+        # Not a session of its own: Linux shares the CPU equally between sessions, whatever their priority.
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
         try:
-            while (status := process.poll()) is None and time.monotonic() < deadline:
-                print(reader.read(), end="", flush=True)
-                time.sleep(POLL_S)
+            while (status := process.poll()) is None and time.monotonic() < deadline and not EXITING.wait(POLL_S):
+                if not is_background:
+                    print(reader.read(), end="", flush=True)
         finally:
             stop(process)
-        print(reader.read(), end="")
+        if not is_background:
+            print(reader.read(), end="")
         return Path(log.name).read_text(errors="replace"), status
 
 
-def run(checks: list[Check]) -> Counts:
-    total, skips, failures = Counts(), [], []
-    for check in checks:
-        print(f"== {check.name}: {check.command}", flush=True)
-        start = time.monotonic()
-        output, status = execute(check)
-        counts = count(output, status == 0)
-        timeout = f", stopped at its limit of {check.limit_s} s" if status is None else ""
-        print(f"\n== {check.name} took {time.monotonic() - start:.1f} s{timeout} ({counts})", flush=True)
-        total += counts
-        skips += [f"skipped in {check.name}: {reason}" for reason in skip_reasons(output)]
-        failures += [check.name] if counts.failed else []
-    for line in skips:
-        print(line)
-    if failures:
+def run_check(check: Check, *, is_background: bool = False) -> Result:
+    heading = f"== {check.name}: {check.command}\n"
+    if not is_background:
+        print(heading, end="", flush=True)
+    start = time.monotonic()
+    output, status = execute(check, is_background=is_background)
+    result = Result(check.name, count(output, status == 0), skip_reasons(output), time.monotonic() - start)
+    timeout = f", stopped at its limit of {check.limit_s} s" if status is None else ""
+    if not EXITING.is_set():
+        shown = f"\n{heading}{output}" if is_background else ""
+        print(f"{shown}\n== {check.name} took {result.seconds:.1f} s{timeout} ({result.counts})", flush=True)
+    return result
+
+
+def run(checks: list[Check]) -> list[Result]:
+    quick, slow, background = ([check for check in checks if check.group == group] for group in GROUPS)
+    results = [run_check(check) for check in quick]
+    if not slow:
+        return results + [run_check(check) for check in background]
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        pending = [pool.submit(run_check, check, is_background=True) for check in background]
+        try:
+            results += [run_check(check) for check in slow]
+            return results + [future.result() for future in pending]
+        finally:
+            EXITING.set()
+            pool.shutdown(cancel_futures=True)
+
+
+def report(results: list[Result]) -> Counts:
+    if len(results) > 1:
+        slowest = sorted(results, key=lambda result: -result.seconds)[:8]
+        print("slowest:", ", ".join(f"{result.name} {result.seconds:.0f} s" for result in slowest))
+    for result in results:
+        for reason in result.skip_reasons:
+            print(f"skipped in {result.name}: {reason}")
+    if failures := [result.name for result in results if result.counts.failed]:
         print(f"To repeat the failed checks: scripts/test {' '.join(failures)}")
+    total = sum((result.counts for result in results), Counts())
     print(total)
     return total
 
@@ -122,19 +171,24 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/test", description="Runs checks, and continues after a failure.")
     parser.add_argument("names", nargs="*", metavar="NAME", help="the checks to run (default: all)")
     parser.add_argument("--list", action="store_true", help="print the names of all checks")
+    tier = parser.add_mutually_exclusive_group()
+    tier.add_argument("--quick", action="store_true", help="only the checks of make test")
+    tier.add_argument("--rest", action="store_true", help="only the checks that make test leaves out")
     options = parser.parse_args()
     checks = read_table(sys.stdin.read())
+    if options.quick or options.rest:
+        checks = [check for check in checks if (check.group == "quick") == options.quick]
     names = [check.name for check in checks]
     if unknown := [name for name in options.names if name not in names]:
         parser.error(f"unknown check {unknown[0]}; choose from {', '.join(names)}")
     if options.list:
         print("\n".join(names))
         return 0
-    # The check has its own session and does not get these signals. Exiting stops it.
+    # The check has its own process group and does not get these signals. Exiting stops it.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, lambda received, _: sys.exit(128 + received))
-    return 1 if run([check for check in checks if check.name in (options.names or names)]).failed else 0
+    return 1 if report(run([check for check in checks if check.name in (options.names or names)])).failed else 0
 
 
 if __name__ == "__main__":

@@ -1,11 +1,15 @@
-//! Tests of valid and invalid documents. A comment such as `D/P-01` is the id of a conformance scenario.
+//! Tests of the library, mostly with valid and invalid documents. A comment such as `D/P-01` is the id of a conformance scenario.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod capabilities;
 mod check;
+mod docs;
+mod examples;
 mod fixtures;
 mod hash;
+mod json;
 mod parallel;
+mod performance;
 mod released_names;
 mod robustness;
 mod saved;

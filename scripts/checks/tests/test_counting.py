@@ -67,13 +67,36 @@ class Counting(unittest.TestCase):
         self.assertEqual((unknown.returncode, unknown.stdout), (2, ""))
         self.assertIn("unknown check b; choose from a", unknown.stderr)
 
+    def test_each_check_is_in_one_tier(self):
+        table = "[quick]\na 60 true\n[slow]\nb 60 false\n[background]\nc 60 echo skipped: no root"
+        self.expect(table, (1, 0, 0), "--quick")
+        self.expect(table, (0, 1, 1), "--rest")
+        self.expect(table, (1, 1, 1))
+
+    def test_background_checks_run_beside_the_slow_ones_and_can_fail(self):
+        with tempfile.TemporaryDirectory() as folder:
+            meet = "cd {}; touch {}; until [ -e {} ]; do sleep 0.05; done".format
+            table = f"[slow]\na 20 {meet(folder, 'a', 'b')}\n[background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false"
+            self.assertIn("\n19\n", self.expect(table, (2, 1, 0)))
+
+    def test_stopping_the_runner_ends_the_background_check(self):
+        with tempfile.TemporaryDirectory() as folder:
+            table = f"""[slow]
+                a 60 until [ -s {folder}/id ]; do sleep 0.05; done; cat {folder}/id; exec sleep 200
+                \n[background]
+                b 600 echo $$ >{folder}/id; exec sleep 200"""
+            self.expect_that_stopping_ends_the_printed_process(table)
+
     def test_a_time_out_fails_even_if_the_check_then_exits_with_0(self):
         output = self.expect("a 1 trap 'wait; exit 0' TERM; sleep 200 & wait\nb 60 true", (1, 1, 0))
         self.assertIn("stopped at its limit of 1 s", output)
 
     def test_stopping_the_runner_ends_the_processes_of_the_check(self):
+        self.expect_that_stopping_ends_the_printed_process("a 60 trap wait TERM; sh -c 'echo $$; exec sleep 200' & wait")
+
+    def expect_that_stopping_ends_the_printed_process(self, table):
         with subprocess.Popen(RUNNER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as runner:
-            runner.stdin.write("a 60 trap wait TERM; sh -c 'echo $$; exec sleep 200' & wait")
+            runner.stdin.write(table)
             runner.stdin.close()
             child = int(next(line for line in runner.stdout if line.strip().isdigit()))
             runner.terminate()

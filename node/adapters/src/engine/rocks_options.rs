@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use rocksdb::{BlockBasedOptions, Cache, DB, Options};
+use rocksdb::{BlockBasedOptions, Cache, DB, DBCompressionType, Options};
 use rustix::process::{Resource, getrlimit};
 
 use super::column_families::ColumnFamily;
@@ -58,8 +58,16 @@ fn open_files_max() -> i32 {
     getrlimit(Resource::Nofile).current.map_or(-1, |files| i32::try_from(files / 4).unwrap_or(i32::MAX))
 }
 
-pub(super) fn family_options(family: ColumnFamily) -> Options {
+/// The options of the default column family, and the base of all others.
+pub(super) fn uncompressed() -> Options {
     let mut options = Options::default();
+    // The default depends on how the library was built, and the library of a release cannot read compressed files.
+    options.set_compression_type(DBCompressionType::None);
+    options
+}
+
+pub(super) fn family_options(family: ColumnFamily) -> Options {
+    let mut options = uncompressed();
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&BLOCK_CACHE);
     if family == ColumnFamily::State {

@@ -8,7 +8,7 @@ use quorate_proto::GroupId;
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::column_families::ColumnFamily;
+use super::column_families::{COLUMN_FAMILIES, ColumnFamily};
 use super::rocks::Rocks;
 use super::tests::Folder;
 use super::{Batch, Engine as _, Table, keys, wal_recovery};
@@ -61,6 +61,20 @@ fn reading_the_front_of_a_queue_stays_cheap() {
         }
         assert!(start.elapsed() < Duration::from_secs(30), "a read still skips {skipped} tombstones");
         std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// A library with LZ4 or Snappy, which `ROCKSDB_LIB_DIR` can name, compresses by default.
+#[test]
+fn no_column_family_is_compressed() {
+    let folder = Folder::new();
+    Rocks::open(folder.path()).unwrap().close().unwrap();
+    let files = std::fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path());
+    let newest = files.filter(|path| path.to_string_lossy().contains("/OPTIONS-")).max().unwrap();
+    let options = std::fs::read_to_string(newest).unwrap();
+    for name in ["compression=", "blob_compression_type="] {
+        let values: Vec<_> = options.lines().filter_map(|line| line.trim().strip_prefix(name)).collect();
+        assert_eq!(values, ["kNoCompression"; COLUMN_FAMILIES.len() + 1], "{name}");
     }
 }
 

@@ -10,10 +10,10 @@ use std::os::unix::fs::{DirBuilderExt, FileExt};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, ErrorKind};
+use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, ErrorKind};
 
 use super::column_families::COLUMN_FAMILIES;
-use super::rocks_options::{database_options, family_options};
+use super::rocks_options::{database_options, family_options, uncompressed};
 use super::{EngineError, Result};
 
 /// The file with the number of the last flush, in the folder of the database.
@@ -92,7 +92,8 @@ fn check_last_flush(database: &DB, flushed: u64, reason: &str) -> Result<u64> {
 fn open_database(folder: &Path, recovery: DBRecoveryMode) -> std::result::Result<DB, rocksdb::Error> {
     let column_families =
         COLUMN_FAMILIES.map(|family| ColumnFamilyDescriptor::new(family.name(), family_options(family)));
-    DB::open_cf_descriptors(&options(recovery), folder, column_families)
+    let default = ColumnFamilyDescriptor::new(DEFAULT_COLUMN_FAMILY_NAME, uncompressed());
+    DB::open_cf_descriptors(&options(recovery), folder, column_families.into_iter().chain([default]))
 }
 
 fn options(recovery: DBRecoveryMode) -> rocksdb::Options {

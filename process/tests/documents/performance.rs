@@ -1,5 +1,4 @@
 //! Checks that validation and maps stay fast for large input.
-#![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::fmt::Write as _;
 #[expect(clippy::disallowed_types, reason = "this test measures time")]

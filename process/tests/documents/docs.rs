@@ -1,5 +1,4 @@
 //! Checks the examples in the documentation and the skill.
-#![expect(clippy::unwrap_used, reason = "tests")]
 #![expect(clippy::disallowed_methods, reason = "tests read files")]
 
 use std::collections::BTreeSet;

@@ -1,8 +1,6 @@
 //! Checks the example processes in `examples/`. Together they must use every key of the core and of the
 //! profiles, so that users find an example of each.
 
-#![expect(clippy::unwrap_used, reason = "tests")]
-
 use std::collections::BTreeSet;
 
 use agentprocess::json::{self, Value};
@@ -12,18 +10,18 @@ use agentprocess::{
 };
 
 const EXAMPLES: [(&str, &str); 9] = [
-    ("contractor-offboarding", include_str!("../../examples/contractor-offboarding/PROCESS.md")),
-    ("data-subject-request", include_str!("../../examples/data-subject-request/PROCESS.md")),
-    ("equipment-loan", include_str!("../../examples/equipment-loan/PROCESS.md")),
-    ("goodwill-refund", include_str!("../../examples/goodwill-refund/PROCESS.md")),
-    ("order-check", include_str!("../../examples/order-check/PROCESS.md")),
-    ("release-rollout", include_str!("../../examples/release-rollout/PROCESS.md")),
-    ("review-reply", include_str!("../../examples/review-reply/PROCESS.md")),
-    ("supplier-onboarding", include_str!("../../examples/supplier-onboarding/PROCESS.md")),
-    ("supplier-screening", include_str!("../../examples/supplier-screening/PROCESS.md")),
+    ("contractor-offboarding", include_str!("../../../examples/contractor-offboarding/PROCESS.md")),
+    ("data-subject-request", include_str!("../../../examples/data-subject-request/PROCESS.md")),
+    ("equipment-loan", include_str!("../../../examples/equipment-loan/PROCESS.md")),
+    ("goodwill-refund", include_str!("../../../examples/goodwill-refund/PROCESS.md")),
+    ("order-check", include_str!("../../../examples/order-check/PROCESS.md")),
+    ("release-rollout", include_str!("../../../examples/release-rollout/PROCESS.md")),
+    ("review-reply", include_str!("../../../examples/review-reply/PROCESS.md")),
+    ("supplier-onboarding", include_str!("../../../examples/supplier-onboarding/PROCESS.md")),
+    ("supplier-screening", include_str!("../../../examples/supplier-screening/PROCESS.md")),
 ];
 
-const BINDINGS: &str = include_str!("../../examples/bindings.json");
+const BINDINGS: &str = include_str!("../../../examples/bindings.json");
 
 fn documents() -> Vec<(&'static str, Document)> {
     // The tests in `process/cel/` check the CEL expressions.

@@ -1,5 +1,4 @@
 //! Property tests of the JSON module.
-#![expect(clippy::unwrap_used, reason = "tests")]
 
 use agentprocess::json::{DEPTH_MAX, Number, Object, Value, canonical, measure, parse};
 use proptest::prelude::*;
