@@ -18,6 +18,9 @@ use quorate_statemachine::shard::topics::Topic;
 use quorate_statemachine::store::{Fatal, Read, Row};
 use serde::{Deserialize, Serialize};
 
+/// For implementations of [`Groups`].
+pub use async_trait::async_trait;
+
 /// The group did not answer in time. A proposed command may still take effect: the client repeats the call with the
 /// same request id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,6 +96,7 @@ pub enum Leader {
 pub const REMOVED: &str = "the node that you called was removed from the cluster; call another one";
 
 /// The groups of a cluster, seen from one of its nodes.
+#[async_trait]
 pub trait Groups: Send + Sync + 'static {
     fn shards(&self) -> Shards;
 
@@ -102,22 +106,22 @@ pub trait Groups: Send + Sync + 'static {
     }
 
     /// Returns the outcome once a majority has stored the command and this group has applied it.
-    fn propose(&self, group: GroupId, command: Command) -> impl Future<Output = Result<Outcome, Unavailable>> + Send;
+    async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable>;
 
     /// The current state of a group with a replica on this node. The read is linearizable: the state contains every
     /// write that was answered before this call, on any node (READ-FRESH).
-    fn state(&self, group: GroupId) -> impl Future<Output = Result<GroupState, Unavailable>> + Send;
+    async fn state(&self, group: GroupId) -> Result<GroupState, Unavailable>;
 
     /// A state of a group with a replica on this node that contains all answered writes of this node, but maybe not
     /// those of others. Cheaper than [`Groups::state`], since it needs no message to other nodes.
-    fn state_with_own_writes(&self, group: GroupId) -> impl Future<Output = Result<GroupState, Unavailable>> + Send {
-        self.state(group)
+    async fn state_with_own_writes(&self, group: GroupId) -> Result<GroupState, Unavailable> {
+        self.state(group).await
     }
 
     /// Waits for changes after a log entry. Returns at once if `after` is `None`, or if this node no longer knows the changes
     /// since then.
-    fn changes(&self, _: GroupId, _after: Option<u64>) -> impl Future<Output = Changes> + Send {
-        std::future::pending()
+    async fn changes(&self, _: GroupId, _after: Option<u64>) -> Changes {
+        std::future::pending().await
     }
 
     fn leader(&self, _: GroupId) -> Leader {
@@ -125,8 +129,8 @@ pub trait Groups: Send + Sync + 'static {
     }
 
     /// Returns once other nodes refuse this one because it was removed from the cluster. It never reaches a leader again.
-    fn removed(&self) -> impl Future<Output = ()> + Send {
-        std::future::pending()
+    async fn removed(&self) {
+        std::future::pending().await
     }
 
     /// Remembers the leader of a group that another node has named.
@@ -134,18 +138,13 @@ pub trait Groups: Send + Sync + 'static {
 
     /// Sends a request to the API of another node that leads `group`, and returns the response. Fails early if the
     /// group gets another leader.
-    fn send(&self, node: u64, _: GroupId, _: Vec<u8>) -> impl Future<Output = Result<Vec<u8>, NoAnswer>> + Send {
-        std::future::ready(Err(NoAnswer { why: format!("node {node} cannot be reached"), late: None }))
+    async fn send(&self, node: u64, _: GroupId, _: Vec<u8>) -> Result<Vec<u8>, NoAnswer> {
+        Err(NoAnswer { why: format!("node {node} cannot be reached"), late: None })
     }
 
     /// The same for a request that changes nothing.
-    fn ask(
-        &self,
-        node: u64,
-        group: GroupId,
-        request: Vec<u8>,
-    ) -> impl Future<Output = Result<Vec<u8>, Unavailable>> + Send {
-        async move { self.send(node, group, request).await.map_err(|e| Unavailable(e.why)) }
+    async fn ask(&self, node: u64, group: GroupId, request: Vec<u8>) -> Result<Vec<u8>, Unavailable> {
+        self.send(node, group, request).await.map_err(|e| Unavailable(e.why))
     }
 }
 
@@ -164,7 +163,7 @@ const ADDED_SHARDS_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs a task for each shard until this future is dropped. Also starts tasks for shards that are added later. The
 /// tasks must not end.
-pub async fn for_each_shard<G: Groups, F: Future<Output = ()>>(groups: &G, task: impl Fn(GroupId) -> F) {
+pub async fn for_each_shard<F: Future<Output = ()>>(groups: &dyn Groups, task: impl Fn(GroupId) -> F) {
     let (mut running, mut started) = (FuturesUnordered::new(), 0);
     loop {
         let total = groups.shards().total;

@@ -8,7 +8,7 @@ use quorate_proto::{Command, Entry, FeatureLevels, GroupId, Outcome};
 use quorate_statemachine::Machine;
 use quorate_statemachine::store::{Fatal, MemoryStore};
 
-use crate::groups::{GroupState, Groups, Shards, Unavailable};
+use crate::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 
 pub struct MemoryGroups {
     shards: u16,
@@ -62,6 +62,7 @@ fn unavailable(fatal: &Fatal) -> Unavailable {
     Unavailable(fatal.to_string())
 }
 
+#[async_trait]
 impl Groups for MemoryGroups {
     fn shards(&self) -> Shards {
         Shards { initial: self.shards, total: self.shards }

@@ -19,8 +19,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const COMMANDS_MAX: usize = 10;
 
 /// Works on all shards that this node leads. Never returns. `local` returns the state of a replica without a message to other nodes.
-pub async fn run<G: Groups>(
-    groups: &G,
+pub async fn run(
+    groups: &dyn Groups,
     clock: &Clock,
     leads: impl Fn(GroupId) -> bool + Send + Sync,
     local: impl Fn(GroupId) -> Result<GroupState, Unavailable> + Send + Sync,
@@ -45,7 +45,7 @@ pub async fn run<G: Groups>(
 }
 
 /// One round for a shard.
-pub async fn hand_over<G: Groups>(groups: &G, shard: GroupId, now: Timestamp) -> Result<(), String> {
+pub async fn hand_over(groups: &dyn Groups, shard: GroupId, now: Timestamp) -> Result<(), String> {
     if groups.feature_level() < FeatureLevels::REPAIRS {
         return Ok(());
     }

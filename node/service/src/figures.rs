@@ -41,8 +41,8 @@ async fn run_shard(groups: &RaftGroups, definitions: &Arc<Definitions>, shard: G
 }
 
 /// Proposes one batch for each organization with uncounted runs. Returns whether more are left.
-pub async fn count<G: Groups>(
-    groups: &G,
+pub async fn count(
+    groups: &dyn Groups,
     definitions: &Arc<Definitions>,
     shard: GroupId,
     state: &GroupState,
@@ -60,8 +60,8 @@ pub async fn count<G: Groups>(
 }
 
 /// Counts the last changes of ended runs. Until then, the shard does not delete them.
-pub async fn count_before_deletion<G: Groups>(
-    groups: &G,
+pub async fn count_before_deletion(
+    groups: &dyn Groups,
     shard: GroupId,
     org: &str,
     runs: &[RunId],
@@ -79,7 +79,7 @@ pub async fn count_before_deletion<G: Groups>(
 }
 
 /// The runs of a refused batch are in the next one.
-async fn propose<G: Groups>(groups: &G, shard: GroupId, pending: Pending) -> Result<(), Unavailable> {
+async fn propose(groups: &dyn Groups, shard: GroupId, pending: Pending) -> Result<(), Unavailable> {
     groups.propose(shard, Command::Shard(ShardCommand::CountRuns(Box::new(pending.batch)))).await.map(drop)
 }
 

@@ -24,8 +24,8 @@ const INTERVAL: Duration = Duration::from_millis(300);
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
 /// Runs until it is dropped.
-pub async fn run(api: Arc<Api<RaftGroups>>) {
-    join(follow(&api), lead(api.groups())).await;
+pub async fn run(api: Arc<Api>, groups: Arc<RaftGroups>) {
+    join(follow(&api, &groups), lead(&groups)).await;
 }
 
 /// The move that is running or due, by this node's replica of the catalog.
@@ -42,9 +42,9 @@ fn read(groups: &RaftGroups) -> Option<(HomeMove, Option<HomeMove>)> {
     Some((row, row.pending(shards).filter(|_| groups.feature_level() >= FeatureLevels::MOVING_HOMES)))
 }
 
-async fn follow(api: &Api<RaftGroups>) {
+async fn follow(api: &Api, groups: &RaftGroups) {
     loop {
-        if let Some((row, _)) = read(api.groups()) {
+        if let Some((row, _)) = read(groups) {
             api.learn_homes(row);
         }
         tokio::time::sleep(INTERVAL).await;
@@ -76,7 +76,7 @@ async fn lead(groups: &RaftGroups) {
 }
 
 /// Carries out a move, or the rest of it. `row` is what the catalog has.
-pub async fn move_homes<G: Groups>(groups: &G, row: HomeMove, mut pending: HomeMove) -> Result<(), String> {
+pub async fn move_homes(groups: &dyn Groups, row: HomeMove, mut pending: HomeMove) -> Result<(), String> {
     if row != pending {
         record(groups, row, pending).await?;
     }
@@ -95,7 +95,7 @@ pub async fn move_homes<G: Groups>(groups: &G, row: HomeMove, mut pending: HomeM
 }
 
 /// Tells all shards of the new layout.
-async fn announce<G: Groups>(groups: &G, HomeMove { from, to, .. }: HomeMove) -> Result<(), String> {
+async fn announce(groups: &dyn Groups, HomeMove { from, to, .. }: HomeMove) -> Result<(), String> {
     let (initial, mut proposals) = (groups.shards().initial, Vec::new());
     for shard in 0..to {
         proposals.push(propose_to_shard(groups, shard, HomesCommand::Set(ShardHomes { shard, initial, from, to })));
@@ -104,7 +104,7 @@ async fn announce<G: Groups>(groups: &G, HomeMove { from, to, .. }: HomeMove) ->
 }
 
 /// Copies the ids that leave a shard to their new homes, one part after another.
-async fn hand_over<G: Groups>(groups: &G, source: u16, to: u16) -> Result<(), String> {
+async fn hand_over(groups: &dyn Groups, source: u16, to: u16) -> Result<(), String> {
     let mut received = None;
     loop {
         let reply = propose_to_shard(groups, source, HomesCommand::Send { to, received }).await?;
@@ -124,15 +124,15 @@ async fn hand_over<G: Groups>(groups: &G, source: u16, to: u16) -> Result<(), St
     }
 }
 
-async fn record<G: Groups>(groups: &G, before: HomeMove, after: HomeMove) -> Result<(), String> {
+async fn record(groups: &dyn Groups, before: HomeMove, after: HomeMove) -> Result<(), String> {
     propose(groups, GroupId::Catalog, Command::Catalog(CatalogCommand::MoveHomes { before, after })).await.map(drop)
 }
 
-async fn propose_to_shard<G: Groups>(groups: &G, shard: u16, command: HomesCommand) -> Result<Reply, String> {
+async fn propose_to_shard(groups: &dyn Groups, shard: u16, command: HomesCommand) -> Result<Reply, String> {
     propose(groups, GroupId::Shard(shard), Command::Shard(ShardCommand::Homes(command))).await
 }
 
-async fn propose<G: Groups>(groups: &G, group: GroupId, command: Command) -> Result<Reply, String> {
+async fn propose(groups: &dyn Groups, group: GroupId, command: Command) -> Result<Reply, String> {
     let outcome = groups.propose(group, command).await.map_err(|unavailable| unavailable.0)?;
     outcome.map_err(|refusal| refusal.message)
 }

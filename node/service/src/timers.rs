@@ -26,7 +26,7 @@ pub async fn run(groups: Arc<RaftGroups>, clock: Arc<Clock>) {
 }
 
 /// Fires all timers that are due now, in all shards.
-pub async fn fire_due_timers<G: Groups>(groups: &G) -> Result<(), Unavailable> {
+pub async fn fire_due_timers(groups: &dyn Groups) -> Result<(), Unavailable> {
     for shard in groups.shards().groups() {
         while let Ok(Reply::Ticked { more: true }) = groups.propose(shard, TICK).await? {}
     }

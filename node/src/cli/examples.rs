@@ -71,7 +71,7 @@ fn write_new(path: &Path, contents: &[u8]) -> io::Result<()> {
 }
 
 /// Skips examples whose name is taken, so that the user's own changes stay.
-pub(super) async fn publish(groups: &impl Groups, org: &str) -> anyhow::Result<()> {
+pub(super) async fn publish(groups: &dyn Groups, org: &str) -> anyhow::Result<()> {
     let bindings = EXAMPLES.get_file("bindings.json").context("examples/bindings.json")?.contents();
     let bindings: BTreeMap<String, BTreeMap<String, String>> = serde_json::from_slice(bindings)?;
     let catalog = retry(|| groups.state(GroupId::Catalog)).await?;
@@ -102,7 +102,7 @@ pub(super) async fn publish(groups: &impl Groups, org: &str) -> anyhow::Result<(
     Ok(())
 }
 
-async fn change(groups: &impl Groups, command: CatalogCommand) -> anyhow::Result<()> {
+async fn change(groups: &dyn Groups, command: CatalogCommand) -> anyhow::Result<()> {
     let outcome = retry(|| groups.propose(GroupId::Catalog, Command::Catalog(command.clone()))).await?;
     outcome.map(drop).map_err(|refusal| anyhow!("{} {}", refusal.message, refusal.issues.join("; ")))
 }

@@ -145,7 +145,7 @@ impl Server {
         let rate_limit = Arc::new(RateLimit::new(options.fair_sharing));
         let pages = people_pages(&node.api, &administration, options.dev_people, &rate_limit, limits.stall_timeout);
         let routes = public(Public {
-            tools: Arc::clone(&node.api),
+            tools: Arc::clone(&node.api) as _,
             authenticator,
             public_url,
             guard,
@@ -213,7 +213,7 @@ impl Server {
 }
 
 fn people_pages(
-    api: &Arc<Api<RaftGroups>>,
+    api: &Arc<Api>,
     administration: &Arc<Admin>,
     dev_people: Vec<DevPerson>,
     rate_limit: &Arc<RateLimit>,

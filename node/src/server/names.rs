@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use quorate_http::auth::Authenticator;
-use quorate_raft::raft::RaftGroups;
 use quorate_service::api::Api;
 use tokio::sync::Semaphore;
 
 /// Names that are being stored at the same time. Others are stored when their token is checked again.
 const CONCURRENT_MAX: usize = 64;
 
-pub(super) fn remember(authenticator: &Authenticator, api: &Arc<Api<RaftGroups>>) {
+pub(super) fn remember(authenticator: &Authenticator, api: &Arc<Api>) {
     // The authenticator must not keep the store open.
     let (api, running) = (Arc::downgrade(api), Arc::new(Semaphore::new(CONCURRENT_MAX)));
     authenticator.on_person(move |caller, name| {

@@ -37,7 +37,7 @@ steps:
 ";
 
 /// Starts a run that waits `first`, then ten minutes, then ends.
-async fn begin<G: Groups>(groups: &G, first: Span) -> RunId {
+async fn begin(groups: &dyn Groups, first: Span) -> RunId {
     let mut document = Document::read(REST.as_bytes()).unwrap();
     let StepKind::Wait { span, .. } = &mut document.process.steps[0].kind else { panic!("the first step waits") };
     *span = first;
@@ -87,11 +87,11 @@ async fn begin<G: Groups>(groups: &G, first: Span) -> RunId {
     run
 }
 
-async fn ended<G: Groups>(groups: &G, run: RunId) -> bool {
+async fn ended(groups: &dyn Groups, run: RunId) -> bool {
     run_summary(&groups.state(SHARD).await.unwrap(), "o", run).unwrap().unwrap().ended.is_some()
 }
 
-async fn ends<G: Groups>(groups: &G, run: RunId) -> bool {
+async fn ends(groups: &dyn Groups, run: RunId) -> bool {
     for _ in 0..200 {
         if ended(groups, run).await {
             return true;
@@ -105,7 +105,7 @@ async fn raft(clock: &Arc<Clock>) -> Arc<RaftGroups> {
     RaftGroups::start(Options::alone(2, Arc::clone(clock), Arc::new(Memory::new()))).await.unwrap()
 }
 
-async fn settles<G: Groups>(groups: &G, clock: &Clock) {
+async fn settles(groups: &dyn Groups, clock: &Clock) {
     let run = begin(groups, TEN_MINUTES).await;
     clock.advance(TEN_MINUTES);
     fire_due_timers(groups).await.unwrap();

@@ -27,7 +27,7 @@ use crate::server::{ACTORS, Published, Settings, TestServer};
 const PUBLIC_URL: &str = "https://files.example";
 
 pub struct MemoryServer {
-    api: Arc<Api<MemoryGroups>>,
+    api: Arc<Api>,
     groups: Arc<MemoryGroups>,
     clock: Arc<Clock>,
     evaluator: Arc<ScriptedEvaluator>,
@@ -58,7 +58,7 @@ impl MemoryServer {
         let evaluator = Arc::new(ScriptedEvaluator::default());
         let limits = Limits { timeout: Duration::from_secs(20), concurrent_max: 16 };
         let endpoint = Evaluator::new(Box::new(Scripted(Arc::clone(&evaluator))), limits);
-        let api = Api::new(Arc::clone(&groups), api_settings, Arc::clone(&clock));
+        let api = Api::new(Arc::clone(&groups) as _, api_settings, Arc::clone(&clock));
         let api = Arc::new(api.with_evaluator(Some(Arc::new(endpoint))));
         Self { api, groups, clock, evaluator, runtime }
     }

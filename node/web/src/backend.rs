@@ -21,9 +21,9 @@ use quorate_model::admin::{ErrorBody, ErrorDetails};
 use quorate_model::view::{self, RunView};
 use quorate_proto::catalog::NoticeChoices;
 use quorate_proto::{Caller, GroupId, Inbox, InboxQuery, Refusal, RunId};
-use quorate_raft::groups::{GroupState, Groups, Unavailable};
+use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_service::api::envelope::Envelope;
-use quorate_service::api::{Api, FileBody, FileError, FileInfos, Names, RunQueries, Session, Subscription};
+use quorate_service::api::{Api, FileBody, FileError, FileInfos, Names, Session, Subscription};
 use quorate_statemachine::shard::data::hex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -72,7 +72,7 @@ pub trait Tools: Send + Sync {
     /// The state of the catalog, for what everybody in an organization may see.
     fn catalog(&self) -> BoxFuture<'_, Result<GroupState, Unavailable>>;
     fn now(&self) -> Timestamp;
-    /// See [`Groups::feature_level`].
+    /// See `Groups::feature_level`.
     fn feature_level(&self) -> u32;
     fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names>;
     /// See [`Api::starters`].
@@ -83,7 +83,7 @@ pub trait Tools: Send + Sync {
         caller: &'a Caller,
         choices: Option<NoticeChoices>,
     ) -> BoxFuture<'a, Result<(), Refusal>>;
-    fn runs(&self) -> &dyn RunQueries;
+    fn runs(&self) -> &Api;
     /// See [`Api::sign_session`].
     fn sign_session<'a>(&'a self, session: &'a Session) -> BoxFuture<'a, Result<String, Refusal>>;
     /// See [`Api::session`].
@@ -103,7 +103,7 @@ pub trait Tools: Send + Sync {
     fn subscribe<'a>(&'a self, caller: &'a Caller, uri: String) -> BoxFuture<'a, Result<Subscription, Refusal>>;
 }
 
-impl<G: Groups> Tools for Api<G> {
+impl Tools for Api {
     fn call<'a>(&'a self, caller: &'a Caller, tool: &'a str, arguments: Vec<u8>) -> BoxFuture<'a, Option<Envelope>> {
         Box::pin(Api::call(self, caller, tool, arguments))
     }
@@ -116,7 +116,7 @@ impl<G: Groups> Tools for Api<G> {
         Box::pin(self.groups().state(GroupId::Catalog))
     }
 
-    fn runs(&self) -> &dyn RunQueries {
+    fn runs(&self) -> &Api {
         self
     }
 

@@ -46,7 +46,7 @@ pub struct RunningNode {
     pub machine: &'static Machine,
     pub since: Duration,
     pub has_other_settings: bool,
-    pub api: Arc<Api<RaftGroups>>,
+    pub api: Arc<Api>,
     pub groups: Arc<RaftGroups>,
     pub readiness: Readiness,
     pub status: Cluster,

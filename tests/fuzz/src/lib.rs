@@ -44,7 +44,8 @@ Body.
 ";
 
 pub struct Fixture {
-    pub api: Api<MemoryGroups>,
+    pub api: Api,
+    groups: Arc<MemoryGroups>,
     pub agent: Caller,
     /// Has the process's role, and is an operator.
     pub person: Caller,
@@ -97,9 +98,10 @@ impl Fixture {
             let result = now(groups.propose(GroupId::Catalog, Command::Catalog(command)));
             result.expect("the group is available").expect("the command is valid");
         }
-        let api = Api::new(groups, Settings::new("http://127.0.0.1"), clock);
+        let api = Api::new(Arc::clone(&groups) as _, Settings::new("http://127.0.0.1"), clock);
         let (agent, person) = (caller(CallerKind::Agent, "a1"), caller(CallerKind::Human, "p@example.com"));
-        let mut fixture = Self { api, agent, person, run: String::new(), token: String::new(), cursor: String::new() };
+        let mut fixture =
+            Self { api, groups, agent, person, run: String::new(), token: String::new(), cursor: String::new() };
         for request in ["s1", "s2", "s3"] {
             let started = fixture
                 .call_ok("start_run", &format!(r#"{{"process":"p","inputs":{{"s":"x"}},"requestId":"{request}"}}"#));
@@ -128,7 +130,7 @@ impl Fixture {
             Some(false) => assert!(error_code(&envelope).is_some(), "{envelope}"),
             None => panic!("`ok` is missing: {envelope}"),
         }
-        assert_eq!(self.api.groups().stopped(), None, "input must not stop a replica");
+        assert_eq!(self.groups.stopped(), None, "input must not stop a replica");
         envelope
     }
 }

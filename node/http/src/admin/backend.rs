@@ -1,4 +1,4 @@
-//! What the handlers need from the server. A trait object, so that they are not generic over the groups.
+//! What the handlers need from the server.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use quorate_env::clock::Clock;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::{Caller, Command, GroupId, Refusal, RemindedRun, Reply, RunId, Usage};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
-use quorate_service::api::{Api, AuditPage, AuditRange, AuditSearch, Names, RunQueries, ShowCatalogEntry, UsageLimits};
+use quorate_raft::groups::{GroupState, Shards, Unavailable};
+use quorate_service::api::{Api, AuditPage, AuditRange, AuditSearch, Names, ShowCatalogEntry, UsageLimits};
 use quorate_service::audit::LineStream;
 use quorate_service::timers;
 use quorate_statemachine::store::Fatal;
@@ -27,11 +27,11 @@ pub trait Backend: Send + Sync {
     fn clock(&self) -> &Clock;
     /// See [`Names::read`].
     fn names<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Names>;
-    /// See [`Groups::shards`].
+    /// See `Groups::shards`.
     fn shards(&self) -> Shards;
-    /// The state of the catalog. See [`Groups::state`].
+    /// The state of the catalog. See `Groups::state`.
     fn catalog(&self) -> BoxFuture<'_, Result<GroupState, Unavailable>>;
-    /// Returns once the catalog has applied the command. It takes effect at most once, even if [`Groups::propose`] or the
+    /// Returns once the catalog has applied the command. It takes effect at most once, even if `Groups::propose` or the
     /// client has to repeat it.
     fn change_catalog(
         &self,
@@ -66,7 +66,7 @@ pub trait Backend: Send + Sync {
     ) -> BoxFuture<'a, Result<AuditPage, Refusal>>;
     /// See [`Api::audit_keys`].
     fn audit_keys(&self) -> BoxFuture<'_, Result<Vec<String>, Refusal>>;
-    fn runs(&self) -> &dyn RunQueries;
+    fn runs(&self) -> &Api;
     /// See [`Api::check_deletion_level`].
     fn check_deletion_level(&self) -> Result<(), Refusal>;
     /// See [`Api::expired_runs`].
@@ -101,7 +101,7 @@ pub trait Backend: Send + Sync {
     ) -> BoxFuture<'a, Result<(), Refusal>>;
 }
 
-impl<G: Groups> Backend for Api<G> {
+impl Backend for Api {
     fn remind<'a>(
         &'a self,
         caller: &'a Caller,
@@ -186,7 +186,7 @@ impl<G: Groups> Backend for Api<G> {
         Box::pin(Api::audit_keys(self))
     }
 
-    fn runs(&self) -> &dyn RunQueries {
+    fn runs(&self) -> &Api {
         self
     }
 

@@ -62,7 +62,7 @@ impl Admin {
     /// Refuses a run that has ended.
     async fn check_open(&self, caller: &Caller, run: &str) -> Result<(), Refusal> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        let run: FoundRun = typed(&self.backend.runs().find(&caller.org, run).await?)?;
+        let run: FoundRun = typed(&self.backend.runs().find_run(&caller.org, run).await?)?;
         if matches!(&*run.state, "active" | "waiting") { Ok(()) } else { Err(run_ended()) }
     }
 
@@ -70,6 +70,6 @@ impl Admin {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         // The same for a repeated request. Ids of calls are chosen by their clients, but cannot be the same by accident.
         let request = format!("cancel {} {run}", hex(&id.request));
-        self.backend.runs().cancel(caller, request, run, reason).await
+        self.backend.runs().cancel_run(caller, request, run, reason).await
     }
 }

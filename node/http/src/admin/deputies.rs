@@ -111,7 +111,7 @@ impl Admin {
         person: Assigned,
         absence: Option<Absence>,
     ) -> Result<GroupState, AdminError> {
-        self.backend.runs().can_repair()?;
+        self.backend.runs().check_repair_level()?;
         let command = CatalogCommand::SetDeputy { org: caller.org.clone(), by: caller.id.clone(), person, absence };
         self.backend.change_catalog(caller, id, command).await?;
         Ok(self.backend.catalog().await?)

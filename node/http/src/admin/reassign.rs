@@ -78,7 +78,7 @@ pub(super) async fn reassign(
     Human(caller): Human,
     JsonChange(id, request): JsonChange<ReassignRequest>,
 ) -> Result<Json<Reassignment>, AdminError> {
-    admin.backend.runs().can_repair()?;
+    admin.backend.runs().check_repair_level()?;
     let ReassignRequest { mut items, to, reason, dry_run } = request;
     if items.is_empty() || items.len() > WORK_ITEMS_MAX {
         return Err(invalid(format!("items: 1 to {WORK_ITEMS_MAX} ids are required")));
@@ -133,7 +133,7 @@ impl Bulk<'_> {
     async fn find(&self, name: &str) -> Result<Found, Refusal> {
         let unknown = |_| Refusal::new(Code::NotFound, "This is not the id of a work item, which starts with w_.");
         let id: WorkItemId = name.parse().map_err(unknown)?;
-        let run: FoundRun = typed(&self.admin.backend.runs().find(&self.caller.org, id.run).await?)?;
+        let run: FoundRun = typed(&self.admin.backend.runs().find_run(&self.caller.org, id.run).await?)?;
         let step =
             run.open.into_iter().find(|step| step.work_item.as_deref() == Some(name)).ok_or_else(item_not_open)?;
         let (from, is_test) = (step.assigned_to.ok_or_else(item_not_open)?, run.mode == "test");
@@ -173,7 +173,7 @@ impl Bulk<'_> {
         }
         let change = Reassign { item, to: self.to.clone(), reason: self.reason.to_owned(), announced };
         let written =
-            self.admin.backend.runs().repair(self.caller, self.id, item.run, Action::Reassign(Box::new(change)));
+            self.admin.backend.runs().repair_run(self.caller, self.id, item.run, Action::Reassign(Box::new(change)));
         timeout_at(self.deadline, written).await.unwrap_or_else(|_| Err(too_slow()))
     }
 }

@@ -35,7 +35,7 @@ pub(super) async fn search(
     QueryParams(query): QueryParams<RunQuery>,
 ) -> Result<Json<RunPage>, AdminError> {
     let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX);
-    let found = admin.backend.runs().search(&caller.org, &query, limit).await?;
+    let found = admin.backend.runs().search_runs(&caller.org, &query, limit).await?;
     let names = admin.backend.names(&caller.org).await;
     Ok(Json(run_page(&found.items, found.next, &names)?))
 }
@@ -57,7 +57,7 @@ pub(super) async fn show(
     PathParams(run): PathParams<String>,
 ) -> Result<Json<FoundRun>, AdminError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    Ok(Json(typed(&admin.backend.runs().find(&caller.org, run).await?)?))
+    Ok(Json(typed(&admin.backend.runs().find_run(&caller.org, run).await?)?))
 }
 
 /// Lists steps that do not go on without help, by cause.
@@ -66,7 +66,7 @@ pub(super) async fn stuck(
     State(admin): State<Arc<Admin>>,
     Operator(caller): Operator,
 ) -> Result<Json<StuckRuns>, AdminError> {
-    let found = admin.backend.runs().stuck(&caller.org).await?;
+    let found = admin.backend.runs().stuck_steps(&caller.org).await?;
     let names = admin.backend.names(&caller.org).await;
     let causes = found.into_iter().map(|found| {
         let steps = found.items.iter().filter_map(|item| item.as_object()).map(typed).collect::<Result<_, _>>()?;

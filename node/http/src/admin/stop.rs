@@ -34,8 +34,8 @@ pub(super) async fn request_stop(
 ) -> Result<Json<FoundRun>, AdminError> {
     check_reason(&reason)?;
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    admin.backend.runs().repair(&caller, id, run, Action::RequestStop { run, reason }).await?;
-    Ok(Json(typed(&admin.backend.runs().find(&caller.org, run).await?)?))
+    admin.backend.runs().repair_run(&caller, id, run, Action::RequestStop { run, reason }).await?;
+    Ok(Json(typed(&admin.backend.runs().find_run(&caller.org, run).await?)?))
 }
 
 /// Declines the request to stop a run. The person who asked is told the reason.
@@ -57,6 +57,6 @@ pub(super) async fn decline_stop(
 ) -> Result<Json<FoundRun>, AdminError> {
     check_reason(&reason)?;
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    admin.backend.runs().repair(&caller, id, run, Action::DeclineStop { run, reason }).await?;
-    Ok(Json(typed(&admin.backend.runs().find(&caller.org, run).await?)?))
+    admin.backend.runs().repair_run(&caller, id, run, Action::DeclineStop { run, reason }).await?;
+    Ok(Json(typed(&admin.backend.runs().find_run(&caller.org, run).await?)?))
 }

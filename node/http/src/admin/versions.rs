@@ -175,7 +175,7 @@ impl Admin {
         (process, version): (&str, u32),
         retired: bool,
     ) -> Result<Version, AdminError> {
-        self.backend.runs().can_repair()?;
+        self.backend.runs().check_repair_level()?;
         let (org, by) = (caller.org.clone(), caller.id.clone());
         let change = CatalogCommand::RetireVersion { org, process: process.to_owned(), version, retired, by };
         self.backend.change_catalog(caller, id, change).await?;

@@ -57,7 +57,7 @@ pub(super) async fn list_work(
         (Some(_), Some(_)) | (None, None) => return Err(invalid("person, group: give one of the two".to_owned())),
     }
     let filter = WorkFilter { assigned: assigned.into_iter().collect(), process, version, role };
-    let found = admin.backend.runs().waiting(&caller.org, &filter, cursor.as_deref(), limit).await?;
+    let found = admin.backend.runs().waiting_items(&caller.org, &filter, cursor.as_deref(), limit).await?;
     let mut items = Vec::new();
     for item in &found.items {
         items.extend(WaitingItem::of(typed(item)?));

@@ -19,7 +19,6 @@ use super::accept::Call;
 use super::mcp::Mcp;
 use super::memory_budget::MemoryPermit;
 use super::observe::{HttpRequestId, ToolOutcome};
-use super::tools::Tools;
 use super::{json_rpc, transfer};
 
 pub enum Arguments {
@@ -28,7 +27,7 @@ pub enum Arguments {
     TooLarge,
 }
 
-impl<T: Tools, H> Mcp<T, H> {
+impl<H> Mcp<H> {
     /// `start` is when the request arrived.
     pub async fn answer(
         &self,

@@ -13,19 +13,15 @@ use quorate_service::api::{FileBody, FileError};
 use super::tools::Tools;
 use super::transfer;
 
-pub struct Files<T> {
-    pub tools: Arc<T>,
+pub struct Files {
+    pub tools: Arc<dyn Tools>,
     /// See [`transfer::TransferDeadline::new`].
     pub stall_timeout: Duration,
 }
 
 /// Serves a file as an attachment, so that an uploaded document never runs as a page of this server.
-pub async fn get<T: Tools>(
-    State(files): State<Arc<Files<T>>>,
-    Path(id): Path<String>,
-    RawQuery(query): RawQuery,
-) -> Response {
-    match files.tools.file(&id, query.as_deref().unwrap_or_default()).await {
+pub async fn get(State(files): State<Arc<Files>>, Path(id): Path<String>, RawQuery(query): RawQuery) -> Response {
+    match Arc::clone(&files.tools).file(&id, query.as_deref().unwrap_or_default()).await {
         Ok(file) => serve(file, files.stall_timeout),
         Err(error) => refuse(&error),
     }

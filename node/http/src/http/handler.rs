@@ -23,19 +23,19 @@ const INSTRUCTIONS: &str = include_str!("instructions.txt");
 /// How long clients can keep what only changes with a new release. Old tools continue to work after an upgrade.
 const RELEASE_TTL_MS: u64 = 60 * 60 * 1000;
 
-pub struct Handler<T> {
-    tools: Arc<T>,
+pub struct Handler {
+    tools: Arc<dyn Tools>,
     listed: Vec<Tool>,
 }
 
-impl<T: Tools> Handler<T> {
-    pub fn new(tools: Arc<T>) -> Arc<Self> {
+impl Handler {
+    pub fn new(tools: Arc<dyn Tools>) -> Arc<Self> {
         let listed = tools.tools().iter().map(listed).collect();
         Arc::new(Self { tools, listed })
     }
 }
 
-impl<T: Tools> ServerHandler for Handler<T> {
+impl ServerHandler for Handler {
     fn get_info(&self) -> ServerConfig {
         let capabilities =
             ServerCapabilities::builder().enable_tools().enable_resources().enable_resources_subscribe().build();

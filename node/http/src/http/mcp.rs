@@ -33,18 +33,18 @@ const ERROR_BYTES_MAX: usize = 64 << 10;
 
 pub type Sdk<H> = StreamableHttpService<H, NeverSessionManager>;
 
-pub struct Mcp<T, H> {
+pub struct Mcp<H> {
     sdk: Sdk<H>,
-    pub(super) tools: Arc<T>,
+    pub(super) tools: Arc<dyn Tools>,
     pub(super) metrics: Arc<Metrics>,
     /// A stopping server waits for the calls that this tracks.
     pub(super) tracker: TaskTracker,
     pub(super) bodies: Arc<BodyReader>,
 }
 
-impl<T: Tools, H: ServerHandler + Clone + Sync> Mcp<T, H> {
+impl<H: ServerHandler + Clone + Sync> Mcp<H> {
     pub fn new(
-        tools: Arc<T>,
+        tools: Arc<dyn Tools>,
         handler: H,
         metrics: Arc<Metrics>,
         tracker: TaskTracker,
@@ -105,8 +105,8 @@ pub async fn forward<H: ServerHandler>(sdk: &Sdk<H>, mut parts: Parts, message: 
 }
 
 /// Handles all methods on `/mcp`. Without sessions the SDK answers 405 to everything but POST.
-pub async fn handle<T: Tools, H: ServerHandler + Clone + Sync>(
-    State(mcp): State<Arc<Mcp<T, H>>>,
+pub async fn handle<H: ServerHandler + Clone + Sync>(
+    State(mcp): State<Arc<Mcp<H>>>,
     Extension(caller): Extension<Arc<Caller>>,
     Extension(request_id): Extension<HttpRequestId>,
     request: Request,

@@ -51,8 +51,8 @@ use tools::Tools;
 const BODY_OVERHEAD_BYTES: u64 = 1 << 20;
 
 /// Parts of the public listener.
-pub struct Public<T> {
-    pub tools: Arc<T>,
+pub struct Public {
+    pub tools: Arc<dyn Tools>,
     pub authenticator: Live<Authenticator>,
     /// Base address of this listener, without a slash at the end. It is never taken from a request.
     pub public_url: String,
@@ -70,13 +70,13 @@ pub struct Public<T> {
 }
 
 /// The public routes: `/mcp`, `/files/{id}`, the metadata of RFC 9728, and the pages.
-pub fn public<T: Tools>(public: Public<T>) -> Router {
+pub fn public(public: Public) -> Router {
     let handler = Handler::new(Arc::clone(&public.tools));
     public_with(public, handler)
 }
 
 /// The same with another handler for all messages but tool calls.
-fn public_with<T: Tools, H: ServerHandler + Clone + Sync>(public: Public<T>, handler: H) -> Router {
+fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> Router {
     let Public { tools, authenticator, public_url, guard, rate_limit, pages, metrics, tracker, .. } = public;
     let (upload_bytes_max, stall_timeout) = (public.upload_bytes_max, public.limits.stall_timeout);
     let body_bytes_max = (upload_bytes_max.saturating_mul(4) / 3).saturating_add(BODY_OVERHEAD_BYTES);
@@ -90,12 +90,12 @@ fn public_with<T: Tools, H: ServerHandler + Clone + Sync>(public: Public<T>, han
     let auth = Arc::new(auth);
 
     let mcp = Router::new()
-        .route("/mcp", any(mcp::handle::<T, H>))
+        .route("/mcp", any(mcp::handle::<H>))
         .with_state(mcp)
         .route_layer(from_fn_with_state(Arc::clone(&auth), bearer::check));
     let metadata = get(move || std::future::ready(auth.metadata()));
     Router::new()
-        .route("/files/{id}", get(files::get::<T>))
+        .route("/files/{id}", get(files::get))
         .with_state(Arc::new(Files { tools, stall_timeout }))
         .route("/.well-known/oauth-protected-resource", metadata.clone())
         .route("/.well-known/oauth-protected-resource/mcp", metadata)

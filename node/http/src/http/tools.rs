@@ -5,60 +5,55 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use quorate_proto::{Caller, Refusal};
-use quorate_raft::groups::Groups;
+use quorate_raft::groups::async_trait;
 use quorate_service::api::envelope::Envelope;
 use quorate_service::api::{self, Api, FileBody, FileError, Subscription, Tool};
 
+/// Servers use [`Api`]. The tests of time limits, panics and shutdown need tools that hang or panic.
+#[async_trait]
 pub trait Tools: Send + Sync + 'static {
     /// All tools, in the order of `tools/list`.
     fn tools(&self) -> &'static [Tool];
 
     /// Calls a tool with its arguments as they were sent. Returns `None` if there is no such tool.
-    fn call(&self, caller: &Caller, tool: &str, arguments: Bytes) -> impl Future<Output = Option<Envelope>> + Send;
+    async fn call(&self, caller: &Caller, tool: &str, arguments: Bytes) -> Option<Envelope>;
 
     /// The answer to a call that is larger than a request may be.
     fn too_large(&self, tool: &Tool) -> Envelope;
 
     /// The resource with this URI, or `None` if there is none.
-    fn read_resource(&self, caller: &Caller, uri: &str) -> impl Future<Output = Option<Envelope>> + Send;
+    async fn read_resource(&self, caller: &Caller, uri: &str) -> Option<Envelope>;
 
     /// Waits for changes of the resources that the caller can read.
-    fn subscribe(
-        &self,
-        caller: &Caller,
-        uris: BTreeSet<String>,
-    ) -> impl Future<Output = Result<Subscription, Refusal>> + Send;
+    async fn subscribe(&self, caller: &Caller, uris: BTreeSet<String>) -> Result<Subscription, Refusal>;
 
     /// The file at `/files/{id}?{query}`.
-    fn file(self: &Arc<Self>, id: &str, query: &str) -> impl Future<Output = Result<FileBody, FileError>> + Send;
+    async fn file(self: Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError>;
 }
 
-impl<G: Groups> Tools for Api<G> {
+#[async_trait]
+impl Tools for Api {
     fn tools(&self) -> &'static [Tool] {
         api::tools()
     }
 
-    fn call(&self, caller: &Caller, tool: &str, arguments: Bytes) -> impl Future<Output = Option<Envelope>> + Send {
-        Self::call(self, caller, tool, arguments)
+    async fn call(&self, caller: &Caller, tool: &str, arguments: Bytes) -> Option<Envelope> {
+        Api::call(self, caller, tool, arguments).await
     }
 
     fn too_large(&self, tool: &Tool) -> Envelope {
-        Self::too_large(self, tool)
+        Api::too_large(self, tool)
     }
 
-    fn read_resource(&self, caller: &Caller, uri: &str) -> impl Future<Output = Option<Envelope>> + Send {
-        Self::read_resource(self, caller, uri)
+    async fn read_resource(&self, caller: &Caller, uri: &str) -> Option<Envelope> {
+        Api::read_resource(self, caller, uri).await
     }
 
-    fn subscribe(
-        &self,
-        caller: &Caller,
-        uris: BTreeSet<String>,
-    ) -> impl Future<Output = Result<Subscription, Refusal>> + Send {
-        Self::subscribe(self, caller, uris)
+    async fn subscribe(&self, caller: &Caller, uris: BTreeSet<String>) -> Result<Subscription, Refusal> {
+        Api::subscribe(self, caller, uris).await
     }
 
-    fn file(self: &Arc<Self>, id: &str, query: &str) -> impl Future<Output = Result<FileBody, FileError>> + Send {
-        Self::file(self, id, query)
+    async fn file(self: Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError> {
+        Api::file(&self, id, query).await
     }
 }

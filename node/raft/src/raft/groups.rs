@@ -26,7 +26,7 @@ use super::open::GroupContext;
 use super::status::Warnings;
 use super::transport::call_peer;
 use super::type_config::{Runtime, name};
-use crate::groups::{Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable};
+use crate::groups::{Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable, async_trait};
 
 /// Pause before the leader is asked again.
 const RETRY: Duration = Duration::from_millis(10);
@@ -299,6 +299,7 @@ fn unexpected(group: GroupId) -> Unavailable {
     Unavailable(format!("the leader of {} sent a response of the wrong type", name(group)))
 }
 
+#[async_trait]
 impl Groups for RaftGroups {
     fn feature_level(&self) -> u32 {
         self.feature_level.load(std::sync::atomic::Ordering::Relaxed)

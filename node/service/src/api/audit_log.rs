@@ -8,7 +8,6 @@ use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read::{self as catalog, AuditRow};
 
 use super::Api;
@@ -42,7 +41,7 @@ pub(super) struct Source {
     pub(super) has_more: bool,
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The lines of the audit log. Empty if `after` is given and there are no newer entries.
     pub async fn audit_log(
         self: &Arc<Self>,

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::search_terms::fold;
 
@@ -42,7 +42,7 @@ pub struct AuditPage {
     pub read_to: Option<Timestamp>,
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The newest entries of an organization, or those before an earlier page's `next`.
     pub async fn audit_page(
         &self,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_proto::{Caller, Code, GroupId, Refusal, WorkKey, codec};
-use quorate_raft::groups::{Changes, Groups, LateAnswer, Leader, Unavailable};
+use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -79,7 +79,7 @@ fn decode_response(node: u64, response: &[u8]) -> Result<PeerResponse, Unavailab
     codec::decode(response).map_err(|e| Unavailable(format!("node {node} sent an unreadable response: {e}")))
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Executes a call on the leader of its shard, or here if any node can execute it.
     pub(super) async fn route(&self, mut call: Call) -> Envelope {
         call.shard = self.shard_of(&call);

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use quorate_proto::{GroupId, codec};
-use quorate_raft::groups::{Changes, Groups, Leader, Unavailable, for_each_shard};
+use quorate_raft::groups::{Changes, Leader, Unavailable, for_each_shard};
 use serde::{Deserialize, Serialize};
 
 use super::Api;
@@ -24,7 +24,7 @@ pub(super) struct ChangesQuery {
     pub(super) after: Option<u64>,
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Runs until this future is dropped, or this node is removed from the cluster.
     pub async fn follow_changes(&self) {
         tokio::select! {

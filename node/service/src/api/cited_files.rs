@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::EvidenceKind;
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::{FileId, GroupId, Query, QueryAnswer, Refusal};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::store::Fatal;
 
@@ -19,7 +19,7 @@ type FileChecks = BTreeMap<FileId, FileCheck>;
 /// Maximum total size of the files that one call cites, in bytes. All of them are read while the call waits.
 const FILES_BYTES_MAX: u64 = 256 << 20;
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The work in a call of `submit`, or of `decide` with `completed`. The files that it cites are only read if the
     /// state of the run's shard shows that the call `is_allowed`. Otherwise they count as missing.
     pub(super) async fn submission(

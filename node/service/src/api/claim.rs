@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentprocess::json::Value;
 use quorate_proto::shard::Action;
 use quorate_proto::{FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::claimable::{self, Preview};
 use quorate_statemachine::shard::homes;
 use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
@@ -51,7 +51,7 @@ impl RunningClaims {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(super) async fn claim(&self, call: &Call) -> ToolResult {
         let run = self.run_of(call).await?;
         let (step, key) = (call.arguments.required_string("stepId")?, self.signing_key().await?.id);

@@ -3,7 +3,6 @@
 
 use agentprocess::json::{Object, Value, canonical};
 use quorate_proto::Refusal;
-use quorate_raft::groups::Groups;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -21,7 +20,7 @@ fn context(call: &Call) -> Vec<u8> {
     canonical(&Value::from(context)).into_bytes()
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Reads the position from the call's cursor. `None` for the first page.
     pub(super) async fn cursor<T: DeserializeOwned>(&self, call: &Call) -> Result<Option<T>, Refusal> {
         let Some(text) = call.arguments.str("cursor") else { return Ok(None) };

@@ -6,15 +6,14 @@ use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Caller, Code, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::executed;
 
+use super::Api;
 use super::envelope::retry;
 use super::query::QUERY_LIMIT;
 use super::route::group_of;
-use super::{Api, RunQueries as _};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Refuses while the cluster has no commands about deletion.
     pub fn check_deletion_level(&self) -> Result<(), Refusal> {
         let (level, needed) = (self.groups.feature_level(), FeatureLevels::AGREED_RETENTION);
@@ -47,7 +46,7 @@ impl<G: Groups> Api<G> {
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
         self.check_deletion_level()?;
-        let found = self.find(org, run).await?;
+        let found = self.find_run(org, run).await?;
         let text = |name| found.get(name).and_then(Value::as_str).unwrap_or_default();
         let (issue, message) = if found.get("legalHold") == Some(&Value::Bool(true)) {
             ("held", format!("Run {run} has a legal hold. If it is no longer needed: quorate runs release {run}"))

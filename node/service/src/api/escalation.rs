@@ -3,7 +3,6 @@
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Caller, Code, FeatureLevels, Refusal, RunId};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest, Sha256};
@@ -11,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::Api;
 use super::envelope::{ToolError, retry};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// A repeated change takes effect once.
     pub async fn escalate_step(
         &self,

@@ -10,7 +10,6 @@ use futures_util::future::BoxFuture;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_proto::shard::{Action, Decision, Submission, Write};
 use quorate_proto::{Caller, Evaluation, Refusal, RunRevision};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::read::{self, Material};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -24,7 +23,7 @@ pub trait Evaluate: Send + Sync {
     fn evaluate<'a>(&'a self, caller: &'a Caller, request: &'a EvaluatorRequest) -> BoxFuture<'a, Option<Evaluated>>;
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Asks the evaluator about the work in `write`.
     pub(super) async fn evaluate(
         &self,

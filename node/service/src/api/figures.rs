@@ -6,12 +6,11 @@ use agentprocess::Process;
 use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use futures_util::future::BoxFuture;
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
 use quorate_model::figures::{Selection, report};
 use quorate_proto::figures::{FigureCounts, FigureScope};
 use quorate_proto::{Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, codec};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 
 use super::Api;
@@ -24,44 +23,8 @@ const FIGURES_LIMIT: Duration = Duration::from_secs(3);
 const RUNS_PER_PAGE: usize = 50;
 
 /// Every caller of `list_runs` may use these.
-pub trait FigureQueries {
-    fn figures<'a>(
-        &'a self,
-        org: &'a str,
-        process: &'a str,
-        query: &'a FiguresQuery,
-    ) -> BoxFuture<'a, Result<ProcessFigures, Refusal>>;
-    /// The runs behind a figure, newest start first.
-    fn figure_runs<'a>(
-        &'a self,
-        org: &'a str,
-        process: &'a str,
-        query: &'a FigureRunsQuery,
-    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>>;
-}
-
-impl<G: Groups> FigureQueries for Api<G> {
-    fn figures<'a>(
-        &'a self,
-        org: &'a str,
-        process: &'a str,
-        query: &'a FiguresQuery,
-    ) -> BoxFuture<'a, Result<ProcessFigures, Refusal>> {
-        Box::pin(self.read_figures(org, process, query))
-    }
-
-    fn figure_runs<'a>(
-        &'a self,
-        org: &'a str,
-        process: &'a str,
-        query: &'a FigureRunsQuery,
-    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>> {
-        Box::pin(self.read_figure_runs(org, process, query))
-    }
-}
-
-impl<G: Groups> Api<G> {
-    async fn read_figures(&self, org: &str, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
+impl Api {
+    pub async fn figures(&self, org: &str, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
         let (process, scope) = self.figure_scope(org, name, query).await?;
         let shards = self.groups.shards().groups().collect();
         let gathered = self.query_groups(shards, &Query::Figures(scope.clone()), FIGURES_LIMIT).await;
@@ -80,7 +43,8 @@ impl<G: Groups> Api<G> {
         Ok(report(&process, &scope, &counts, missing.collect()))
     }
 
-    async fn read_figure_runs(&self, org: &str, name: &str, query: &FigureRunsQuery) -> Result<FoundRuns, Refusal> {
+    /// The runs behind a figure, newest start first.
+    pub async fn figure_runs(&self, org: &str, name: &str, query: &FigureRunsQuery) -> Result<FoundRuns, Refusal> {
         let (process, mut scope) = self.figure_scope(org, name, &query.scope()).await?;
         let selection = Selection::parse(&process, &query.figure)?;
         if !selection.has_period() {

@@ -8,7 +8,6 @@ use quorate_env::fair_semaphore::FairPermits;
 use quorate_env::object_storage::STORED_PART_BYTES;
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FilePart, GroupId, Query, QueryAnswer, Refusal};
-use quorate_raft::groups::Groups;
 use sha2::{Digest, Sha256};
 
 use super::envelope::retry;
@@ -45,7 +44,7 @@ impl From<Refusal> for FileError {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The file at `{public_url}/files/{id}?{query}`.
     pub async fn file(self: &Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError> {
         let query = UrlQuery::parse(query).ok_or(FileError::NotSigned)?;
@@ -84,16 +83,16 @@ impl<G: Groups> Api<G> {
 }
 
 /// Reads a file part by part.
-pub(super) struct Download<G> {
-    api: Arc<Api<G>>,
+pub(super) struct Download {
+    api: Arc<Api>,
     org: String,
     file: FileId,
     hash: Sha256,
 }
 
-impl<G: Groups> Download<G> {
+impl Download {
     /// Its owner holds a permit of [`Api::downloads`].
-    pub(super) fn new(api: &Arc<Api<G>>, org: String, file: FileId) -> Self {
+    pub(super) fn new(api: &Arc<Api>, org: String, file: FileId) -> Self {
         Self { api: Arc::clone(api), org, file, hash: Sha256::new() }
     }
 

@@ -1,7 +1,6 @@
 //! The inbox of a person, for the pages: their most urgent work items in all shards.
 
 use quorate_proto::{Inbox, InboxItem, InboxQuery, Query, QueryAnswer, Refusal};
-use quorate_raft::groups::Groups;
 
 use super::Api;
 use super::envelope::retry;
@@ -10,7 +9,7 @@ use super::list::LIST_LIMIT;
 /// Up to this number of items, the read is short enough for each page.
 const SHORT_MAX: usize = 10;
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Each node that leads shards gets one request. If some shards do not answer in time, the result is partial.
     pub async fn inbox(&self, query: InboxQuery) -> Result<Inbox, Refusal> {
         let limit = query.limit;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
 use quorate_proto::{FileId, FileInfo, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
-use quorate_raft::groups::Groups;
 
 use super::Api;
 use super::envelope::retry;
@@ -13,7 +12,7 @@ use super::route::group_of;
 /// By file id.
 pub type FileInfos = BTreeMap<String, FileInfo>;
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Who closed a work item, when and how. `None` if it is open, or there is none with this id.
     pub async fn closed_item(&self, org: &str, item: &str) -> Result<Option<Object>, Refusal> {
         let Ok(item) = item.parse::<WorkItemId>() else { return Ok(None) };

@@ -3,12 +3,11 @@
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::{Code, Refusal};
-use quorate_raft::groups::Groups;
 
 use super::keys::KeyUse;
 use super::{Api, signed_text};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Creates a token that is valid for `ttl`. Also returns when it expires.
     pub async fn join_token(&self, ttl: Span) -> Result<(String, Timestamp), Refusal> {
         let key = self.signing_key().await?;

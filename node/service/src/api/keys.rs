@@ -7,7 +7,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use hmac::{Hmac, KeyInit, Mac};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Code, Command, GroupId, Refusal};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::store::{Fatal, Read};
 use sha2::Sha256;
@@ -109,7 +108,7 @@ impl KeyRing {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The newest key. Creates the first key of a new cluster. If two nodes do so at once, both keys are added, and
     /// both nodes read them.
     pub(crate) async fn signing_key(&self) -> Result<Key, Refusal> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, PageSize, Query, Refusal};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::due_timers;
 use quorate_statemachine::shard::tick::TIMERS_PER_ENTRY_MAX;
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,7 @@ impl<K: Copy + Ord> Position<K> {
 /// The rows of a page, and the position after it unless it is the last page.
 pub(super) type ListPage<R> = (Vec<(<R as ListRow>::Key, R)>, Option<Position<<R as ListRow>::Key>>);
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The rows after `from`. `query` asks a shard for the rows after a key. A later page shows the rows of shards that do
     /// not answer in time.
     pub(super) async fn list<R: ListRow>(

@@ -68,13 +68,12 @@ pub use arguments::DEPTH_MAX;
 pub use audit_log::{AuditRange, ShowCatalogEntry};
 pub use audit_page::{AuditPage, AuditSearch, AuditSubject};
 pub use evaluate::Evaluate;
-pub use figures::FigureQueries;
 pub use file::{FileBody, FileError};
 pub use item_page::FileInfos;
 pub use names::Names;
 pub use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 pub use quorate_env::object_storage::{StoredPart, UploadStore};
-pub use search::{FoundRuns, RunQueries, StuckSteps};
+pub use search::{FoundRuns, StuckSteps};
 pub use session::Session;
 pub use settings::{CheckSettings, Settings};
 pub use subscriptions::Subscription;
@@ -93,8 +92,8 @@ pub type HasMembers = Box<dyn Fn(&str, &str) -> bool + Send + Sync>;
 pub type LimitReached = Box<dyn Fn(UsageLimit) + Send + Sync>;
 
 /// The tools of a server.
-pub struct Api<G> {
-    groups: Arc<G>,
+pub struct Api {
+    groups: Arc<dyn Groups>,
     settings: Settings,
     clock: Arc<Clock>,
     key_ring: keys::KeyRing,
@@ -123,8 +122,8 @@ const HEAVY_READS_MAX: usize = 2;
 const DOWNLOADS_MAX: u32 = 64;
 const PERMIT_WAIT: Duration = Duration::from_secs(10);
 
-impl<G: Groups> Api<G> {
-    pub fn new(groups: Arc<G>, settings: Settings, clock: Arc<Clock>) -> Self {
+impl Api {
+    pub fn new(groups: Arc<dyn Groups>, settings: Settings, clock: Arc<Clock>) -> Self {
         Self {
             attempts: write::AttemptHints::default(),
             homes: route::KnownHomes::default(),
@@ -172,7 +171,7 @@ impl<G: Groups> Api<G> {
     }
 
     /// For metrics.
-    pub fn permits(&self) -> impl Fn() -> Vec<LimitGauge> + Send + Sync + use<G> {
+    pub fn permits(&self) -> impl Fn() -> Vec<LimitGauge> + Send + Sync + use<> {
         let (reads, downloads) = (Arc::clone(&self.heavy_reads), self.downloads.usage("downloads"));
         move || {
             let used = HEAVY_READS_MAX.saturating_sub(reads.available_permits()) as u64;
@@ -180,7 +179,7 @@ impl<G: Groups> Api<G> {
         }
     }
 
-    pub fn groups(&self) -> &Arc<G> {
+    pub fn groups(&self) -> &Arc<dyn Groups> {
         &self.groups
     }
 

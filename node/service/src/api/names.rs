@@ -17,7 +17,6 @@ use quorate_statemachine::shard::subject::subject;
 use super::Api;
 use super::envelope::{self, Envelope, retry};
 use super::route::group_of;
-use super::search::RunQueries;
 
 /// Nothing waits longer for names. It shows ids instead.
 const NAMES_LIMIT: Duration = Duration::from_secs(1);
@@ -31,7 +30,7 @@ pub struct Names {
 }
 
 impl Names {
-    pub async fn read(groups: &impl Groups, org: &str) -> Self {
+    pub async fn read(groups: &dyn Groups, org: &str) -> Self {
         let catalog = tokio::time::timeout(NAMES_LIMIT, groups.state_with_own_writes(GroupId::Catalog)).await;
         Self { catalog: catalog.ok().and_then(Result::ok), org: org.to_owned() }
     }
@@ -53,7 +52,7 @@ impl Names {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Stores the name and the address in a person's token, unless they are known.
     pub async fn name_person(&self, caller: &Caller, name: Option<String>) -> Result<(), Refusal> {
         let new = NameRow { name, address: caller.person.clone().filter(|address| *address != caller.id) };
@@ -117,7 +116,7 @@ impl<G: Groups> Api<G> {
         }
         let unexpected = || retry("unexpected answer of the shard");
         let id: RunId = run.id.parse().map_err(|_| unexpected())?;
-        let found = RunQueries::find(self, org, id).await?;
+        let found = self.find_run(org, id).await?;
         let Some(request) = found.get("stopRequest") else { return Ok(None) };
         serde_json::from_str(&request.to_string()).map(Some).map_err(|_| unexpected())
     }

@@ -6,7 +6,6 @@ use agentprocess::time::Span;
 use quorate_proto::catalog::{CatalogCommand, NoticeChoices};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Caller, Command, GroupId, Refusal, RemindedRun, Reply, RunId};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read::person;
 
 use super::Api;
@@ -17,7 +16,7 @@ const SEEN_PRECISION: Span = Span(24 * 3_600_000);
 /// How many runs one command reminds of, so that it does not block the shard.
 const RUNS_PER_COMMAND: usize = 100;
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Stores the address and groups of a person who has signed in to the pages. `choices`: new ones.
     pub async fn remember_person(&self, caller: &Caller, choices: Option<NoticeChoices>) -> Result<(), Refusal> {
         let is_known = self.read(GroupId::Catalog, |catalog| {

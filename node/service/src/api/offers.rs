@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use agentprocess::json::Value;
 use quorate_proto::{Caller, Code, FeatureLevels, GroupId, WorkKey, codec};
-use quorate_raft::groups::{Groups, Leader};
+use quorate_raft::groups::Leader;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -84,7 +84,7 @@ impl Offers {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Gets the offer of one of these steps. Asks their shards in the order of the list. `None` if all are offered to others.
     pub(super) async fn get_offer(&self, mut steps: Vec<WorkKey>) -> Option<WorkKey> {
         while let Some(shard) = steps.first().map(|step| step.run.0.shard) {

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{CallerKind, Command, GroupId, PageSize, Query, QueryAnswer, Refusal, RunId, codec};
-use quorate_raft::groups::{GroupState, Groups, Leader, Unavailable, run_blocking};
+use quorate_raft::groups::{GroupState, Leader, Unavailable, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::query::answer;
 use quorate_statemachine::shard::due_timers;
@@ -49,7 +49,7 @@ pub(super) struct QueryResponse {
     pub(super) shards: Option<u16>,
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(crate) async fn query(&self, group: GroupId, query: Query) -> Result<QueryAnswer, Refusal> {
         let gathered = self.query_groups([group].into(), &query, QUERY_LIMIT).await;
         gathered.answers.into_iter().next().ok_or_else(|| retry("no node leads the shard"))

@@ -1,9 +1,9 @@
-//! Repairs of open runs that no tool makes: reassignments, and requests to stop a run.
+//! Repairs of open runs: reassignments, requests to stop a run, and cancellations by operators.
 
+use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Caller, Code, FeatureLevels, Refusal, RunId};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest, Sha256};
@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::Api;
 use super::envelope::{ToolError, retry};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Refuses while nodes of an older release may run.
     pub fn check_repair_level(&self) -> Result<(), Refusal> {
         let (level, needed) = (self.groups.feature_level(), FeatureLevels::REPAIRS);
@@ -45,6 +45,16 @@ impl<G: Groups> Api<G> {
             Ok(_) => Ok(()),
             Err(ToolError::Refused(refusal)) => Err(refusal),
             Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),
+        }
+    }
+
+    /// Calls the tool `cancel`.
+    pub async fn cancel_run(&self, caller: &Caller, request: String, run: RunId, reason: &str) -> Result<(), Refusal> {
+        let mut arguments = Object::new();
+        arguments.set("runId", run.to_string()).set("reason", reason).set("requestId", request);
+        match self.call(caller, "cancel", arguments.to_string()).await {
+            Some(answer) => answer.refusal().map_or(Ok(()), Err),
+            None => Err(retry("this server has no tool cancel")),
         }
     }
 }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::Object;
 use quorate_model::view::{INPUTS_SCHEME, RunContext};
 use quorate_proto::{Caller, CallerKind, Code, Refusal, RunId};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::topics::Topic;
 
 use super::Api;
@@ -62,7 +61,7 @@ impl<'a> Resource<'a> {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Returns the same as the tool `get_work` or `get_run`, a [`RunContext`] for a person, or the inputs of a version.
     /// `None` if there is no such resource.
     pub async fn read_resource(&self, caller: &Caller, uri: &str) -> Option<Envelope> {

@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 
 use quorate_proto::homes::HomeMove;
 use quorate_proto::{GroupId, Refusal, RunId};
-use quorate_raft::groups::{Groups, Leader, new_run_shard};
+use quorate_raft::groups::{Leader, new_run_shard};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::known_home;
 
@@ -26,7 +26,7 @@ impl KnownHomes {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// `row` must come from the catalog.
     pub(crate) fn learn_homes(&self, row: HomeMove) {
         *self.homes.0.lock().unwrap_or_else(PoisonError::into_inner) = row;

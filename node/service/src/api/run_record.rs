@@ -7,7 +7,7 @@ use agentprocess::json::Object;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use quorate_proto::{Code, FileId, GroupId, JournalPart, Query, QueryAnswer, Refusal, RunId};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -19,7 +19,7 @@ use super::keys::KeyUse;
 use super::route::group_of;
 use crate::audit::{AuditKey, Chain, LineStream, LineWriter, stream};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The lines of a run's record. The record of a run that continues has its changes so far.
     pub async fn run_record(self: &Arc<Self>, org: &str, run: RunId) -> Result<LineStream, Refusal> {
         let permits = self.download_permits(org, &run.to_string()).await?;

@@ -6,15 +6,13 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::future::try_join_all;
 use quorate_model::admin::RunQuery;
-use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::ShardCommand;
 use quorate_proto::{
-    Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
-    StuckList, WorkFilter, WorkListItem, codec,
+    Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause, StuckList,
+    WorkFilter, WorkListItem, codec,
 };
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::reindex;
 
@@ -57,124 +55,8 @@ pub struct StuckSteps {
     pub has_more: bool,
 }
 
-/// Queries and repairs of runs, independent of the groups. Every caller of `list_runs` may use the queries.
-pub trait RunQueries: super::FigureQueries + Send + Sync {
-    /// Finds runs of an organization, newest start first.
-    fn search<'a>(
-        &'a self,
-        org: &'a str,
-        query: &'a RunQuery,
-        limit: usize,
-    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>>;
-    /// Finds open work items, the oldest first. `cursor` is `next` of the previous page.
-    fn waiting<'a>(
-        &'a self,
-        org: &'a str,
-        filter: &'a WorkFilter,
-        cursor: Option<&'a str>,
-        limit: usize,
-    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>>;
-    /// See [`Api::repair_run`].
-    fn repair<'a>(
-        &'a self,
-        caller: &'a Caller,
-        id: ChangeId,
-        run: RunId,
-        action: Action,
-    ) -> BoxFuture<'a, Result<(), Refusal>>;
-    /// See [`Api::check_repair_level`].
-    fn can_repair(&self) -> Result<(), Refusal>;
-    /// One run as the search shows it.
-    fn find<'a>(&'a self, org: &'a str, run: RunId) -> BoxFuture<'a, Result<Object, Refusal>>;
-    /// The last changes of a run, or the last ones before a revision.
-    fn last_changes<'a>(
-        &'a self,
-        org: &'a str,
-        run: RunId,
-        before: Option<u64>,
-    ) -> BoxFuture<'a, Result<JournalPart, Refusal>>;
-    /// Steps that do not go on without help, by cause. Causes without steps are left out.
-    fn stuck<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Result<Vec<StuckSteps>, Refusal>>;
-    /// Calls the tool `cancel`.
-    fn cancel<'a>(
-        &'a self,
-        caller: &'a Caller,
-        request: String,
-        run: RunId,
-        reason: &'a str,
-    ) -> BoxFuture<'a, Result<(), Refusal>>;
-}
-
-impl<G: Groups> RunQueries for Api<G> {
-    fn search<'a>(
-        &'a self,
-        org: &'a str,
-        query: &'a RunQuery,
-        limit: usize,
-    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>> {
-        Box::pin(self.search_runs(org, query, limit))
-    }
-
-    fn waiting<'a>(
-        &'a self,
-        org: &'a str,
-        filter: &'a WorkFilter,
-        cursor: Option<&'a str>,
-        limit: usize,
-    ) -> BoxFuture<'a, Result<FoundRuns, Refusal>> {
-        Box::pin(self.waiting_items(org, filter, cursor, limit))
-    }
-
-    fn repair<'a>(
-        &'a self,
-        caller: &'a Caller,
-        id: ChangeId,
-        run: RunId,
-        action: Action,
-    ) -> BoxFuture<'a, Result<(), Refusal>> {
-        Box::pin(self.repair_run(caller, id, run, action))
-    }
-
-    fn can_repair(&self) -> Result<(), Refusal> {
-        self.check_repair_level()
-    }
-
-    fn find<'a>(&'a self, org: &'a str, run: RunId) -> BoxFuture<'a, Result<Object, Refusal>> {
-        Box::pin(self.find_run(org, run))
-    }
-
-    fn last_changes<'a>(
-        &'a self,
-        org: &'a str,
-        run: RunId,
-        before: Option<u64>,
-    ) -> BoxFuture<'a, Result<JournalPart, Refusal>> {
-        Box::pin(self.read_last_changes(org, run, before))
-    }
-
-    fn stuck<'a>(&'a self, org: &'a str) -> BoxFuture<'a, Result<Vec<StuckSteps>, Refusal>> {
-        Box::pin(self.stuck_steps(org))
-    }
-
-    fn cancel<'a>(
-        &'a self,
-        caller: &'a Caller,
-        request: String,
-        run: RunId,
-        reason: &'a str,
-    ) -> BoxFuture<'a, Result<(), Refusal>> {
-        let mut arguments = Object::new();
-        arguments.set("runId", run.to_string()).set("reason", reason).set("requestId", request);
-        Box::pin(async move {
-            match self.call(caller, "cancel", arguments.to_string()).await {
-                Some(answer) => answer.refusal().map_or(Ok(()), Err),
-                None => Err(retry("this server has no tool cancel")),
-            }
-        })
-    }
-}
-
-impl<G: Groups> Api<G> {
+/// Every caller of `list_runs` may use these queries.
+impl Api {
     /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then indexes its old runs.
     pub(super) async fn start_reindex(&self, group: GroupId) -> Result<(), Refusal> {
         let state = self.groups.state_with_own_writes(group).await?;
@@ -185,7 +67,8 @@ impl<G: Groups> Api<G> {
         Ok(())
     }
 
-    async fn search_runs(&self, org: &str, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
+    /// Finds runs of an organization, newest start first.
+    pub async fn search_runs(&self, org: &str, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
         let (search, version, cursor) = (given.search()?, given.version_number()?, given.cursor.as_deref());
         if version.is_some() {
             self.check_repair_level()?;
@@ -203,7 +86,8 @@ impl<G: Groups> Api<G> {
         Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
     }
 
-    async fn waiting_items(
+    /// Finds open work items, the oldest first. `cursor` is `next` of the previous page.
+    pub async fn waiting_items(
         &self,
         org: &str,
         filter: &WorkFilter,
@@ -221,7 +105,8 @@ impl<G: Groups> Api<G> {
         Ok(FoundRuns { items: items.collect(), next })
     }
 
-    async fn find_run(&self, org: &str, run: RunId) -> Result<Object, Refusal> {
+    /// One run as the search shows it.
+    pub async fn find_run(&self, org: &str, run: RunId) -> Result<Object, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
@@ -232,7 +117,8 @@ impl<G: Groups> Api<G> {
         page.rows.pop().map(|(_, row)| row.item).ok_or_else(run_not_found)
     }
 
-    async fn read_last_changes(&self, org: &str, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
+    /// The last changes of a run, or the last ones before a revision.
+    pub async fn last_changes(&self, org: &str, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
@@ -243,7 +129,8 @@ impl<G: Groups> Api<G> {
         part.ok_or_else(run_not_found)
     }
 
-    async fn stuck_steps(&self, org: &str) -> Result<Vec<StuckSteps>, Refusal> {
+    /// Steps that do not go on without help, by cause. Causes without steps are left out.
+    pub async fn stuck_steps(&self, org: &str) -> Result<Vec<StuckSteps>, Refusal> {
         let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
         let (groups, is_new_level) = (self.groups_without_members(org).await?, self.check_repair_level().is_ok());
         let mut lists = Vec::new();

@@ -7,7 +7,6 @@ use agentprocess::time::Timestamp;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Refusal, codec};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read::person;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -27,7 +26,7 @@ pub struct Session {
     pub issuer: Option<String>,
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The text for the browser's cookies. For a person in many groups, it has only their digest.
     pub async fn sign_session(&self, session: &Session) -> Result<String, Refusal> {
         let mut bytes = compress(&codec::encode(session))?;

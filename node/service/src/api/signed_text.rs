@@ -4,7 +4,6 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_proto::{Refusal, codec};
-use quorate_raft::groups::Groups;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -56,7 +55,7 @@ impl SignedText {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The payload of a text that this cluster signed. `None` for any other text.
     pub(super) async fn verify<T: DeserializeOwned>(
         &self,

@@ -3,7 +3,6 @@
 
 use quorate_proto::shard::Token;
 use quorate_proto::{Caller, CallerKind, Claim, Refusal, RunId, codec};
-use quorate_raft::groups::Groups;
 
 use super::call::Call;
 use super::envelope::invalid;
@@ -29,7 +28,7 @@ pub(super) fn unverified_run(text: &str) -> Option<RunId> {
     signed_text::parse(text)?.unverified::<Token>().map(|token| token.run)
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// The content of the call's token. The state machine checks whether the claim is current, and refuses the token of
     /// another caller.
     pub(super) async fn verify_token(&self, call: &Call) -> Result<Token, Refusal> {

@@ -4,7 +4,6 @@
 
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, GroupId, Query, QueryAnswer, Refusal};
-use quorate_raft::groups::Groups;
 use sha2::{Digest, Sha256};
 
 use super::Api;
@@ -16,7 +15,7 @@ pub(super) fn unavailable(error: &str) -> Refusal {
     retry("the store of uploads does not answer")
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Whether the bytes of a file match its hash. `fact` is what its shard says, which has no bytes of some files.
     pub(super) async fn verify_stored(&self, org: &str, file: FileId, fact: FileCheck) -> Result<FileCheck, Refusal> {
         let Some(store) = self.upload_store.as_ref().filter(|_| fact == FileCheck::Mismatch) else { return Ok(fact) };

@@ -6,7 +6,6 @@ use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use quorate_raft::groups::Groups;
 
 use super::Api;
 use super::call::Call;
@@ -30,7 +29,7 @@ pub(crate) struct UrlQuery {
     mac: Vec<u8>,
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Signs the file URLs of a view as of `at`.
     pub(super) fn signer<'a>(&self, call: &'a Call, key: &'a Key, at: Timestamp) -> UrlSigner<'a> {
         let expires = at.plus(self.settings.url_ttl);

@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_proto::{Capacity, Query, QueryAnswer, ReachedLimit, Refusal, Usage, UsageLimit};
-use quorate_raft::groups::Groups;
 use serde::Deserialize;
 use tokio::time::Instant;
 
@@ -138,7 +137,7 @@ impl Drop for Admission {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Whether an organization may use `added`, too.
     pub(super) async fn admit(&self, org: &str, added: Usage) -> Admission {
         let limits = self.settings.usage_limits.of(org);

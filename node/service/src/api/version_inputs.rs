@@ -2,13 +2,12 @@
 
 use agentprocess::json::Value;
 use quorate_proto::GroupId;
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read as catalog;
 
 use super::Api;
 use super::envelope::{self, Envelope};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// `version` is `PROCESS/NUMBER`. `None` if there is no such version, or if it is retired.
     pub(super) async fn read_inputs(&self, org: &str, version: &str) -> Option<Envelope> {
         let (process, number) = version.split_once('/')?;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_proto::WorkKey;
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::topics::Topic;
 
 use super::Api;
@@ -50,7 +49,7 @@ impl Wave {
     }
 }
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Never returns.
     pub(super) async fn widen_waves(&self) {
         loop {

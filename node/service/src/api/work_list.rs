@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use quorate_proto::{Caller, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::work::DEFERRED;
 use tokio::time::Instant;
 
@@ -28,7 +27,7 @@ pub(super) struct WorkList {
 
 pub(super) type WorkPage = ListPage<WorkListItem>;
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Leaves nothing out.
     pub(super) async fn work_page(
         &self,

@@ -7,7 +7,6 @@ use std::sync::{Mutex, PoisonError};
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Claim, Command, GroupId, Refusal, Reply, RunRevision};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::coordinator::{Coordinator, NextAction};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::read;
@@ -20,7 +19,7 @@ use super::route::group_of;
 use super::usage_limits::Admission;
 use super::{Api, token};
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Executes `action` in a shard. An earlier try of `start_run` may have chosen another shard. All other calls name
     /// their shard.
     pub(super) async fn write(&self, call: &Call, shard: u16, action: Action) -> ToolResult {

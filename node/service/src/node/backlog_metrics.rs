@@ -8,6 +8,7 @@ use std::sync::Arc;
 use agentprocess::time::Timestamp;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
+use quorate_env::clock::Clock;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::shard::ranges::{notices_range, outbox_range};
@@ -15,7 +16,6 @@ use quorate_statemachine::shard::{read, retention};
 use quorate_statemachine::store::{Fatal, Read};
 
 use super::metrics::{encode_gauges, group_name, saturate};
-use crate::api::Api;
 use crate::notices::unsent_since;
 
 /// A scrape counts no further.
@@ -51,7 +51,10 @@ pub(super) fn age_s(since: Option<Timestamp>, now: Timestamp) -> i64 {
     since.map_or(0, |since| now.0.saturating_sub(since.0).max(0) / 1000)
 }
 
-pub(super) struct BacklogMetrics(pub(super) Arc<Api<RaftGroups>>);
+pub(super) struct BacklogMetrics {
+    pub(super) groups: Arc<RaftGroups>,
+    pub(super) clock: Arc<Clock>,
+}
 
 impl fmt::Debug for BacklogMetrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -61,7 +64,7 @@ impl fmt::Debug for BacklogMetrics {
 
 impl Collector for BacklogMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let (groups, now) = (self.0.groups(), self.0.clock().now());
+        let (groups, now) = (&self.groups, self.clock.now());
         let led = groups.shards().groups().filter(|group| groups.leads(*group));
         let shards: Vec<_> = led.filter_map(|group| Some((group, groups.local_state(group).ok()?))).collect();
         for (name, help, value) in GAUGES {

@@ -15,7 +15,6 @@ use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::catalog::Node;
 use quorate_proto::peers::Setting;
 use quorate_proto::{GroupId, Refusal};
-use quorate_raft::groups::Groups;
 use quorate_raft::raft::{self, RaftGroups, StoreInfo};
 use quorate_statemachine::catalog::read::nodes;
 use tokio::sync::watch;
@@ -104,19 +103,19 @@ impl ClusterNode {
     }
 
     /// Answers nodes that want to join the cluster, or to leave it, from now on.
-    pub(super) fn accept_new_nodes<G: Groups>(&self, api: &Arc<Api<G>>) {
+    pub(super) fn accept_new_nodes(&self, api: &Arc<Api>) {
         let (api, groups, member) = (Arc::clone(api), Arc::clone(&self.groups), self.member.clone());
         self.listener.accept_new_nodes(Arc::new(NodeAdmission { api, groups, member }));
     }
 }
 
-struct NodeAdmission<G> {
-    api: Arc<Api<G>>,
+struct NodeAdmission {
+    api: Arc<Api>,
     groups: Arc<RaftGroups>,
     member: ClusterMember,
 }
 
-impl<G: Groups> JoinHandler for NodeAdmission<G> {
+impl JoinHandler for NodeAdmission {
     fn add(&self, token: Option<String>, node: Node) -> BoxFuture<'_, Result<Identity, JoinError>> {
         Box::pin(async move {
             if let Some(token) = token {

@@ -11,12 +11,12 @@ use crate::api::Api;
 const INTERVAL: Duration = Duration::from_millis(300);
 
 /// Reads this node's replica of the catalog after each change. Runs until it is dropped.
-pub(super) async fn follow(api: Arc<Api<RaftGroups>>) {
+pub(super) async fn follow(api: Arc<Api>, groups: Arc<RaftGroups>) {
     let mut read_at = None;
     loop {
-        let applied = api.groups().all_stats().first().map(|catalog| catalog.applied);
+        let applied = groups.all_stats().first().map(|catalog| catalog.applied);
         if applied != read_at
-            && let Ok(catalog) = api.groups().local_state(GroupId::Catalog)
+            && let Ok(catalog) = groups.local_state(GroupId::Catalog)
         {
             match api.update_keys(&catalog) {
                 Ok(()) => read_at = applied,

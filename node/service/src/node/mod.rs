@@ -46,7 +46,7 @@ use tasks::{check_consistency, scrub, spawn_until, start_backup, start_notices, 
 
 /// A running node.
 pub struct Node {
-    pub api: Arc<Api<RaftGroups>>,
+    pub api: Arc<Api>,
     pub groups: Arc<RaftGroups>,
     pub readiness: Readiness,
     pub status: Cluster,
@@ -85,9 +85,9 @@ impl Node {
                 (Arc::clone(&node.groups), Some(node))
             }
         };
-        let api = Api::new(Arc::clone(&groups), options.settings.clone(), Arc::clone(clock));
+        let api = Api::new(Arc::clone(&groups) as _, options.settings.clone(), Arc::clone(clock));
         let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
-        let api = start_api(api, options.evaluator, metrics);
+        let api = start_api(api, &groups, options.evaluator, metrics);
         if let Some(cluster) = &cluster {
             cluster.accept_new_nodes(&api);
         }
@@ -119,11 +119,11 @@ impl Node {
         tasks.push(spawn_until(&stop, control.run()));
         tasks.push(spawn_until(&stop, check_consistency(Arc::clone(&groups), limits.digest_every_s)));
         tasks.push(spawn_until(&stop, scrub(Arc::clone(&groups), limits.scrub_every_s)));
-        tasks.push(spawn_until(&stop, crate::homes::run(Arc::clone(&api))));
-        tasks.extend(start_tasks(&api, &ports, rules, &stop));
+        tasks.push(spawn_until(&stop, crate::homes::run(Arc::clone(&api), Arc::clone(&groups))));
+        tasks.extend(start_tasks(&api, &groups, &ports, rules, &stop));
         tasks
             .extend(options.settings.counts_runs.then(|| spawn_until(&stop, crate::figures::run(Arc::clone(&groups)))));
-        tasks.push(start_notices(&api, &ports, options.settings, options.organizations, &stop));
+        tasks.push(start_notices(&groups, &ports, options.settings, options.organizations, &stop));
         let warnings =
             warnings::warnings(peers.clone(), backup.as_ref().map(|backup| backup.monitor.clone()), problems);
         groups.set_warnings(&warnings);
@@ -131,7 +131,13 @@ impl Node {
             _warnings: warnings,
             timers: AbortOnDropHandle::new(tokio::spawn(timers::run(Arc::clone(&groups), Arc::clone(clock)))),
             readiness: readiness::readiness(&groups, peers.as_ref(), limits.behind_entries_max, clock),
-            status: status::cluster(Arc::clone(&api), peers, options.upgrade_after, limits.behind_entries_max),
+            status: status::cluster(
+                Arc::clone(&groups),
+                Arc::clone(clock),
+                peers,
+                options.upgrade_after,
+                limits.behind_entries_max,
+            ),
             plan: status::plan(Arc::clone(&groups)),
             backup: backup.map(|backup| backup as _),
             api,
@@ -159,30 +165,31 @@ async fn start_single_node(
 
 /// Adds the evaluator and the metrics to the API, and lets it answer forwarded requests.
 fn start_api(
-    api: Api<RaftGroups>,
+    api: Api,
+    groups: &Arc<RaftGroups>,
     evaluator: Option<Evaluator>,
     metrics: &Arc<dyn MetricsRegistry>,
-) -> Arc<Api<RaftGroups>> {
+) -> Arc<Api> {
     if let Some(evaluator) = &evaluator {
         evaluator.register(&**metrics);
     }
-    let api = measure_limits(api, metrics).with_evaluator(evaluator.map(|evaluator| Arc::new(evaluator) as _));
+    let api = measure_limits(api, groups, metrics).with_evaluator(evaluator.map(|evaluator| Arc::new(evaluator) as _));
     let api = Arc::new(api);
-    api.groups().set_api(api_handler(&api));
+    groups.set_api(api_handler(&api));
     metrics.limits().add(api.permits());
     api
 }
 
 /// Lets the metrics show what organizations use, and which limits they reach.
-fn measure_limits(api: Api<RaftGroups>, metrics: &Arc<dyn MetricsRegistry>) -> Api<RaftGroups> {
+fn measure_limits(api: Api, groups: &Arc<RaftGroups>, metrics: &Arc<dyn MetricsRegistry>) -> Api {
     let limits = api.usage_limits().clone();
-    metrics.register(Box::new(OrganizationMetrics { groups: Arc::clone(api.groups()), limits }));
+    metrics.register(Box::new(OrganizationMetrics { groups: Arc::clone(groups), limits }));
     let metrics = Arc::clone(metrics);
     api.with_limit_reached(Box::new(move |limit| metrics.count_limit_refusal(limit.name())))
 }
 
 /// Processes requests that other nodes forward.
-fn api_handler(api: &Arc<Api<RaftGroups>>) -> ApiHandler {
+fn api_handler(api: &Arc<Api>) -> ApiHandler {
     // The API owns the groups, and the groups own this handler.
     let api = Arc::downgrade(api);
     Box::new(move |request| {

@@ -10,6 +10,7 @@ use quorate_cluster::cluster::placement::{self, Move, PlannerInput, PlannerStep}
 use quorate_cluster::cluster::topology::{Report, Topology, reported_leaders};
 use quorate_cluster::cluster::upgrade::NextLevel;
 use quorate_cluster::peers::Peers;
+use quorate_env::clock::Clock;
 use quorate_model::admin::{
     ClusterPlan, ClusterStatus, FeatureLevelStatus, GroupStatus, NextStep, NodePlan, NodeStatus, ReplicaStatus,
     ShardPlan,
@@ -20,21 +21,21 @@ use quorate_raft::raft::{NodeStats, Problems, RaftGroups, ReplicaStats};
 
 use super::metrics::group_name;
 use super::problems::problems;
-use crate::api::Api;
 use crate::retention;
 
 pub(super) fn cluster(
-    api: Arc<Api<RaftGroups>>,
+    groups: Arc<RaftGroups>,
+    clock: Arc<Clock>,
     peers: Option<Arc<Peers>>,
     upgrade_after: Span,
     behind_max: u64,
 ) -> Cluster {
     Arc::new(move || {
-        let (api, peers) = (Arc::clone(&api), peers.clone());
+        let (groups, clock, peers) = (Arc::clone(&groups), Arc::clone(&clock), peers.clone());
         Box::pin(async move {
-            let mut status = ask_all_nodes(Arc::clone(api.groups()), peers, upgrade_after, behind_max).await;
-            status.request_id_move = crate::homes::status(api.groups());
-            status.problems.extend(retention::problems(api.groups(), api.clock()));
+            let mut status = ask_all_nodes(Arc::clone(&groups), peers, upgrade_after, behind_max).await;
+            status.request_id_move = crate::homes::status(&groups);
+            status.problems.extend(retention::problems(&groups, &clock));
             status
         })
     })

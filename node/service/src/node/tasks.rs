@@ -23,46 +23,42 @@ use crate::retention::{Retention, RetentionMetrics, Rules, Watch};
 
 /// Starts notifications and retention, and follows changes on other nodes.
 pub(super) fn start_tasks(
-    api: &Arc<Api<RaftGroups>>,
+    api: &Arc<Api>,
+    groups: &Arc<RaftGroups>,
     ports: &Ports,
     rules: Rules,
     stop: &CancellationToken,
 ) -> [AbortOnDropHandle<()>; 6] {
     let (metrics, archive) = (&ports.metrics, ports.archive.clone());
-    metrics.register(Box::new(BacklogMetrics(Arc::clone(api))));
-    metrics.register(Box::new(WorkMetrics(Arc::clone(api))));
-    let leader = Arc::clone(api.groups());
+    metrics.register(Box::new(BacklogMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock) }));
+    metrics.register(Box::new(WorkMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock) }));
+    let leader = Arc::clone(groups);
     let leads = move |group| leader.leads(group);
     let (destination, outbox_metrics) = (ports.notifications.clone(), OutboxMetrics::default());
     metrics.register(Box::new(outbox_metrics.clone()));
     let outbox = outbox::run(Arc::clone(api.groups()), destination, outbox_metrics, leads.clone(), stop.clone());
-    let node = api.groups().node();
+    let node = groups.node();
     let retention = Retention { api: Arc::clone(api), node, rules, archive, metrics: RetentionMetrics::default() };
     metrics.register(Box::new(retention.metrics.clone()));
-    let watch = Watch::new(
-        Arc::clone(api.groups()),
-        Arc::clone(api.clock()),
-        retention.rules.clone(),
-        retention.metrics.clone(),
-    );
+    let watch =
+        Watch::new(Arc::clone(groups), Arc::clone(api.clock()), retention.rules.clone(), retention.metrics.clone());
     let followed = Arc::clone(api);
-    let (deputies, deputies_leads) = (Arc::clone(api), leads.clone());
+    let (local, clock) = (Arc::clone(groups), Arc::clone(&ports.clock));
     [
         AbortOnDropHandle::new(tokio::spawn(outbox)),
         spawn_until(stop, watch.run()),
         spawn_until(stop, async move {
-            let groups = &**deputies.groups();
-            crate::deputies::run(groups, deputies.clock(), deputies_leads, |group| groups.local_state(group)).await;
+            crate::deputies::run(&*local, &clock, |group| local.leads(group), |group| local.local_state(group)).await;
         }),
         spawn_until(stop, async move { retention.run(leads).await }),
         spawn_until(stop, async move { followed.follow_changes().await }),
-        spawn_until(stop, key_ring::follow(Arc::clone(api))),
+        spawn_until(stop, key_ring::follow(Arc::clone(api), Arc::clone(groups))),
     ]
 }
 
 /// Tells people about their work.
 pub(super) fn start_notices(
-    api: &Arc<Api<RaftGroups>>,
+    groups: &Arc<RaftGroups>,
     ports: &Ports,
     Settings { public_url, operators, .. }: Settings,
     organizations: Live<BTreeMap<String, Organization>>,
@@ -76,8 +72,8 @@ pub(super) fn start_notices(
         metrics: NoticeMetrics::default(),
     };
     ports.metrics.register(Box::new(context.metrics.clone()));
-    let (groups, leader) = (Arc::clone(api.groups()), Arc::clone(api.groups()));
-    let notices = notices::run(groups, context, move |group| leader.leads(group), stop.clone());
+    let leader = Arc::clone(groups);
+    let notices = notices::run(Arc::clone(groups) as _, context, move |group| leader.leads(group), stop.clone());
     AbortOnDropHandle::new(tokio::spawn(notices))
 }
 

@@ -8,6 +8,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
+use quorate_env::clock::Clock;
 use quorate_proto::StuckCause;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
@@ -16,7 +17,6 @@ use quorate_statemachine::shard::backlog::{Backlog, Backlogs};
 use super::backlog_metrics::age_s;
 use super::metrics::saturate;
 use super::organization_metrics::OTHERS;
-use crate::api::Api;
 
 /// How many processes get series of their own.
 const PROCESSES_MAX: usize = 100;
@@ -25,7 +25,10 @@ const OTHER_PROCESSES: &str = "_others";
 
 type ByProcess = BTreeMap<(String, String), Backlog>;
 
-pub(super) struct WorkMetrics(pub(super) Arc<Api<RaftGroups>>);
+pub(super) struct WorkMetrics {
+    pub(super) groups: Arc<RaftGroups>,
+    pub(super) clock: Arc<Clock>,
+}
 
 impl fmt::Debug for WorkMetrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -35,7 +38,7 @@ impl fmt::Debug for WorkMetrics {
 
 impl Collector for WorkMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let (groups, now) = (self.0.groups(), self.0.clock().now());
+        let (groups, now) = (&self.groups, self.clock.now());
         let mut backlogs = Backlogs::default();
         for group in groups.shards().groups().filter(|group| groups.leads(*group)) {
             let Ok(state) = groups.local_state(group) else { continue };

@@ -64,8 +64,8 @@ pub struct Context {
 }
 
 /// Sends the notices of all shards that this node leads, until `stop`.
-pub async fn run<G: Groups>(
-    groups: Arc<G>,
+pub async fn run(
+    groups: Arc<dyn Groups>,
     context: Context,
     leads: impl Fn(GroupId) -> bool + Send + Sync,
     stop: CancellationToken,
@@ -79,8 +79,8 @@ pub async fn run<G: Groups>(
 }
 
 /// The notices of one shard. A new leader reads everything from the shard's rows.
-struct Notices<'a, G> {
-    groups: &'a G,
+struct Notices<'a> {
+    groups: &'a dyn Groups,
     shard: u16,
     context: &'a Context,
     definitions: &'a Definitions,
@@ -102,8 +102,8 @@ struct Notices<'a, G> {
     people: KnownPeople,
 }
 
-impl<'a, G: Groups> Notices<'a, G> {
-    fn new(groups: &'a G, shard: u16, context: &'a Context, definitions: &'a Definitions) -> Self {
+impl<'a> Notices<'a> {
+    fn new(groups: &'a dyn Groups, shard: u16, context: &'a Context, definitions: &'a Definitions) -> Self {
         Self {
             groups,
             shard,

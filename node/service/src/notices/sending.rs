@@ -9,7 +9,7 @@ use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX, is_channel};
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::GroupId;
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::data::hex;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout};
@@ -37,7 +37,7 @@ pub(super) enum Sent {
     Needless,
 }
 
-impl<G: Groups> Notices<'_, G> {
+impl Notices<'_> {
     /// Starts the messages that are due. Waits at most [`POLL_INTERVAL`] for free connections to the mail server.
     pub(super) async fn send_due(&mut self, audiences: &[Audience]) -> Result<(), String> {
         let (channels, mails): (Vec<_>, Vec<_>) =

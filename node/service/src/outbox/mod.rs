@@ -38,8 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const BACKOFF: Backoff = Backoff { initial: Duration::from_secs(1), max: Duration::from_mins(5) };
 
 /// Sends the notifications of all shards that this node leads, until `stop`.
-pub async fn run<G: Groups>(
-    groups: Arc<G>,
+pub async fn run(
+    groups: Arc<dyn Groups>,
     destination: Live<dyn NotificationSender>,
     metrics: OutboxMetrics,
     leads: impl Fn(GroupId) -> bool + Send + Sync,
@@ -54,8 +54,8 @@ pub async fn run<G: Groups>(
 }
 
 /// The outbox of one shard.
-struct Outbox<'a, G> {
-    groups: &'a G,
+struct Outbox<'a> {
+    groups: &'a dyn Groups,
     shard: u16,
     destination: &'a Live<dyn NotificationSender>,
     metrics: &'a OutboxMetrics,
@@ -66,9 +66,9 @@ struct Outbox<'a, G> {
     pause: Duration,
 }
 
-impl<'a, G: Groups> Outbox<'a, G> {
+impl<'a> Outbox<'a> {
     fn new(
-        groups: &'a G,
+        groups: &'a dyn Groups,
         shard: u16,
         destination: &'a Live<dyn NotificationSender>,
         metrics: &'a OutboxMetrics,

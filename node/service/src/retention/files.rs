@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{FileId, Query, QueryAnswer};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::file_retention as rows;
 use quorate_statemachine::shard::retention::before;
 
@@ -18,7 +17,7 @@ pub struct FileCursors {
     deleted: Option<FileId>,
 }
 
-impl<G: Groups> Retention<G> {
+impl Retention {
     /// Deletes some of the files that are due.
     pub async fn clean_files(&self, shard: u16, cursors: &mut FileCursors) -> Result<(), String> {
         let state = self.state(shard).await?;

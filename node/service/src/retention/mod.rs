@@ -19,7 +19,7 @@ use quorate_env::object_storage::RecordArchive;
 use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{ReservedRequest, ShardCommand};
 use quorate_proto::{Command, FeatureLevels, FileId, GroupId, RunId};
-use quorate_raft::groups::{GroupState, Groups, for_each_shard, run_blocking};
+use quorate_raft::groups::{GroupState, for_each_shard, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::Layout;
 use quorate_statemachine::shard::homes::freed_requests;
@@ -43,8 +43,8 @@ const RUNS_MAX: usize = 100;
 /// How many request ids or files one command contains.
 const ITEMS_MAX: usize = 500;
 
-pub struct Retention<G> {
-    pub api: Arc<Api<G>>,
+pub struct Retention {
+    pub api: Arc<Api>,
     /// The number of this node, and the rules in its settings.
     pub node: u64,
     pub rules: Rules,
@@ -60,7 +60,7 @@ struct Traces {
     files: BTreeSet<FileId>,
 }
 
-impl<G: Groups> Retention<G> {
+impl Retention {
     /// Runs until this future is dropped.
     pub async fn run(&self, leads: impl Fn(GroupId) -> bool) {
         for_each_shard(&**self.api.groups(), async |group| {

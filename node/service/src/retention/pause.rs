@@ -23,7 +23,7 @@ pub(super) fn allows(row: &DeletionRow, clock: &Clock, at: Timestamp) -> bool {
 }
 
 /// The same by the present catalog. `false` if it does not answer.
-pub async fn may_delete<G: Groups>(groups: &G, clock: &Clock, at: Timestamp) -> bool {
+pub async fn may_delete(groups: &dyn Groups, clock: &Clock, at: Timestamp) -> bool {
     let Ok(catalog) = groups.state(GroupId::Catalog).await else { return false };
     read::deletion(&catalog).is_ok_and(|row| allows(&row, clock, at))
 }

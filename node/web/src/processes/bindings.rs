@@ -144,7 +144,7 @@ impl Rebound {
 async fn may_have_open_runs(web: &Web, visitor: &Visitor, row: &VersionRow) -> Result<bool, PageError> {
     let (process, version) = (Some(row.process.name.clone()), Some(row.number.to_string()));
     let query = RunQuery { process, version, state: Some("open".to_owned()), ..RunQuery::default() };
-    let found = web.tools.runs().search(&visitor.caller.org, &query, 1).await?;
+    let found = web.tools.runs().search_runs(&visitor.caller.org, &query, 1).await?;
     Ok(!found.items.is_empty() || found.next.is_some())
 }
 
@@ -165,7 +165,7 @@ pub(super) async fn bind(
     let frame = visitor.frame("The groups are saved", Section::Processes);
     let mut page =
         Rebound { frame, name: name.clone(), work: Vec::new(), versions: Vec::new(), request: new_request() };
-    if web.tools.runs().can_repair().is_ok() {
+    if web.tools.runs().check_repair_level().is_ok() {
         let others = read::versions(&catalog(&web).await?, &visitor.caller.org, &name, None, VERSIONS_MAX);
         let others = others.map_err(|fatal| damaged(&fatal))?;
         for (role, from) in &before.roles {

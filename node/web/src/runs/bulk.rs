@@ -122,7 +122,7 @@ impl BulkPage {
         let org = &visitor.caller.org;
         let names = join_all(results.iter().map(async |(id, _)| {
             let run: RunId = id.parse().ok()?;
-            let found = typed(&web.tools.runs().find(org, run).await.ok()?).ok()?;
+            let found = typed(&web.tools.runs().find_run(org, run).await.ok()?).ok()?;
             Some((id.clone(), name(&found)))
         }));
         let names: BTreeMap<_, _> = names.await.into_iter().flatten().collect();

@@ -96,7 +96,7 @@ async fn show(
     let (caller, runs) = (&visitor.caller, web.tools.runs());
     // This one fires due timers, so it comes first.
     let view = web.get_run(caller, &run).await?;
-    let found = async { typed::<FoundRun>(&runs.find(&caller.org, id).await?) };
+    let found = async { typed::<FoundRun>(&runs.find_run(&caller.org, id).await?) };
     let (found, journal) = tokio::try_join!(found, runs.last_changes(&caller.org, id, choice.before))?;
     let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
     let process = web.process(&caller.org, &found).await?;

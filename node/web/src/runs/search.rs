@@ -99,7 +99,7 @@ async fn show(
         query.state = Some("open".to_owned());
     }
     let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT);
-    let found = web.tools.runs().search(&visitor.caller.org, &query, limit).await?;
+    let found = web.tools.runs().search_runs(&visitor.caller.org, &query, limit).await?;
     let runs = found.items.iter().map(|item| Ok(Row::new(typed(item)?, &visitor.clock)));
     let mut runs = runs.collect::<Result<Vec<_>, Refusal>>()?;
     let names = web.tools.names(&visitor.caller.org).await;

@@ -39,7 +39,7 @@ struct Nodes {
     groups: Arc<MemoryGroups>,
     provider: Provider,
     /// Of the first node.
-    api: Arc<Api<MemoryGroups>>,
+    api: Arc<Api>,
     first: Router,
     second: Router,
     /// A page of the first node that only takes a form.
@@ -59,8 +59,8 @@ impl Nodes {
         let provider = Provider::start().await;
         let clock = Arc::new(Clock::test(Timestamp(i64::try_from(provider::now_s() * 1000).unwrap())));
         let groups = Arc::new(MemoryGroups::new(1, Arc::clone(&clock)));
-        let api = || Arc::new(Api::new(Arc::clone(&groups), Settings::new(public_url), Arc::clone(&clock)));
-        let web = |api: &Arc<Api<MemoryGroups>>| Web {
+        let api = || Arc::new(Api::new(Arc::clone(&groups) as _, Settings::new(public_url), Arc::clone(&clock)));
+        let web = |api: &Arc<Api>| Web {
             tools: Arc::clone(api) as _,
             admin: Router::new(),
             authenticator: Live::fixed(Authenticator::new(&provider.settings()).unwrap()),

@@ -45,7 +45,7 @@ async fn many_items_are_reassigned_with_one_notice() {
         assert!(failed.len() == 1 && failed[0]["error"]["code"] == "not_found", "{done}");
     }
     assert_eq!((items_of(&server, "mira").await.len(), items_of(&server, "sam").await.len()), (0, 12));
-    let all = [0, 1].map(|shard| notices(&server.api.groups().store(GroupId::Shard(shard)), 0, 100).unwrap());
+    let all = [0, 1].map(|shard| notices(&server.groups.store(GroupId::Shard(shard)), 0, 100).unwrap());
     assert!(all.iter().all(|notices| !notices.is_empty()), "both shards have runs");
     let to_sam: Vec<_> = all.iter().flatten().filter(|(_, notice)| notice.people == ["sam@example.com"]).collect();
     assert!(to_sam.len() == 1 && to_sam[0].1.details.to_string().contains(r#""count":12"#), "{to_sam:?}");

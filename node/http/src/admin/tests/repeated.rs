@@ -2,13 +2,14 @@
 
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Command, GroupId, Outcome};
-use quorate_raft::groups::{GroupState, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Shards, Unavailable, async_trait};
 
 use super::*;
 
 /// The answer to each command is lost. Before the server proposes it again, a colleague restores the process.
 struct LostAnswers(MemoryGroups);
 
+#[async_trait]
 impl Groups for LostAnswers {
     fn shards(&self) -> Shards {
         self.0.shards()

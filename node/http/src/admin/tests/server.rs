@@ -48,7 +48,8 @@ pub(crate) struct TestServer<G: Groups = MemoryGroups> {
     pub(crate) router: Router,
     /// [`quorate_http::admin::api`] for the pages.
     pub(crate) inner: Router,
-    pub(crate) api: Arc<Api<G>>,
+    pub(crate) api: Arc<Api>,
+    pub(crate) groups: Arc<G>,
     pub(crate) tokens: BTreeMap<TestCaller, String>,
     pub(crate) authenticator: Live<Authenticator>,
 }
@@ -82,9 +83,9 @@ impl<G: Groups> TestServer<G> {
             (TestCaller::Person, token(human("mira"), "demo", false)),
             (TestCaller::Agent, token(DevIdentity::Agent("agent-1".to_owned()), "demo", false)),
         ]);
-        let api = Arc::new(Api::new(groups, Settings::new("http://127.0.0.1:8080"), clock));
+        let api = Arc::new(Api::new(Arc::clone(&groups) as _, Settings::new("http://127.0.0.1:8080"), clock));
         let authenticator = Live::fixed(Authenticator::new(&issuer.config()).unwrap());
-        let mut server = Self { router: Router::new(), inner: Router::new(), api, tokens, authenticator };
+        let mut server = Self { router: Router::new(), inner: Router::new(), api, groups, tokens, authenticator };
         let names = tools().iter().map(|tool| tool.name).collect();
         server.restart(vec!["parallel-1"], names, None);
         server

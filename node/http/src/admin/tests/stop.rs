@@ -8,7 +8,7 @@ use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::{Refusal, RemindedRun, RunId, Usage};
 use quorate_raft::groups::{GroupState, Shards, Unavailable};
-use quorate_service::api::{AuditPage, AuditRange, AuditSearch, Names, RunQueries, ShowCatalogEntry, UsageLimits};
+use quorate_service::api::{AuditPage, AuditRange, AuditSearch, Names, ShowCatalogEntry, UsageLimits};
 use quorate_service::audit::LineStream;
 use tokio::sync::Notify;
 
@@ -17,7 +17,7 @@ use crate::admin::AdminError;
 
 /// Delays the update of roles in the shards.
 struct Slow {
-    inner: Arc<Api<MemoryGroups>>,
+    inner: Arc<Api>,
     started: Notify,
     proceed: Notify,
     finished: AtomicBool,
@@ -85,8 +85,8 @@ impl Backend for Slow {
         Backend::audit_keys(&*self.inner)
     }
 
-    fn runs(&self) -> &dyn RunQueries {
-        &*self.inner
+    fn runs(&self) -> &Api {
+        &self.inner
     }
 
     fn check_deletion_level(&self) -> Result<(), Refusal> {

@@ -21,6 +21,7 @@ use axum::body::Bytes;
 use futures_util::stream;
 use quorate_env::live::Live;
 use quorate_proto::{Caller, CallerKind, Code, Refusal};
+use quorate_raft::groups::async_trait;
 use quorate_service::api::envelope::{self, Envelope};
 use quorate_service::api::subscriptions::Subscriptions;
 use quorate_service::api::{DEPTH_MAX, FileBody, FileError, Subscription, Tool, ToolId};
@@ -80,6 +81,7 @@ static FAKE_TOOLS: [Tool; 6] = [
     fake_tool("refuse", true, Duration::from_mins(1)),
 ];
 
+#[async_trait]
 impl Tools for FakeTools {
     fn tools(&self) -> &'static [Tool] {
         &FAKE_TOOLS
@@ -128,7 +130,7 @@ impl Tools for FakeTools {
         self.subscriptions.add(caller, resources).ok_or_else(|| Refusal::new(Code::Retry, "too many"))
     }
 
-    async fn file(self: &Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError> {
+    async fn file(self: Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError> {
         match (id, query) {
             ("f_1", "s=1") => Ok(file("päge.html", "text/html", b"<script>1</script>".to_vec())),
             ("f_2", "s=1") => Ok(file("x", "text/html\r\nx: y", vec![0, 255])),
@@ -169,7 +171,7 @@ impl Server {
         limits: ConnectionLimits,
         guard: Guard,
         upload_bytes_max: u64,
-        router: impl FnOnce(Public<FakeTools>, &DevIssuer) -> Router,
+        router: impl FnOnce(Public, &DevIssuer) -> Router,
     ) -> Self {
         let dir = std::env::temp_dir().join(format!("quorate-http-{}", uuid::Uuid::new_v4()));
         std::fs::create_dir(&dir).unwrap();
@@ -181,7 +183,7 @@ impl Server {
         auth.scopes = vec!["processes".to_owned(), "files".to_owned()];
         auth.issuers.push(IssuerConfig { issuer: "https://login.example.com/".to_owned(), ..auth.issuers[0].clone() });
         let parts = Public {
-            tools: Arc::clone(&tools),
+            tools: Arc::clone(&tools) as _,
             authenticator: Live::fixed(Authenticator::new(&auth).unwrap()),
             public_url: PUBLIC_URL.to_owned(),
             guard: Live::fixed(guard),

@@ -44,7 +44,7 @@ impl ServerHandler for SdkTool {
 
 struct Comparison {
     sdk: Sdk<SdkTool>,
-    ours: Arc<Mcp<FakeTools, Arc<Handler<FakeTools>>>>,
+    ours: Arc<Mcp<Arc<Handler>>>,
     caller: Arc<Caller>,
     /// Answered by the tool, and refused.
     counts: [usize; 2],

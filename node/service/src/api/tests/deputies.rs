@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Absence, Assigned, Command, GroupId, Outcome};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 
 use super::server::{TestServer, text};
@@ -24,6 +24,7 @@ steps:
 /// Counts the calls that can need messages to other nodes.
 struct Counting(Arc<MemoryGroups>, AtomicUsize);
 
+#[async_trait]
 impl Groups for Counting {
     fn shards(&self) -> Shards {
         self.0.shards()

@@ -10,7 +10,7 @@ use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Answer, Caller, Code, Command, GroupId, Outcome, RunId};
-use quorate_raft::groups::{GroupState, Groups, Leader, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Groups, Leader, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::figures::batch::{self, RUNS_MAX};
@@ -18,7 +18,7 @@ use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{clean, keep_for, on_node, rows};
 use super::server::{TestGroups, TestServer, test_clock, text, wait};
-use crate::api::{Api, Evaluate, FigureQueries as _, Settings};
+use crate::api::{Api, Evaluate, Settings};
 use crate::figures::count;
 
 const SHARD: GroupId = GroupId::Shard(0);
@@ -223,6 +223,7 @@ fn a_deleted_run_stays_in_the_figures_as_it_ended() {
 /// The same groups at a feature level, where shard 1 has no leader.
 struct Degraded(Arc<MemoryGroups>, u32);
 
+#[async_trait]
 impl Groups for Degraded {
     fn shards(&self) -> Shards {
         self.0.shards()

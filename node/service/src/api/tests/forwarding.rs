@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use futures_util::FutureExt as _;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Code, Command, GroupId, Outcome};
-use quorate_raft::groups::{GroupState, Groups, LateAnswer, Leader, NoAnswer, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Groups, LateAnswer, Leader, NoAnswer, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 
 use super::server::{TestServer, caller, page, simple};
@@ -16,6 +16,7 @@ const START: &str = r#"{"process":"p1","inputs":{},"requestId":"r1"}"#;
 /// Node 2 leads until it has failed to answer one request.
 struct NewLeader(Arc<MemoryGroups>, Mutex<Option<NoAnswer>>);
 
+#[async_trait]
 impl Groups for NewLeader {
     fn shards(&self) -> Shards {
         self.0.shards()
@@ -42,7 +43,7 @@ fn retire(retired: bool) -> CatalogCommand {
     CatalogCommand::Retire { org: "demo".to_owned(), process: "p1".to_owned(), retired, by: "u_olga".to_owned() }
 }
 
-fn api<G: Groups>(server: &TestServer, groups: Arc<G>) -> Api<G> {
+fn api(server: &TestServer, groups: Arc<dyn Groups>) -> Api {
     Api::new(groups, Settings::new("https://q.example"), Arc::clone(&server.clock))
 }
 

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use agentprocess::json::Value;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::{Command, FileId, GroupId, Outcome, RunId};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::catalog::read::home_move;
 use quorate_statemachine::shard::keys::Key;
@@ -29,6 +29,7 @@ struct GrowingGroups {
     proposed_to: Mutex<Vec<GroupId>>,
 }
 
+#[async_trait]
 impl Groups for GrowingGroups {
     fn shards(&self) -> Shards {
         Shards { initial: 1, total: self.total.load(Relaxed) }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use agentprocess::ISSUES_BYTES_MAX;
 use agentprocess::json::Value;
 use quorate_proto::{Command, FileId, GroupId, Outcome, codec};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::read::FileRow;
@@ -36,6 +36,7 @@ impl Read for CountingState {
     }
 }
 
+#[async_trait]
 impl Groups for CountingGroups {
     fn shards(&self) -> Shards {
         self.groups.shards()
@@ -79,7 +80,7 @@ fn a_cited_file_is_read_once_and_only_for_the_holder() {
     let file = text(&server.ok("a1", "upload", upload), "id");
     let (run, token) = claim_step(&server);
     let groups = count_reads(&server);
-    let api = Api::new(Arc::clone(&groups), Settings::new("https://q.example"), Arc::clone(&server.clock));
+    let api = Api::new(Arc::clone(&groups) as _, Settings::new("https://q.example"), Arc::clone(&server.clock));
     let evidence = format!("[{}]", vec![format!(r#"{{"kind":"file","ref":"{file}"}}"#); 300].join(","));
     let submit = |token: &str| {
         format!(
@@ -119,7 +120,7 @@ fn files_are_not_read_without_a_current_claim() {
     let renewed = server.ok("a1", "renew", &format!(r#"{{"token":"{first}","requestId":"r"}}"#));
     let token = text(&renewed, "token");
     let groups = count_reads(&server);
-    let api = Api::new(Arc::clone(&groups), Settings::new("https://q.example"), Arc::clone(&server.clock));
+    let api = Api::new(Arc::clone(&groups) as _, Settings::new("https://q.example"), Arc::clone(&server.clock));
     let work = format!(
         r#""output":{{"cleared":true,"summary":"s"}},"evidence":[{{"kind":"file","ref":"{file}"}}],"summary":"s""#
     );
@@ -173,7 +174,7 @@ fn the_total_size_of_cited_files_is_limited() {
 fn inputs_for_an_unknown_process_are_not_proposed() {
     let server = TestServer::new();
     let groups = count_reads(&server);
-    let api = Api::new(Arc::clone(&groups), Settings::new("https://q.example"), Arc::clone(&server.clock));
+    let api = Api::new(Arc::clone(&groups) as _, Settings::new("https://q.example"), Arc::clone(&server.clock));
     let start = format!(r#"{{"process":"nope","inputs":{{"x":"{}"}},"requestId":"s"}}"#, "x".repeat(1_000_000));
     let envelope = value(&wait(api.call(&caller("a1"), "start_run", start)).unwrap());
     assert_eq!(text(&envelope, "error.code"), "not_found");

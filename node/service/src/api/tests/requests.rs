@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use agentprocess::json::Value;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, Outcome, RunId};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, home_shard};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait, home_shard};
 use quorate_raft::memory::MemoryGroups;
 
 use super::server::{TestServer, at, caller, simple, text, value, wait};
@@ -21,6 +21,7 @@ struct LossyGroups {
     applied: bool,
 }
 
+#[async_trait]
 impl Groups for LossyGroups {
     fn shards(&self) -> Shards {
         self.groups.shards()

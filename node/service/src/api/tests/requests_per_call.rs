@@ -14,7 +14,6 @@ use quorate_env::clock::Clock;
 use quorate_env::engine::memory::Memory;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, RunId};
-use quorate_raft::groups::Groups;
 use quorate_raft::raft::{Options, PeerCallError, RaftGroups, Transport, request_kind};
 use quorate_testing::drafts::import_draft;
 
@@ -43,7 +42,7 @@ impl Transport for RecordingTransport {
 
 /// Five nodes with five shards. Each shard has three replicas.
 struct Cluster {
-    nodes: Vec<(Arc<RaftGroups>, Arc<Api<RaftGroups>>)>,
+    nodes: Vec<(Arc<RaftGroups>, Arc<Api>)>,
     sent: Arc<Mutex<Vec<SentRequest>>>,
 }
 
@@ -76,7 +75,7 @@ impl Cluster {
             let clock = Arc::new(Clock::system());
             let alone = Options::alone(SHARDS, Arc::clone(&clock), Arc::new(Memory::new()));
             let groups = network.start_placed(&hosts, Options { node, transport, ..alone }).await;
-            let api = Arc::new(Api::new(Arc::clone(&groups), Settings::new("https://q.example"), clock));
+            let api = Arc::new(Api::new(Arc::clone(&groups) as _, Settings::new("https://q.example"), clock));
             let served = Arc::downgrade(&api);
             groups.set_api(Box::new(move |request| {
                 let api = served.upgrade().unwrap();

@@ -32,7 +32,7 @@ pub(super) fn keep_for(number: u64) -> Rules {
 }
 
 /// That of a node that has reported its rules.
-pub(super) fn on_node<G: TestGroups>(server: &TestServer<G>, node: u64, rules: Rules) -> Retention<G> {
+pub(super) fn on_node<G: TestGroups>(server: &TestServer<G>, node: u64, rules: Rules) -> Retention {
     server.catalog(CatalogCommand::ReportRetention { node, rules: rules.clone() });
     Retention { api: Arc::clone(&server.api), node, rules, archive: None, metrics: RetentionMetrics::default() }
 }
@@ -42,7 +42,7 @@ fn retention(server: &TestServer, days: u64, archive: Option<Archive>) -> Retent
 }
 
 /// Deletes all that is due.
-pub(super) fn clean<G: Groups>(server: &TestServer<G>, retention: &Retention<G>) {
+pub(super) fn clean<G: Groups>(server: &TestServer<G>, retention: &Retention) {
     wait(async {
         for shard in 0..server.groups.shards().total {
             while retention.clean(shard).await.unwrap() {}

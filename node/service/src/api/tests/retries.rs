@@ -67,7 +67,8 @@ fn start_run_can_be_repeated_after_its_process_has_changed() {
 fn nodes_share_the_key_ring() {
     let server = TestServer::new();
     server.publish(&simple("p1"));
-    let other = Api::new(Arc::clone(&server.groups), Settings::new("https://q.example"), Arc::clone(&server.clock));
+    let other =
+        Api::new(Arc::clone(&server.groups) as _, Settings::new("https://q.example"), Arc::clone(&server.clock));
     let run = text(&server.ok("a1", "start_run", START), "run.id");
     server.catalog(CatalogCommand::AddKey { secret: [9; 32] });
     let claim = format!(r#"{{"runId":"{run}","stepId":"a","requestId":"c"}}"#);

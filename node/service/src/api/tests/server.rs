@@ -22,7 +22,7 @@ use super::results::check_result;
 pub struct TestServer<G = MemoryGroups> {
     pub groups: Arc<G>,
     pub clock: Arc<Clock>,
-    pub api: Arc<Api<G>>,
+    pub api: Arc<Api>,
 }
 
 pub trait TestGroups: Groups {
@@ -55,7 +55,7 @@ impl<G: TestGroups> TestServer<G> {
 
     pub fn over(groups: Arc<G>, clock: Arc<Clock>) -> Self {
         let settings = Settings { operators: "g_ops".to_owned(), ..Settings::new("https://q.example/") };
-        Self { api: Arc::new(Api::new(Arc::clone(&groups), settings, Arc::clone(&clock))), groups, clock }
+        Self { api: Arc::new(Api::new(Arc::clone(&groups) as _, settings, Arc::clone(&clock))), groups, clock }
     }
 
     /// Publishes a document in the organization `demo`. Returns the number of the version.

@@ -166,7 +166,7 @@ fn write_name_and_reindex_samples(server: &RaftServer) {
 /// A claim with another limit than the default, and an operator's escalation.
 fn write_lease_samples(server: &RaftServer, run: &str) {
     let settings = Settings { repeated_leases: 1, ..Settings::new("") };
-    let api = Api::new(Arc::clone(&server.groups), settings, Arc::clone(&server.clock));
+    let api = Api::new(Arc::clone(&server.groups) as _, settings, Arc::clone(&server.clock));
     for request in ["first", "again"] {
         server.advance(10);
         let arguments = format!(r#"{{"runId":"{run}","stepId":"order","requestId":"{request}"}}"#);

@@ -5,25 +5,24 @@ use std::time::{Duration, Instant};
 
 use agentprocess::json::Value;
 use quorate_proto::{Capacity, GroupId, Usage};
-use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::Key;
 
 use super::server::{TestServer, caller, simple, text, value, wait};
 use crate::api::{AllUsageLimits, Api, Settings, UsageLimits};
 
 /// A node whose settings have these limits for `demo`, but none for other organizations.
-fn node(server: &TestServer, limits: UsageLimits) -> Api<MemoryGroups> {
+fn node(server: &TestServer, limits: UsageLimits) -> Api {
     let organizations = [("demo".to_owned(), limits)].into();
     let usage_limits = AllUsageLimits { default: UsageLimits::default(), organizations };
     let settings = Settings { usage_limits, operators: "g_ops".to_owned(), ..Settings::new("https://q.example") };
-    Api::new(Arc::clone(&server.groups), settings, Arc::clone(&server.clock))
+    Api::new(Arc::clone(&server.groups) as _, settings, Arc::clone(&server.clock))
 }
 
-fn call(node: &Api<MemoryGroups>, who: &str, tool: &str, arguments: &str) -> Value {
+fn call(node: &Api, who: &str, tool: &str, arguments: &str) -> Value {
     value(&wait(node.call(&caller(who), tool, arguments)).unwrap())
 }
 
-fn start(node: &Api<MemoryGroups>, request: &str, more: &str) -> Value {
+fn start(node: &Api, request: &str, more: &str) -> Value {
     call(node, "a1", "start_run", &format!(r#"{{"process":"p","inputs":{{}},"requestId":"{request}"{more}}}"#))
 }
 

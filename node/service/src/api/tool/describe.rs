@@ -3,11 +3,10 @@
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 use quorate_proto::FeatureLevels;
-use quorate_raft::groups::Groups;
 
 use crate::api::{Api, tools};
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) fn describe(&self) -> Value {
         let mut person = Object::new();
         person.set("format", "email");

@@ -1,6 +1,5 @@
 //! `get_run`.
 
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
 
@@ -9,7 +8,7 @@ use crate::api::call::Call;
 use crate::api::envelope::{ToolResult, storage_error};
 use crate::api::route::group_of;
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) async fn get_run(&self, call: &Call) -> ToolResult {
         let run = self.run_of(call).await?;
         let state = self.state_after_timers(group_of(run), Some(run)).await?;

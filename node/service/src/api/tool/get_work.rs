@@ -2,7 +2,6 @@
 
 use agentprocess::json::Value;
 use quorate_proto::{CallerKind, WorkKey};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::work::DEFERRED;
 
 use crate::api::Api;
@@ -11,7 +10,7 @@ use crate::api::envelope::ToolResult;
 use crate::api::list::Position;
 use crate::api::work_list::WorkList;
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) async fn get_work(&self, call: &Call) -> ToolResult {
         let list = WorkList { caller: call.caller.clone(), process: call.arguments.string("process") };
         let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {

@@ -2,7 +2,6 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::GroupId;
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
 
@@ -13,7 +12,7 @@ use crate::api::page::PAGE_BYTES_MAX;
 
 const PROCESSES_PER_PAGE: usize = 100;
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) async fn list_processes(&self, call: &Call) -> ToolResult {
         let after: Option<String> = self.cursor(call).await?;
         let (items, last) = self.read(GroupId::Catalog, |state| page(state, &call.caller.org, after)).await?;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
 use quorate_proto::{GroupId, PageSize, Query, QueryAnswer, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
-use quorate_raft::groups::Groups;
 
 use crate::api::Api;
 use crate::api::call::Call;
@@ -16,7 +15,7 @@ use crate::api::page::PAGE_BYTES_MAX;
 /// this many, the call returns the runs it has found, and a cursor for the rest.
 const QUERIES_MAX: usize = 10;
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) async fn list_runs(&self, call: &Call) -> ToolResult {
         let a = &call.arguments;
         let filter = RunFilter {

@@ -2,7 +2,7 @@
 
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::{Refusal, RunId};
-use quorate_raft::groups::{GroupState, Groups};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
 
@@ -12,7 +12,7 @@ use crate::api::envelope::{ToolResult, invalid};
 use crate::api::route::group_of;
 use crate::api::token::is_holder;
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) async fn renew(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
         // A blank note must not replace an earlier one (RENEW-RACE).

@@ -3,7 +3,6 @@
 use agentprocess::workflow::workflows_of;
 use quorate_proto::shard::{Action, InstallVersion, ShardCommand};
 use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, RunId, ShardedId, Usage};
-use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
 use quorate_statemachine::shard::read::{self, InstalledVersion};
 
@@ -11,7 +10,7 @@ use crate::api::call::Call;
 use crate::api::envelope::{ToolResult, retry, storage_error};
 use crate::api::{Api, random_bytes};
 
-impl<G: Groups> Api<G> {
+impl Api {
     pub(in crate::api) async fn start_run(&self, call: &Call) -> ToolResult {
         let shard = call.shard.ok_or_else(|| retry("the call has no shard"))?;
         let (a, org) = (&call.arguments, &call.caller.org);

@@ -8,7 +8,6 @@ use quorate_proto::{
     Attempt, Capacity, Command, FileId, GroupId, Query, QueryAnswer, Refusal, Reply, RequestCommand, RequestReply,
     ShardedId, Usage,
 };
-use quorate_raft::groups::Groups;
 use quorate_statemachine::layout::Layout;
 use sha2::{Digest, Sha256};
 
@@ -24,7 +23,7 @@ const CHUNK_BYTES: usize = 256 * 1024;
 /// How many homes an upload tries while its request id moves.
 const HOMES_MAX: usize = 3;
 
-impl<G: Groups> Api<G> {
+impl Api {
     /// Stores the file in the home shard of the request id. The call is not forwarded, since a file can exceed the size
     /// limit of a message between nodes. Instead, this node proposes each chunk.
     pub(in crate::api) async fn upload(&self, call: &Call) -> ToolResult {

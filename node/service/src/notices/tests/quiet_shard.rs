@@ -1,12 +1,13 @@
 //! Notices in a shard without writes.
 
-use quorate_raft::groups::{Shards, Unavailable};
+use quorate_raft::groups::{Shards, Unavailable, async_trait};
 
 use super::*;
 
 /// As with Raft, only a linearizable read has the present time.
 struct QuietGroups(MemoryGroups);
 
+#[async_trait]
 impl Groups for QuietGroups {
     fn shards(&self) -> Shards {
         self.0.shards()

@@ -6,7 +6,6 @@ use std::fmt::Debug;
 use agentprocess::json::Object;
 use quorate_model::view::{Change, ClosedItem, EventKind, RunView, read};
 use quorate_proto::catalog::ChangeId;
-use quorate_service::api::RunQueries as _;
 
 use super::*;
 use crate::test_support::api::wait;

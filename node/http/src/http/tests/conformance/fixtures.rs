@@ -16,19 +16,18 @@ use serde_json::{Value, json};
 
 use super::dialogs::{self, Answers};
 use crate::http::handler::Handler;
-use crate::http::tests::FakeTools;
 
 const RESULTS: &str = include_str!("results.json");
 
 /// Adds the fixtures to our own handler.
 #[derive(Clone)]
 pub struct Fixtures {
-    pub server: Arc<Handler<FakeTools>>,
+    pub server: Arc<Handler>,
     results: Value,
 }
 
 impl Fixtures {
-    pub fn new(server: Arc<Handler<FakeTools>>) -> Self {
+    pub fn new(server: Arc<Handler>) -> Self {
         Self { server, results: serde_json::from_str(RESULTS).unwrap() }
     }
 
