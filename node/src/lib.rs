@@ -8,7 +8,8 @@ pub use quorate_adapters::{engine, object_storage, telemetry};
 pub use quorate_env::{clock, live};
 pub use quorate_http::{admin, auth, diagnostics, http};
 pub use quorate_raft::{groups, memory, raft};
-pub use quorate_service::{api, audit, backup, timers};
+pub use quorate_service::jobs::timers;
+pub use quorate_service::{api, audit, backup};
 pub use quorate_web as web;
 
 pub mod cluster {
@@ -28,12 +29,12 @@ pub mod evaluator {
 
 pub mod notices {
     pub use quorate_adapters::notices::*;
-    pub use quorate_service::notices::*;
+    pub use quorate_service::jobs::notices::*;
 }
 
 pub mod outbox {
     pub use quorate_adapters::outbox::*;
-    pub use quorate_service::outbox::*;
+    pub use quorate_service::jobs::outbox::*;
 }
 
 pub mod peers {
@@ -43,5 +44,5 @@ pub mod peers {
 
 pub mod retention {
     pub use quorate_adapters::archive::Archive;
-    pub use quorate_service::retention::*;
+    pub use quorate_service::jobs::retention::*;
 }

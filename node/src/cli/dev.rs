@@ -23,7 +23,7 @@ use quorate_http::http::rate_limit::FairSharing;
 use quorate_raft::groups::Unavailable;
 use quorate_service::api::{CheckSettings, Settings};
 use quorate_service::evaluator::{Endpoint, Evaluator, Limits, Scripted};
-use quorate_service::retention::Rules;
+use quorate_service::jobs::retention::Rules;
 
 use super::{conformance, devcluster, devfile, examples, log, signal};
 use crate::config::{LogFormat, validate_service_url};

@@ -19,8 +19,8 @@ use quorate_http::diagnostics::Diagnostics;
 use quorate_model::settings::ConfigError;
 use quorate_proto::FeatureLevels;
 use quorate_service::api::Settings;
+use quorate_service::jobs::retention::rules_of;
 use quorate_service::node::prepare_to_rejoin;
-use quorate_service::retention::rules_of;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::reload::Reload;

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use quorate_adapters::http_client::names_private_address;
 use quorate_adapters::object_storage;
 use quorate_service::api::UsageLimits;
-use quorate_service::retention;
+use quorate_service::jobs::retention;
 use quorate_statemachine::catalog::roles::is_group;
 use tracing_subscriber::EnvFilter;
 

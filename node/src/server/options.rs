@@ -24,9 +24,9 @@ use quorate_http::http::rate_limit::FairSharing;
 use quorate_service::api::Settings;
 use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::Evaluator;
+use quorate_service::jobs::retention::Rules;
 use quorate_service::node::MemberOptions;
 use quorate_service::organization::Organization;
-use quorate_service::retention::Rules;
 use quorate_web::DevPerson;
 use tokio::net::TcpListener;
 

@@ -1,6 +1,6 @@
 //! Every notification reaches the webhook, and people get mail about every work item that stays open.
 
-use quorate_service::notices::QUIET_TIME;
+use quorate_service::jobs::notices::QUIET_TIME;
 
 use crate::record::Run;
 use crate::world::{sleep_ms, world};

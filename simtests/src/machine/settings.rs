@@ -13,9 +13,9 @@ use quorate_env::live::Live;
 use quorate_service::api::Settings;
 use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::{Evaluator, Limits};
+use quorate_service::jobs::retention::{OrganizationRules, Rules};
 use quorate_service::node::{MemberOptions, NodeOptions, Ports};
 use quorate_service::organization::Organization;
-use quorate_service::retention::{OrganizationRules, Rules};
 
 use super::Machine;
 use crate::clients::processes::{RETENTION, SHORT_LIVED};

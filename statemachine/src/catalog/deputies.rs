@@ -10,7 +10,7 @@ use super::apply::CommandResult;
 use super::command::process::ProcessCommand;
 use super::keys::{self, Key};
 use super::rows::{AbsenceRow, AuditAction};
-use crate::shard::index::index_form;
+use crate::shard::storage::index::index_form;
 use crate::store::{Fatal, Read};
 
 /// The maximum number of people with a deputy in an organization.

@@ -9,8 +9,8 @@ use super::keys::{self, Key};
 use super::read;
 use super::rows::{DeletionRow, HeadRow, Pause, VersionRow};
 use crate::shard;
-use crate::shard::keys::Key as ShardKey;
-use crate::shard::rows::{Definition, InstalledVersion};
+use crate::shard::storage::keys::Key as ShardKey;
+use crate::shard::storage::rows::{Definition, InstalledVersion};
 use crate::store::{Fatal, Read, Store};
 
 /// Removes the nodes, and all that depends on them. The new cluster adds its own nodes when it starts. `node` gets the shards

@@ -5,14 +5,17 @@ use quorate_proto::shard::{InstallVersion, ShardCommand, Write};
 use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RequestIdStatus, codec};
 
 use super::command::{self, Call};
-use super::definitions::Definitions;
-use super::keys::Key;
+use super::deletion::{chunks, file_retention, retention};
+use super::lists::reindex;
+use super::people::{reassign, reminders};
+use super::read;
 use super::refuse::{self, CommandError};
-use super::refused_work::{end_evaluation, record_event, record_issues};
-use super::request::{self, IdCheck};
-use super::rows::{Definition, InstalledVersion, RequestRow};
-use super::tick::{fire_timers, fire_timers_of};
-use super::{chunks, file_retention, read, reassign, reindex, reminders, retention};
+use super::request_ids::request::{self, IdCheck};
+use super::storage::definitions::Definitions;
+use super::storage::keys::Key;
+use super::storage::rows::{Definition, InstalledVersion, RequestRow};
+use super::submission::refused_work::{end_evaluation, record_event, record_issues};
+use super::timers::tick::{fire_timers, fire_timers_of};
 use crate::store::{Fatal, Store};
 
 /// Applies a command that the leader proposed at `proposed_at`.
@@ -29,7 +32,7 @@ pub fn apply(
             let is_new = read::version(store, &install.org, &install.process.name, install.version)?.is_none();
             let outcome = install_version(store, install)?;
             if is_new && outcome.is_ok() {
-                super::workflows::store(store, install, workflows, source);
+                super::steps::workflows::store(store, install, workflows, source);
             }
             Ok(outcome)
         }
@@ -55,7 +58,7 @@ pub fn apply(
         ShardCommand::Request { org, request, command } => request::apply(store, (org, request), command).map(Ok),
         ShardCommand::DeleteRuns { runs, ended_for } => done(retention::delete_runs(store, at, runs, *ended_for)),
         ShardCommand::ReleaseRequests { requests } => retention::release_requests(store, requests),
-        ShardCommand::Homes(command) => super::homes::apply(store, command),
+        ShardCommand::Homes(command) => super::request_ids::homes::apply(store, command),
         ShardCommand::EraseRuns { runs } => done(retention::erase_runs(store, runs)),
         ShardCommand::DeleteFiles { files } => done(file_retention::delete_files(store, at, files)),
         ShardCommand::ForgetFiles { files, until } => done(file_retention::forget_files(store, files, *until)),

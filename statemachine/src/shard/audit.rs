@@ -8,16 +8,16 @@ use agentprocess::time::Timestamp;
 use agentprocess::{EvidenceKind, Process};
 use quorate_proto::{AuditKey, ClientInfo, FileId, JournalPart, Page, RunId, codec};
 
-use super::change::WriteBatch;
-use super::data::{self, set_if_some};
-use super::definitions::Definitions;
-use super::event::{Delivery, Event, JournalRow, Record, WorkRecord};
-use super::head::Head;
-use super::item::{assigned_to, mode};
-use super::journal::Journal;
-use super::keys::Key;
-use super::ranges::{audit_range, audit_range_before};
 use super::read;
+use super::run::change::WriteBatch;
+use super::run::data::{self, set_if_some};
+use super::run::event::{Delivery, Event, JournalRow, Record, WorkRecord};
+use super::run::head::Head;
+use super::run::journal::Journal;
+use super::steps::item::{assigned_to, mode};
+use super::storage::definitions::Definitions;
+use super::storage::keys::Key;
+use super::storage::ranges::{audit_range, audit_range_before};
 use crate::store::{Fatal, Read, Row};
 
 /// A part of a journal ends with the change that brings it to this size, in bytes.

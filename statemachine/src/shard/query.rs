@@ -5,7 +5,13 @@ use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
-use super::{Definitions, audit, figures, homes, inbox, read, retention, search, stuck, usage};
+use super::deletion::retention;
+use super::lists::search;
+use super::people::inbox;
+use super::request_ids::homes;
+use super::steps::stuck;
+use super::storage::usage;
+use super::{Definitions, audit, figures, read};
 use crate::store::{Fatal, Read};
 
 /// How much of a file one answer holds, in bytes; the last chunk may go beyond.

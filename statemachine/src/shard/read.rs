@@ -10,23 +10,25 @@ use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
 use quorate_proto::{Caller, Claim, FileId, RunId, RunRevision, codec};
 use serde::de::DeserializeOwned;
 
-use super::definitions::Definitions;
-use super::fold::fold_rows;
-use super::head::{Assigned, Ended, Head};
-use super::journal::Journal;
-use super::keys::Key;
-use super::ranges::{all_file_expiries, all_reminders, all_timers, all_told, notices_range, outbox_range, timer_range};
-use super::rows::DeletedRun;
-use super::timer::first_due;
-use super::view;
+use super::run::fold::fold_rows;
+use super::run::head::{Assigned, Ended, Head};
+use super::run::journal::Journal;
+use super::run::view;
+use super::storage::definitions::Definitions;
+use super::storage::keys::Key;
+use super::storage::ranges::{
+    all_file_expiries, all_reminders, all_timers, all_told, notices_range, outbox_range, timer_range,
+};
+use super::storage::rows::DeletedRun;
+use super::timers::timer::first_due;
 use crate::store::{Fatal, Read};
 
-pub use super::closed_item::closed_item;
-pub use super::list::{run_inputs, runs_page};
-pub use super::material::{Material, material};
-pub use super::rows::{FileRow, InstalledVersion, RequestRow};
-pub use super::submit_checks::{can_complete, candidate_evidence, is_assigned, is_current_claim};
-pub use super::work::work_page;
+pub use super::lists::list::{run_inputs, runs_page};
+pub use super::people::closed_item::closed_item;
+pub use super::steps::work::work_page;
+pub use super::storage::rows::{FileRow, InstalledVersion, RequestRow};
+pub use super::submission::material::{Material, material};
+pub use super::submission::submit_checks::{can_complete, candidate_evidence, is_assigned, is_current_claim};
 
 /// A run's version, revision and end.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,7 +104,7 @@ pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     let first = first.into_iter().collect::<Result<Vec<_>, Fatal>>()?;
     let at = |(key, _): (Vec<u8>, _)| tick_at(&key).ok_or_else(|| Fatal("a timer row without a timer key".to_owned()));
     let times = first.into_iter().flatten().map(at).collect::<Result<Vec<_>, Fatal>>()?;
-    let at_once = if super::reindex::is_running(store)? { Some(clock(store)?) } else { None };
+    let at_once = if super::lists::reindex::is_running(store)? { Some(clock(store)?) } else { None };
     Ok(times.into_iter().chain(at_once).min())
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_proto::{Code, ReachedLimit, Refusal, RunId, UsageLimit};
 
-use super::event::Event;
+use super::run::event::Event;
 use crate::store::Fatal;
 
 /// Why a command failed. The caller gets a refusal. A `Fatal` stops the replica. Neither becomes the other.

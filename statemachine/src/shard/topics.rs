@@ -8,14 +8,15 @@ use quorate_proto::{Caller, RunId, codec};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::head::Head;
-use super::keys::Key;
-use super::ranges::all_timers;
-use super::timer::TimerKind;
-use super::{index, work};
+use super::run::head::Head;
+use super::steps::work;
+use super::storage::index;
+use super::storage::keys::Key;
+use super::storage::ranges::all_timers;
+use super::timers::timer::TimerKind;
 use crate::store::Fatal;
 
-/// Length of the place of a step, at the end of a work list's keys ([`super::ranges::work`]).
+/// Length of the place of a step, at the end of a work list's keys ([`super::storage::ranges::work`]).
 const PLACE_BYTES: usize = 24;
 
 /// A run or a work list, as a hash of the first bytes of its keys. An equal hash of another one only causes a needless read.

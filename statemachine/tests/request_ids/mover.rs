@@ -1,4 +1,4 @@
-//! The steps of `node/service/src/homes.rs`, for explorations: the home of [`ID`] moves away from shard 0.
+//! The steps of `node/service/src/jobs/homes.rs`, for explorations: the home of [`ID`] moves away from shard 0.
 
 use quorate_proto::homes::{HomesCommand, MovedId, ShardHomes};
 use quorate_proto::shard::ShardCommand;

@@ -11,7 +11,7 @@ use quorate_proto::{Caller, Command, GroupId, Refusal, RemindedRun, Reply, RunId
 use quorate_raft::groups::{GroupState, Shards, Unavailable};
 use quorate_service::api::{Api, AuditPage, AuditRange, AuditSearch, Names, ShowCatalogEntry, UsageLimits};
 use quorate_service::audit::LineStream;
-use quorate_service::timers;
+use quorate_service::jobs::timers;
 use quorate_statemachine::store::Fatal;
 
 use super::error::AdminError;

@@ -12,7 +12,7 @@ use quorate_model::admin::{
 use quorate_proto::Caller;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::ExpiredRuns;
-use quorate_service::retention::{Agreement, Rules, explain};
+use quorate_service::jobs::retention::{Agreement, Rules, explain};
 use quorate_statemachine::catalog::read;
 
 use super::Admin;

@@ -41,7 +41,7 @@ pub(super) struct GroupShared {
     pub(super) log_bytes: AtomicU64,
     /// The first log entry that the backup still needs. 0: none.
     pub(super) needed_entry: Arc<AtomicU64>,
-    /// Notified when the next timer may have changed. Only the task of [`quorate_service::timers`] waits for it.
+    /// Notified when the next timer may have changed. Only the task of [`quorate_service::jobs::timers`] waits for it.
     pub(super) timer_changed: Notify,
     /// The next timer that this task knows, in milliseconds: it needs to know earlier ones only. 0: notify it of each
     /// batch.

@@ -1,56 +1,25 @@
 //! The tools of §4, independent of HTTP and MCP: takes a caller, a tool's name and its arguments, and returns the
 //! envelope.
 //!
-//! A call about one run is forwarded to the node that leads the run's shard ([`call`]). A list asks the leaders of all
-//! shards, and sends one query to each node ([`query`]). The state machine decides whether a call is allowed.
+//! A call about one run is forwarded to the node that leads the run's shard ([`calls`]). A list asks the leaders of all
+//! shards, and sends one query to each node ([`lists`]). The state machine decides whether a call is allowed.
 
-mod arguments;
-mod audit_log;
-mod audit_page;
-mod call;
-mod changes;
-mod cited_files;
-mod claim;
-mod cursor;
-mod deletion;
+pub(crate) mod audit;
+pub(crate) mod calls;
 pub mod envelope;
-mod escalation;
-mod evaluate;
-mod figures;
-mod file;
-mod hold;
-mod inbox;
-mod item_page;
-mod join_token;
-mod keys;
-mod list;
-mod names;
-mod notices;
-mod offers;
-mod page;
-mod query;
-mod repair;
-pub mod resources;
-mod route;
-mod run_record;
-mod schema;
-mod search;
-mod session;
+pub(crate) mod files;
+pub(crate) mod lists;
+pub(crate) mod people;
+pub(crate) mod runs;
 mod settings;
-mod signed_text;
-pub mod subscriptions;
+pub(crate) mod signing;
 #[cfg(test)]
 pub(crate) mod tests;
-mod token;
 mod tool;
 mod tools;
-mod upload_store;
-mod url;
+pub(crate) mod updates;
 mod usage_limits;
-mod version_inputs;
-mod waves;
-mod work_list;
-mod write;
+pub(crate) mod work;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,26 +33,28 @@ use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::store::Fatal;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-pub use arguments::DEPTH_MAX;
-pub use audit_log::{AuditRange, ShowCatalogEntry};
-pub use audit_page::{AuditPage, AuditSearch, AuditSubject};
-pub use evaluate::Evaluate;
-pub use file::{FileBody, FileError};
-pub use item_page::FileInfos;
-pub use names::Names;
+pub use audit::audit_log::{AuditRange, ShowCatalogEntry};
+pub use audit::audit_page::{AuditPage, AuditSearch, AuditSubject};
+pub use calls::arguments::DEPTH_MAX;
+pub use calls::evaluate::Evaluate;
+pub use files::file::{FileBody, FileError};
+pub use people::item_page::FileInfos;
+pub use people::names::Names;
 pub use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 pub use quorate_env::object_storage::{StoredPart, UploadStore};
-pub use search::{FoundRuns, StuckSteps};
-pub use session::Session;
+pub use runs::counting;
+pub use runs::search::{FoundRuns, StuckSteps};
 pub use settings::{CheckSettings, Settings};
-pub use subscriptions::Subscription;
+pub use signing::session::Session;
 pub use tools::{EVALUATOR_TIMEOUT_MAX_S, Tool, ToolId, tools};
+pub use updates::subscriptions::Subscription;
+pub use updates::{resources, subscriptions};
 pub use usage_limits::{AllUsageLimits, UsageLimits};
 
-use arguments::Arguments;
-use call::Call;
+use calls::arguments::Arguments;
+use calls::call::Call;
 use envelope::{Envelope, invalid, retry, storage_error};
-use subscriptions::Subscriptions;
+use updates::subscriptions::Subscriptions;
 
 /// Whether a user group may have members. Arguments: organization and group.
 pub type HasMembers = Box<dyn Fn(&str, &str) -> bool + Send + Sync>;
@@ -96,19 +67,19 @@ pub struct Api {
     groups: Arc<dyn Groups>,
     settings: Settings,
     clock: Arc<Clock>,
-    key_ring: keys::KeyRing,
+    key_ring: signing::keys::KeyRing,
     definitions: Arc<Definitions>,
-    attempts: write::AttemptHints,
-    homes: route::KnownHomes,
+    attempts: calls::write::AttemptHints,
+    homes: calls::route::KnownHomes,
     has_members: HasMembers,
     subscriptions: Arc<Subscriptions>,
-    offers: offers::Offers,
-    claims: claim::RunningClaims,
+    offers: work::offers::Offers,
+    claims: tool::RunningClaims,
     /// `None`: the profile `check-1` is not supported.
     evaluator: Option<Arc<dyn Evaluate>>,
     /// `None`: the shards store uploaded bytes.
     upload_store: Option<Arc<dyn UploadStore>>,
-    evaluations: evaluate::RunningEvaluations,
+    evaluations: calls::evaluate::RunningEvaluations,
     usage_counts: usage_limits::UsageCounts,
     limit_reached: LimitReached,
     /// Limits reads that take much time or memory.
@@ -125,20 +96,20 @@ const PERMIT_WAIT: Duration = Duration::from_secs(10);
 impl Api {
     pub fn new(groups: Arc<dyn Groups>, settings: Settings, clock: Arc<Clock>) -> Self {
         Self {
-            attempts: write::AttemptHints::default(),
-            homes: route::KnownHomes::default(),
+            attempts: calls::write::AttemptHints::default(),
+            homes: calls::route::KnownHomes::default(),
             groups,
             settings,
             clock,
-            key_ring: keys::KeyRing::default(),
+            key_ring: signing::keys::KeyRing::default(),
             definitions: Arc::default(),
             has_members: Box::new(|_, _| true),
             subscriptions: Arc::default(),
-            offers: offers::Offers::default(),
-            claims: claim::RunningClaims::default(),
+            offers: work::offers::Offers::default(),
+            claims: tool::RunningClaims::default(),
             evaluator: None,
             upload_store: None,
-            evaluations: evaluate::RunningEvaluations::default(),
+            evaluations: calls::evaluate::RunningEvaluations::default(),
             heavy_reads: Arc::new(Semaphore::new(HEAVY_READS_MAX)),
             usage_counts: usage_limits::UsageCounts::default(),
             limit_reached: Box::new(|_| {}),
@@ -217,7 +188,7 @@ impl Api {
         let issue = if tool.id == ToolId::Upload {
             tool::too_large_issue(self.settings.upload_bytes_max)
         } else {
-            format!("arguments: over {} bytes", arguments::bytes_max(&self.settings))
+            format!("arguments: over {} bytes", calls::arguments::bytes_max(&self.settings))
         };
         envelope::refused(&invalid(vec![issue]))
     }

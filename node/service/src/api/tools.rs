@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentprocess::json;
 use serde::{Deserialize, Serialize};
 
-use super::schema::Schema;
+use super::calls::schema::Schema;
 
 /// The longest time limit of an evaluator, in seconds.
 pub const EVALUATOR_TIMEOUT_MAX_S: u64 = 30;

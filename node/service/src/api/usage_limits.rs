@@ -106,7 +106,7 @@ impl Known {
 }
 
 #[derive(Default)]
-pub(super) struct UsageCounts(Mutex<BTreeMap<String, Arc<Known>>>);
+pub(crate) struct UsageCounts(Mutex<BTreeMap<String, Arc<Known>>>);
 
 impl UsageCounts {
     fn of(&self, org: &str) -> Arc<Known> {
@@ -119,13 +119,13 @@ impl UsageCounts {
 }
 
 /// The capacity for a new run or file. Hold it until the call has ended: until then, other calls count what it adds.
-pub(super) struct Admission {
-    pub(super) capacity: Capacity,
+pub(crate) struct Admission {
+    pub(crate) capacity: Capacity,
     added: Option<(Arc<Known>, Usage)>,
 }
 
 impl Admission {
-    pub(super) const FREE: Self = Self { capacity: Capacity::Free, added: None };
+    pub(crate) const FREE: Self = Self { capacity: Capacity::Free, added: None };
 }
 
 impl Drop for Admission {
@@ -139,7 +139,7 @@ impl Drop for Admission {
 
 impl Api {
     /// Whether an organization may use `added`, too.
-    pub(super) async fn admit(&self, org: &str, added: Usage) -> Admission {
+    pub(crate) async fn admit(&self, org: &str, added: Usage) -> Admission {
         let limits = self.settings.usage_limits.of(org);
         if limits == UsageLimits::default() {
             return Admission::FREE;

@@ -234,7 +234,7 @@ impl Backup {
         let now = self.clock.now();
         let keep_since = Timestamp(now.0.saturating_sub(milliseconds(self.options.keep)));
         if let Some(oldest) = oldest_needed(&bases, keep_since).cloned()
-            && crate::retention::may_delete(&*self.groups, &self.clock, now).await
+            && crate::jobs::retention::may_delete(&*self.groups, &self.clock, now).await
         {
             // The new base counts even if this fails. The next one tries again.
             match storage.delete_before(group, &oldest, now).await {

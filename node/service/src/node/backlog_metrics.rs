@@ -16,7 +16,7 @@ use quorate_statemachine::shard::{read, retention};
 use quorate_statemachine::store::{Fatal, Read};
 
 use super::metrics::{encode_gauges, group_name, saturate};
-use crate::notices::unsent_since;
+use crate::jobs::notices::unsent_since;
 
 /// A scrape counts no further.
 const ROWS_MAX: usize = 10_000;

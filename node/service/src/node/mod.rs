@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 use crate::api::Api;
 use crate::backup::{NewClusterGuard, is_unused};
 use crate::evaluator::Evaluator;
-use crate::timers;
+use crate::jobs::{figures, homes, timers};
 
 pub use backup::ClusterBackup;
 use cluster_node::ClusterNode;
@@ -119,10 +119,9 @@ impl Node {
         tasks.push(spawn_until(&stop, control.run()));
         tasks.push(spawn_until(&stop, check_consistency(Arc::clone(&groups), limits.digest_every_s)));
         tasks.push(spawn_until(&stop, scrub(Arc::clone(&groups), limits.scrub_every_s)));
-        tasks.push(spawn_until(&stop, crate::homes::run(Arc::clone(&api), Arc::clone(&groups))));
+        tasks.push(spawn_until(&stop, homes::run(Arc::clone(&api), Arc::clone(&groups))));
         tasks.extend(start_tasks(&api, &groups, &ports, rules, &stop));
-        tasks
-            .extend(options.settings.counts_runs.then(|| spawn_until(&stop, crate::figures::run(Arc::clone(&groups)))));
+        tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
         tasks.push(start_notices(&groups, &ports, options.settings, options.organizations, &stop));
         let warnings =
             warnings::warnings(peers.clone(), backup.as_ref().map(|backup| backup.monitor.clone()), problems);

@@ -18,8 +18,8 @@ use quorate_env::volume::Volume;
 use crate::api::{HasMembers, Settings};
 use crate::backup::BackupOptions;
 use crate::evaluator::Evaluator;
+use crate::jobs::retention::Rules;
 use crate::organization::Organization;
-use crate::retention::Rules;
 
 pub struct NodeOptions {
     /// Number of shards of a new single node. `None`: one, and a cluster gets one for each node.

@@ -21,7 +21,7 @@ use quorate_raft::raft::{NodeStats, Problems, RaftGroups, ReplicaStats};
 
 use super::metrics::group_name;
 use super::problems::problems;
-use crate::retention;
+use crate::jobs::retention;
 
 pub(super) fn cluster(
     groups: Arc<RaftGroups>,
@@ -34,7 +34,7 @@ pub(super) fn cluster(
         let (groups, clock, peers) = (Arc::clone(&groups), Arc::clone(&clock), peers.clone());
         Box::pin(async move {
             let mut status = ask_all_nodes(Arc::clone(&groups), peers, upgrade_after, behind_max).await;
-            status.request_id_move = crate::homes::status(&groups);
+            status.request_id_move = crate::jobs::homes::status(&groups);
             status.problems.extend(retention::problems(&groups, &clock));
             status
         })

@@ -16,10 +16,11 @@ use super::work_metrics::WorkMetrics;
 use super::{Ports, key_ring};
 use crate::api::{Api, Settings};
 use crate::backup::BackupOptions;
-use crate::notices::{self, NoticeMetrics};
+use crate::jobs::deputies;
+use crate::jobs::notices::{self, NoticeMetrics};
+use crate::jobs::outbox::{self, OutboxMetrics};
+use crate::jobs::retention::{Retention, RetentionMetrics, Rules, Watch};
 use crate::organization::Organization;
-use crate::outbox::{self, OutboxMetrics};
-use crate::retention::{Retention, RetentionMetrics, Rules, Watch};
 
 /// Starts notifications and retention, and follows changes on other nodes.
 pub(super) fn start_tasks(
@@ -48,7 +49,7 @@ pub(super) fn start_tasks(
         AbortOnDropHandle::new(tokio::spawn(outbox)),
         spawn_until(stop, watch.run()),
         spawn_until(stop, async move {
-            crate::deputies::run(&*local, &clock, |group| local.leads(group), |group| local.local_state(group)).await;
+            deputies::run(&*local, &clock, |group| local.leads(group), |group| local.local_state(group)).await;
         }),
         spawn_until(stop, async move { retention.run(leads).await }),
         spawn_until(stop, async move { followed.follow_changes().await }),

@@ -3,8 +3,8 @@
 use quorate_proto::{CallerKind, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::advance::end;
 use crate::shard::refuse;
+use crate::shard::run::advance::end;
 
 /// Cancels a run. Only operators may do this (OPERATOR).
 pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {

@@ -4,11 +4,11 @@ use agentprocess::StepIndex;
 use quorate_proto::{Claim, Reply, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::advance::position;
-use crate::shard::change::Change;
-use crate::shard::claimable::{is_ready_since, outdated, ready_step};
-use crate::shard::event::Event;
-use crate::shard::repeated_leases;
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::Event;
+use crate::shard::steps::claimable::{is_ready_since, outdated, ready_step};
+use crate::shard::steps::repeated_leases;
 use crate::store::Fatal;
 
 /// Gives a ready agent step to the caller for one lease.

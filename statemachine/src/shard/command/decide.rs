@@ -7,14 +7,16 @@ use quorate_proto::shard::{Decide, Decision, Submission};
 use quorate_proto::{Code, Refusal, WorkItemId};
 
 use super::{Call, CommandResult, work};
-use crate::shard::accept::{self, Submitted};
-use crate::shard::advance::{complete, end, fail_step, follow, position};
-use crate::shard::change::Change;
-use crate::shard::event::{Event, Record, WorkRecord};
-use crate::shard::head::ItemHead;
+use crate::shard::refuse;
 use crate::shard::refuse::CommandError;
-use crate::shard::submit_checks::can_decide;
-use crate::shard::{data, item, refuse, rework};
+use crate::shard::run::advance::{complete, end, fail_step, follow, position};
+use crate::shard::run::change::Change;
+use crate::shard::run::event::{Event, Record, WorkRecord};
+use crate::shard::run::head::ItemHead;
+use crate::shard::run::{data, rework};
+use crate::shard::steps::item;
+use crate::shard::submission::accept::{self, Submitted};
+use crate::shard::submission::submit_checks::can_decide;
 use crate::store::Fatal;
 
 /// Executes a person's decision on an open work item.

@@ -6,14 +6,15 @@ use quorate_proto::shard::Token;
 use quorate_proto::{CallerKind, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::advance::position;
-use crate::shard::change::Change;
-use crate::shard::claimable::step_not_found;
-use crate::shard::event::Event;
-use crate::shard::head::StepState;
-use crate::shard::reminders::Receivers;
-use crate::shard::rows::InstalledVersion;
-use crate::shard::{refuse, repeated_leases};
+use crate::shard::people::reminders::Receivers;
+use crate::shard::refuse;
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::Event;
+use crate::shard::run::head::StepState;
+use crate::shard::steps::claimable::step_not_found;
+use crate::shard::steps::repeated_leases;
+use crate::shard::storage::rows::InstalledVersion;
 
 /// Gives the step to the escalation group. The token is stale from now on; `due` stays.
 pub(super) fn execute(call: &Call, token: &Token, note: &str, may_have_members: bool) -> CommandResult {

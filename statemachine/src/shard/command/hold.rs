@@ -3,9 +3,9 @@
 use quorate_proto::{CallerKind, Reply, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::change::Change;
-use crate::shard::event::Event;
 use crate::shard::refuse;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::Event;
 
 /// Sets or releases the legal hold of a run, which may have ended. Only operators may do this.
 pub(super) fn execute(call: &Call, run: RunId, is_held: bool, reason: &str) -> CommandResult {

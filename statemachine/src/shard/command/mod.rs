@@ -18,14 +18,15 @@ use agentprocess::time::Timestamp;
 use quorate_proto::shard::{Action, Token, Write, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Code, Refusal, Reply, RunId, RunsKey};
 
-use super::change::{Change, WriteBatch};
-use super::definitions::Definitions;
-use super::event::WriteInfo;
-use super::head::{Head, StepHead};
+use super::lists::search_index;
 use super::refuse::{self, CommandError};
-use super::rows::FileRow;
-use super::settle::settle;
-use super::{audit, read, search_index};
+use super::run::change::{Change, WriteBatch};
+use super::run::event::WriteInfo;
+use super::run::head::{Head, StepHead};
+use super::run::settle::settle;
+use super::storage::definitions::Definitions;
+use super::storage::rows::FileRow;
+use super::{audit, read};
 use crate::store::Read;
 
 /// What to store, and the reply.

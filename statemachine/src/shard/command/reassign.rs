@@ -4,9 +4,10 @@ use agentprocess::json::Object;
 use quorate_proto::{Assigned, CallerKind, Reassign};
 
 use super::{Call, CommandResult};
-use crate::shard::reminders::Receivers;
-use crate::shard::submit_checks::can_decide;
-use crate::shard::{reassign, refuse};
+use crate::shard::people::reassign;
+use crate::shard::people::reminders::Receivers;
+use crate::shard::refuse;
+use crate::shard::submission::submit_checks::can_decide;
 
 /// Operators may reassign any item. Others only those that are assigned to them alone: a member of a group must not widen who decides
 /// for the group.

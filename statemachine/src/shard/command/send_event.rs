@@ -5,9 +5,11 @@ use agentprocess::json::Object;
 use quorate_proto::{CallerKind, Reply, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::event::{Delivery, Event, Record};
-use crate::shard::settle::settle;
-use crate::shard::{accept, advance, data, refuse};
+use crate::shard::refuse;
+use crate::shard::run::event::{Delivery, Event, Record};
+use crate::shard::run::settle::settle;
+use crate::shard::run::{advance, data};
+use crate::shard::submission::accept;
 
 /// Delivers an event to a step that waits for it (EVENT-MATCH), or holds it. Only the cap on run data limits the held
 /// events (EVENT-HELD, CAP-WHERE).

@@ -5,9 +5,11 @@ use agentprocess::json::Object;
 use quorate_proto::{CallerKind, Code, Refusal, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::change::Change;
-use crate::shard::event::Started;
-use crate::shard::{accept, advance, data, read, refuse};
+use crate::shard::run::change::Change;
+use crate::shard::run::event::Started;
+use crate::shard::run::{advance, data};
+use crate::shard::submission::accept;
+use crate::shard::{read, refuse};
 
 /// Starts a run and its first step.
 pub(super) fn execute(

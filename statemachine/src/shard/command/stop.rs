@@ -4,11 +4,11 @@ use agentprocess::json::Object;
 use quorate_proto::{CallerKind, Reply, RunId, codec};
 
 use super::{Call, CommandResult};
-use crate::shard::event::Event;
-use crate::shard::head::Pointer;
+use crate::shard::people::reminders::Receivers;
+use crate::shard::people::requester::{stop_key, stop_request};
 use crate::shard::refuse;
-use crate::shard::reminders::Receivers;
-use crate::shard::requester::{stop_key, stop_request};
+use crate::shard::run::event::Event;
+use crate::shard::run::head::Pointer;
 
 /// The run continues until an operator cancels it.
 pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {

@@ -3,10 +3,12 @@
 use quorate_proto::{Code, FileId, Refusal, Reply, Usage, codec};
 
 use super::{Call, CommandResult};
-use crate::shard::change::WriteBatch;
-use crate::shard::keys::Key;
-use crate::shard::rows::FileRow;
-use crate::shard::{chunks, read, usage};
+use crate::shard::deletion::chunks;
+use crate::shard::read;
+use crate::shard::run::change::WriteBatch;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::rows::FileRow;
+use crate::shard::storage::usage;
 
 /// Makes a file available, if all of its chunks are stored.
 pub(super) fn execute(call: &Call, file: FileId, row: &FileRow) -> CommandResult {

@@ -11,13 +11,13 @@ use quorate_proto::{CallerKind, Evaluation, Reply};
 
 use super::escalate::notify_unattended;
 use super::{Call, CommandResult};
-use crate::shard::accept::{Submitted, accept, complete, work_record};
-use crate::shard::advance::position;
-use crate::shard::change::Change;
-use crate::shard::data;
-use crate::shard::event::{CheckEscalation, Event};
 use crate::shard::refuse::{self, CommandError};
-use crate::shard::verdict::{CheckResult, Verdict, judge};
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::data;
+use crate::shard::run::event::{CheckEscalation, Event};
+use crate::shard::submission::accept::{Submitted, accept, complete, work_record};
+use crate::shard::submission::verdict::{CheckResult, Verdict, judge};
 use crate::store::Fatal;
 
 /// A person decides about an agent's work after this many calls without an answer of the evaluator (CHK-ERROR).

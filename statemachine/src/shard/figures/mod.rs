@@ -14,12 +14,12 @@ use quorate_proto::figures::{FigureBatch, Tally, add_counts};
 use quorate_proto::{Code, Outcome, Refusal, Reply, RunId, RunsKey, codec};
 use serde::{Deserialize, Serialize};
 
-use super::change::WriteBatch;
-use super::event::Event;
-use super::head::Head;
-use super::keys::{Facet, Key};
-use super::ranges::runs_range;
 use super::read;
+use super::run::change::WriteBatch;
+use super::run::event::Event;
+use super::run::head::Head;
+use super::storage::keys::{Facet, Key};
+use super::storage::ranges::runs_range;
 use crate::store::{Fatal, Read, Row, Store};
 
 /// How far the runs of an organization are counted.

@@ -9,10 +9,11 @@ use quorate_proto::{Page, RunId, RunListItem, RunState, RunsKey, ShardedId, code
 use super::tally::tally;
 use super::{batch, listed_run};
 use crate::key_bytes::{Writer, range};
-use crate::shard::definitions::Definitions;
-use crate::shard::keys::{Facet, Key};
-use crate::shard::ranges::run_list;
-use crate::shard::{read, search};
+use crate::shard::lists::search;
+use crate::shard::read;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::keys::{Facet, Key};
+use crate::shard::storage::ranges::run_list;
 use crate::store::{Fatal, Read};
 
 /// One page looks at this many runs of each list at most.

@@ -7,10 +7,10 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, Question, QuestionKind, Step};
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
 
-use crate::shard::definitions::Definitions;
-use crate::shard::event::{Event, Record};
-use crate::shard::head::Head;
-use crate::shard::journal::Journal;
+use crate::shard::run::event::{Event, Record};
+use crate::shard::run::head::Head;
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::definitions::Definitions;
 use crate::store::{Fatal, Read};
 
 /// No other event may change a counter: only these mark a run.

@@ -1,7 +1,7 @@
 //! Reassignment (ITEM-REASSIGN), deputies and retired versions (VERSIONS), over two shards.
 
 use quorate_proto::GroupId;
-use quorate_service::deputies::hand_over;
+use quorate_service::jobs::deputies::hand_over;
 use quorate_statemachine::shard::read::notices;
 
 use super::*;

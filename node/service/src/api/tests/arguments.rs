@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_proto::{Caller, CallerKind, ClientInfo, Code};
 
-use crate::api::arguments::Arguments;
-use crate::api::call::Call;
+use crate::api::calls::arguments::Arguments;
+use crate::api::calls::call::Call;
 use crate::api::{Settings, Tool, tools};
 
 fn find(name: &str) -> &'static Tool {

@@ -17,7 +17,7 @@ use super::deletion::{exists, resume};
 use super::retention::{cancel, clean, keep_for, on_node};
 use super::server::{TestServer, simple, text, wait};
 use crate::api::AuditRange;
-use crate::retention::{Retention, RetentionMetrics, Watch, may_delete, problems};
+use crate::jobs::retention::{Retention, RetentionMetrics, Watch, may_delete, problems};
 
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 

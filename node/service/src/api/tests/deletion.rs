@@ -15,7 +15,7 @@ use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{DAY_MINUTES, cancel, clean, days, keep_for, on_node, rows, run_once, start_and_submit, upload};
 use super::server::{SUPPLIER, TestGroups, TestServer, at, caller, wait};
-use crate::retention::{Agreement, OrganizationRules, Retention, Rules};
+use crate::jobs::retention::{Agreement, OrganizationRules, Retention, Rules};
 
 pub(super) fn exists<G: TestGroups>(server: &TestServer<G>, run: RunId) -> bool {
     at(&server.call("mira", "get_run", &format!(r#"{{"runId":"{run}"}}"#)), "data").is_some()

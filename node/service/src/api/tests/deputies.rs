@@ -45,7 +45,7 @@ impl Groups for Counting {
 fn calls_of_task(server: &TestServer) -> usize {
     let groups = Counting(Arc::clone(&server.groups), AtomicUsize::new(0));
     let local = |group| Ok(GroupState::new(Arc::new(server.groups.store(group)), server.clock.now()));
-    let task = crate::deputies::run(&groups, &server.clock, |_| true, local);
+    let task = crate::jobs::deputies::run(&groups, &server.clock, |_| true, local);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(async { tokio::time::timeout(Duration::from_secs(9), task).await }).unwrap_err();
     groups.1.load(Ordering::Relaxed)

@@ -18,8 +18,8 @@ use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{clean, keep_for, on_node, rows};
 use super::server::{TestGroups, TestServer, test_clock, text, wait};
+use crate::api::runs::counting::count;
 use crate::api::{Api, Evaluate, Settings};
-use crate::figures::count;
 
 const SHARD: GroupId = GroupId::Shard(0);
 const CLAIMS: &str = "---

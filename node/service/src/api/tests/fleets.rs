@@ -14,7 +14,7 @@ use quorate_statemachine::shard::topics::Topic;
 use tokio::time::{sleep, timeout};
 
 use super::server::{TestServer, at, caller, simple, text, value, wait};
-use crate::api::offers::OFFER_LIFE;
+use crate::api::work::offers::OFFER_LIFE;
 use crate::api::{Api, Settings, Subscription};
 
 /// A server with ready steps, and their runs, oldest first.

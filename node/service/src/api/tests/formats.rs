@@ -15,12 +15,12 @@ use quorate_statemachine::shard::topics::Topic;
 use quorate_testing::samples::{Sample, check_messages};
 
 use super::server::caller;
-use crate::api::arguments::Arguments;
-use crate::api::call::{Call, CallResponse, PeerRequest, PeerResponse};
-use crate::api::changes::ChangesQuery;
+use crate::api::calls::arguments::Arguments;
+use crate::api::calls::call::{Call, CallResponse, PeerRequest, PeerResponse};
 use crate::api::envelope::Envelope;
-use crate::api::offers::OfferRequest;
-use crate::api::query::{GroupsQuery, QueryResponse};
+use crate::api::lists::query::{GroupsQuery, QueryResponse};
+use crate::api::updates::changes::ChangesQuery;
+use crate::api::work::offers::OfferRequest;
 use crate::api::{Settings, ToolId, tools};
 
 const ID: ShardedId = ShardedId { shard: 1, random: [7; 10] };

@@ -13,8 +13,8 @@ use quorate_statemachine::catalog::read::home_move;
 use quorate_statemachine::shard::keys::Key;
 
 use super::server::{TestGroups, TestServer, caller, simple, test_clock, text, wait};
-use crate::homes::move_homes;
-use crate::retention::{Retention, RetentionMetrics, Rules};
+use crate::jobs::homes::move_homes;
+use crate::jobs::retention::{Retention, RetentionMetrics, Rules};
 
 const SHARDS: u16 = 6;
 const NONE: u16 = u16::MAX;

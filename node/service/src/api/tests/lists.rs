@@ -6,7 +6,7 @@ use quorate_proto::GroupId;
 use quorate_raft::memory::MemoryGroups;
 
 use super::server::{TestServer, at, page, simple, test_clock, text, wait};
-use crate::timers::fire_due_timers;
+use crate::jobs::timers::fire_due_timers;
 
 fn start(server: &TestServer, process: &str, n: usize) {
     let call = format!(r#"{{"process":"{process}","inputs":{{"n":{n}}},"requestId":"{process}-{n}"}}"#);

@@ -17,8 +17,8 @@ use quorate_testing::Folder;
 use super::server::{SUPPLIER, TestGroups, TestServer, caller, page, text, wait};
 use super::supplier::run_supplier_process;
 use crate::audit::verify;
-use crate::retention::{FileCursors, Retention, RetentionMetrics, Rules};
-use crate::timers::fire_due_timers;
+use crate::jobs::retention::{FileCursors, Retention, RetentionMetrics, Rules};
+use crate::jobs::timers::fire_due_timers;
 
 const SHARDS: u16 = 4;
 pub(super) const DAY_MINUTES: u64 = 24 * 60;

@@ -5,7 +5,7 @@ use agentprocess::IssueList;
 use agentprocess::json::{self, Object, Value};
 
 use super::results::{ours, read, upstream, validator};
-use crate::api::schema::ROOT;
+use crate::api::calls::schema::ROOT;
 use crate::api::tools::{Tool, tools};
 
 /// A valid call of each tool with all arguments.
@@ -102,7 +102,7 @@ fn calls(tool: &Tool) -> Vec<Value> {
     calls
 }
 
-/// The keywords that [`crate::api::schema`] supports, and those that do not affect validity.
+/// The keywords that [`crate::api::calls::schema`] supports, and those that do not affect validity.
 const KEYWORDS: [&str; 14] = [
     "type",
     "properties",

@@ -186,7 +186,7 @@ fn write_move_samples(server: &RaftServer) {
     );
     let file = text(&server.ok("a1", "upload", &upload), "id").parse().unwrap();
     let row = HomeMove::default();
-    wait(crate::homes::move_homes(&*server.groups, row, row.pending(2).unwrap())).unwrap();
+    wait(crate::jobs::homes::move_homes(&*server.groups, row, row.pending(2).unwrap())).unwrap();
     propose_to_shards(server, &Command::Shard(ShardCommand::DeleteFiles { files: vec![file] }));
     propose_to_shards(server, &Command::Shard(ShardCommand::Homes(HomesCommand::ForgetFreed(Vec::new()))));
 }

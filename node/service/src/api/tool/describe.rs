@@ -7,7 +7,7 @@ use quorate_proto::FeatureLevels;
 use crate::api::{Api, tools};
 
 impl Api {
-    pub(in crate::api) fn describe(&self) -> Value {
+    pub(crate) fn describe(&self) -> Value {
         let mut person = Object::new();
         person.set("format", "email");
         let (checks, mut limits) = (&self.settings.checks, Object::new());

@@ -4,12 +4,12 @@ use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
+use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, storage_error};
-use crate::api::route::group_of;
 
 impl Api {
-    pub(in crate::api) async fn get_run(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn get_run(&self, call: &Call) -> ToolResult {
         let run = self.run_of(call).await?;
         let state = self.state_after_timers(group_of(run), Some(run)).await?;
         let view = read::get_run(&state, &self.definitions, &call.caller.org, run, state.at);

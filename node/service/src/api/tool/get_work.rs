@@ -5,13 +5,13 @@ use quorate_proto::{CallerKind, WorkKey};
 use quorate_statemachine::shard::work::DEFERRED;
 
 use crate::api::Api;
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
 use crate::api::envelope::ToolResult;
-use crate::api::list::Position;
-use crate::api::work_list::WorkList;
+use crate::api::lists::list::Position;
+use crate::api::work::work_list::WorkList;
 
 impl Api {
-    pub(in crate::api) async fn get_work(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn get_work(&self, call: &Call) -> ToolResult {
         let list = WorkList { caller: call.caller.clone(), process: call.arguments.string("process") };
         let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {
             None if call.caller.kind == CallerKind::Agent => {

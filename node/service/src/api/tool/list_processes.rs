@@ -6,14 +6,14 @@ use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
 
 use crate::api::Api;
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
 use crate::api::envelope::ToolResult;
-use crate::api::page::PAGE_BYTES_MAX;
+use crate::api::lists::page::PAGE_BYTES_MAX;
 
 const PROCESSES_PER_PAGE: usize = 100;
 
 impl Api {
-    pub(in crate::api) async fn list_processes(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn list_processes(&self, call: &Call) -> ToolResult {
         let after: Option<String> = self.cursor(call).await?;
         let (items, last) = self.read(GroupId::Catalog, |state| page(state, &call.caller.org, after)).await?;
         self.page(call, items, last).await

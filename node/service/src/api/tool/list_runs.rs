@@ -6,17 +6,17 @@ use agentprocess::json::Object;
 use quorate_proto::{GroupId, PageSize, Query, QueryAnswer, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
 
 use crate::api::Api;
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
 use crate::api::envelope::{ToolResult, retry};
-use crate::api::list::{ListPage, Position};
-use crate::api::page::PAGE_BYTES_MAX;
+use crate::api::lists::list::{ListPage, Position};
+use crate::api::lists::page::PAGE_BYTES_MAX;
 
 /// Each query reads a limited number of index rows, so common values that rarely occur together need several queries. After
 /// this many, the call returns the runs it has found, and a cursor for the rest.
 const QUERIES_MAX: usize = 10;
 
 impl Api {
-    pub(in crate::api) async fn list_runs(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn list_runs(&self, call: &Call) -> ToolResult {
         let a = &call.arguments;
         let filter = RunFilter {
             process: a.string("process"),
@@ -39,7 +39,7 @@ impl Api {
     }
 
     /// At most `limit` runs after `from`, and the position after them unless they are the last ones.
-    pub(in crate::api) async fn read_runs(
+    pub(crate) async fn read_runs(
         &self,
         query: impl Fn(Option<RunsKey>, usize) -> Query,
         from: Position<RunsKey>,

@@ -1,5 +1,6 @@
 //! The implementation of each tool.
 
+mod claim;
 mod describe;
 mod get_run;
 mod get_work;
@@ -9,4 +10,5 @@ mod run_writes;
 mod start_run;
 mod upload;
 
+pub(super) use claim::{RunningClaims, with_leases_ended};
 pub(super) use upload::too_large_issue;

@@ -7,13 +7,13 @@ use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
+use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, invalid};
-use crate::api::route::group_of;
-use crate::api::token::is_holder;
+use crate::api::signing::token::is_holder;
 
 impl Api {
-    pub(in crate::api) async fn renew(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn renew(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
         // A blank note must not replace an earlier one (RENEW-RACE).
         let progress = call.arguments.non_blank("progress");
@@ -21,7 +21,7 @@ impl Api {
         self.write(call, token.run.0.shard, Action::Renew { token, progress, key }).await
     }
 
-    pub(in crate::api) async fn submit(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn submit(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
         let has_claim = |state: &GroupState| {
             Ok(is_holder(&call.caller, &token) && read::is_current_claim(state, &call.caller.org, &token)?)
@@ -30,7 +30,7 @@ impl Api {
         self.write(call, token.run.0.shard, Action::Submit { token, submission }).await
     }
 
-    pub(in crate::api) async fn escalate(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn escalate(&self, call: &Call) -> ToolResult {
         let note = call.arguments.required_non_blank("note")?;
         let token = self.verify_token(call).await?;
         let may_have_members = self.may_have_decider(&call.caller.org, token.run).await?;
@@ -38,7 +38,7 @@ impl Api {
     }
 
     /// Whether the escalation group of a run may have members. If not, the operators are notified (ESC-WHERE).
-    pub(in crate::api) async fn may_have_decider(&self, org: &str, run: RunId) -> Result<bool, Refusal> {
+    pub(crate) async fn may_have_decider(&self, org: &str, run: RunId) -> Result<bool, Refusal> {
         let version = self.read(group_of(run), |state| match read::run_summary(state, org, run)? {
             Some(run) => read::version(state, org, &run.process, run.version),
             // The state machine refuses a run that does not exist.
@@ -48,7 +48,7 @@ impl Api {
     }
 
     /// Checks here only that the arguments fit the decision, which needs no state (DECIDE-ORDER).
-    pub(in crate::api) async fn decide(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn decide(&self, call: &Call) -> ToolResult {
         let a = &call.arguments;
         let decision = a.required_string("decision")?;
         let issues = decide_issues(call, &decision);
@@ -73,13 +73,13 @@ impl Api {
         self.write(call, run.0.shard, Action::Decide(Box::new(decide))).await
     }
 
-    pub(in crate::api) async fn cancel(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn cancel(&self, call: &Call) -> ToolResult {
         let reason = call.arguments.required_non_blank("reason")?;
         let run = self.run_of(call).await?;
         self.write(call, run.0.shard, Action::Cancel { run, reason }).await
     }
 
-    pub(in crate::api) async fn send_event(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn send_event(&self, call: &Call) -> ToolResult {
         let run = self.run_of(call).await?;
         // The state machine validates the name, since the refusal for an ended run comes first (ERR-TOOLS).
         let action = Action::SendEvent {
@@ -90,7 +90,7 @@ impl Api {
         self.write(call, run.0.shard, action).await
     }
 
-    pub(in crate::api) async fn run_of(&self, call: &Call) -> Result<RunId, Refusal> {
+    pub(crate) async fn run_of(&self, call: &Call) -> Result<RunId, Refusal> {
         let run: RunId = call.arguments.required_string("runId")?.parse().map_err(|_| run_not_found())?;
         if self.shard_exists(run.0.shard).await? { Ok(run) } else { Err(run_not_found()) }
     }

@@ -6,12 +6,12 @@ use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, RunId, 
 use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
 use quorate_statemachine::shard::read::{self, InstalledVersion};
 
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
 use crate::api::envelope::{ToolResult, retry, storage_error};
 use crate::api::{Api, random_bytes};
 
 impl Api {
-    pub(in crate::api) async fn start_run(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn start_run(&self, call: &Call) -> ToolResult {
         let shard = call.shard.ok_or_else(|| retry("the call has no shard"))?;
         let (a, org) = (&call.arguments, &call.caller.org);
         let process = a.required_string("process")?;

@@ -12,10 +12,10 @@ use quorate_statemachine::layout::Layout;
 use sha2::{Digest, Sha256};
 
 use crate::api::Api;
-use crate::api::call::Call;
+use crate::api::calls::call::Call;
 use crate::api::envelope::{ToolError, ToolResult, invalid, retry};
-use crate::api::keys::KeyUse;
-use crate::api::upload_store::unavailable;
+use crate::api::files::upload_store::unavailable;
+use crate::api::signing::keys::KeyUse;
 use crate::api::usage_limits::Admission;
 
 /// Each chunk is one log entry.
@@ -26,7 +26,7 @@ const HOMES_MAX: usize = 3;
 impl Api {
     /// Stores the file in the home shard of the request id. The call is not forwarded, since a file can exceed the size
     /// limit of a message between nodes. Instead, this node proposes each chunk.
-    pub(in crate::api) async fn upload(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn upload(&self, call: &Call) -> ToolResult {
         let mut shard = None;
         for _ in 0..HOMES_MAX {
             match self.upload_to(call, shard).await {
@@ -114,7 +114,7 @@ impl Api {
     }
 }
 
-pub(in crate::api) fn too_large_issue(max: u64) -> String {
+pub(crate) fn too_large_issue(max: u64) -> String {
     format!("contentBase64: over {max} bytes")
 }
 

@@ -1,0 +1,5 @@
+//! The audit log and the records of runs.
+
+pub(crate) mod audit_log;
+pub(crate) mod audit_page;
+pub(crate) mod run_record;

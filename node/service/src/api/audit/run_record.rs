@@ -1,0 +1,125 @@
+//! The record of a run as one file: the process, all changes, the submitted files, and a signature.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use agentprocess::json::Object;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use quorate_proto::{Code, FileId, GroupId, JournalPart, Query, QueryAnswer, Refusal, RunId};
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::shard::data::hex;
+use quorate_statemachine::shard::refuse::run_not_found;
+
+use crate::api::Api;
+use crate::api::calls::route::group_of;
+use crate::api::envelope::retry;
+use crate::api::files::file::{Download, FileError};
+use crate::api::signing::keys::KeyUse;
+use crate::audit::{AuditKey, Chain, LineStream, LineWriter, stream};
+
+impl Api {
+    /// The lines of a run's record. The record of a run that continues has its changes so far.
+    pub async fn run_record(self: &Arc<Self>, org: &str, run: RunId) -> Result<LineStream, Refusal> {
+        let permits = self.download_permits(org, &run.to_string()).await?;
+        if !self.shard_exists(run.0.shard).await? {
+            return Err(run_not_found());
+        }
+        let first = self.journal_part(org, run, 1).await?;
+        let (process, number) = (first.process.clone(), first.version);
+        let read = |state: &GroupState| {
+            let version = catalog::version(state, org, &process, number)?;
+            Ok(version.zip(catalog::source(state, org, &process, number)?))
+        };
+        let found = self.read(GroupId::Catalog, read).await?;
+        let (version, source) = found.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
+        let (mut header, mut process) = (Object::new(), Object::new());
+        header.set("run", run.to_string()).set("organization", org);
+        process.set("process", version.process.name).set("version", u64::from(number));
+        process.set("hash", version.hash).set("source", source);
+        let (api, org) = (Arc::clone(self), org.to_owned());
+        Ok(stream(Chain::default(), |mut lines| async move {
+            let _permits = permits;
+            lines.add("run", header).await?;
+            lines.add("version", process).await?;
+            let files = api.write_changes(&mut lines, &org, run, first).await?;
+            for file in files {
+                api.write_file(&mut lines, &org, file).await?;
+            }
+            api.sign(&mut lines, Object::new()).await
+        }))
+    }
+
+    /// Returns the files that the changes cite.
+    async fn write_changes(
+        &self,
+        lines: &mut LineWriter,
+        org: &str,
+        run: RunId,
+        mut part: JournalPart,
+    ) -> Result<BTreeSet<FileId>, Refusal> {
+        let mut files = BTreeSet::new();
+        loop {
+            files.extend(part.files);
+            for change in part.changes {
+                lines.add("change", change).await?;
+            }
+            let Some(next) = part.next else { return Ok(files) };
+            part = self.journal_part(org, run, next).await?;
+        }
+    }
+
+    async fn write_file(self: &Arc<Self>, lines: &mut LineWriter, org: &str, file: FileId) -> Result<(), Refusal> {
+        let error = |error: FileError| match error {
+            FileError::Unavailable(reason) => retry(&reason),
+            FileError::NotSigned | FileError::Expired | FileError::Missing | FileError::Damaged => {
+                Refusal::new(Code::Conflict, format!("The file {file} of this run is missing or damaged."))
+            }
+        };
+        let mut download = Download::new(self, org.to_owned(), file);
+        let mut next = Some(0);
+        while let Some(chunk) = next {
+            let part = download.part(chunk).await.map_err(error)?;
+            if chunk == 0 {
+                let mut fields = Object::new();
+                fields.set("id", file.to_string()).set("fileName", part.file_name);
+                fields.set("contentType", part.content_type).set("sha256", hex(&part.sha256));
+                lines.add("file", fields).await?;
+            }
+            let mut data = Object::new();
+            data.set("base64", STANDARD.encode(&part.bytes));
+            lines.add("data", data).await?;
+            next = part.next;
+        }
+        Ok(())
+    }
+
+    async fn journal_part(&self, org: &str, run: RunId, revision: u64) -> Result<JournalPart, Refusal> {
+        let query = Query::Journal { org: org.to_owned(), run, revision };
+        let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
+            return Err(retry("unexpected answer of the shard"));
+        };
+        part.ok_or_else(run_not_found)
+    }
+
+    /// Adds the signature at the end of a file.
+    pub(crate) async fn sign(&self, lines: &mut LineWriter, mut fields: Object) -> Result<(), Refusal> {
+        let key = AuditKey::new(&self.signing_key().await?.sign(KeyUse::AUDIT, &[]));
+        fields.set("at", self.clock.now().to_string());
+        lines.sign(&key, fields).await
+    }
+
+    /// The public keys that sign records and audit logs, newest last.
+    pub async fn audit_keys(&self) -> Result<Vec<String>, Refusal> {
+        // Creates the first one.
+        self.signing_key().await?;
+        let numbers = self.read(GroupId::Catalog, |state| catalog::keys(state)).await?;
+        let mut keys = Vec::new();
+        for (number, _) in numbers {
+            let key = self.find_key(number).await?;
+            keys.extend(key.map(|key| AuditKey::new(&key.sign(KeyUse::AUDIT, &[])).public()));
+        }
+        Ok(keys)
+    }
+}

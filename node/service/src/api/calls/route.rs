@@ -1,0 +1,107 @@
+//! Chooses the shard of a call.
+
+use std::sync::{Mutex, PoisonError};
+
+use quorate_proto::homes::HomeMove;
+use quorate_proto::{GroupId, Refusal, RunId};
+use quorate_raft::groups::{Leader, new_run_shard};
+use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::layout::known_home;
+
+use super::call::Call;
+use crate::api::signing::token;
+use crate::api::{Api, ToolId};
+
+/// The group that holds a run.
+pub(crate) fn group_of(run: RunId) -> GroupId {
+    GroupId::Shard(run.0.shard)
+}
+
+/// What this node knows about the homes of request ids. If it is outdated, a write needs more proposals.
+#[derive(Default)]
+pub(crate) struct KnownHomes(Mutex<HomeMove>);
+
+impl KnownHomes {
+    pub(crate) fn get(&self) -> HomeMove {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Api {
+    /// `row` must come from the catalog.
+    pub(crate) fn learn_homes(&self, row: HomeMove) {
+        *self.homes.0.lock().unwrap_or_else(PoisonError::into_inner) = row;
+    }
+
+    /// The home of a request id, or an earlier one. A shard without a row for the id does not prove that it is free: only a command
+    /// finds out whether the id has left the shard.
+    pub(crate) fn home_of(&self, org: &str, request: &str) -> u16 {
+        known_home(self.groups.shards().initial, self.homes.get(), org, request)
+    }
+
+    /// The shard that must execute a call. `None` if any node can execute it, which includes refusing an invalid run id
+    /// or token. The id or token is not verified here.
+    pub(crate) fn shard_of(&self, call: &Call) -> Option<u16> {
+        let shards = self.groups.shards();
+        let shard = match call.tool {
+            ToolId::Describe | ToolId::ListProcesses | ToolId::GetWork | ToolId::ListRuns | ToolId::Upload => None,
+            ToolId::StartRun => {
+                let (org, request) = (&call.caller.org, call.arguments.str("requestId")?);
+                let shard = new_run_shard(org, request, shards);
+                // A shard that was just added has no leader for a moment.
+                let has_leader = self.groups.leader(GroupId::Shard(shard)) != Leader::Unknown;
+                Some(if has_leader { shard } else { self.home_of(org, request) })
+            }
+            ToolId::GetRun | ToolId::Claim | ToolId::Decide | ToolId::Cancel | ToolId::SendEvent => {
+                let run: RunId = call.arguments.str("runId")?.parse().ok()?;
+                Some(run.0.shard)
+            }
+            ToolId::Renew | ToolId::Submit | ToolId::Escalate => {
+                token::unverified_run(call.arguments.str("token")?).map(|run| run.0.shard)
+            }
+        };
+        shard.filter(|shard| *shard < shards.total)
+    }
+
+    /// Asks the catalog about a shard that this node does not know, since it may have been added a moment ago.
+    pub(crate) async fn shard_exists(&self, shard: u16) -> Result<bool, Refusal> {
+        if shard < self.groups.shards().total {
+            return Ok(true);
+        }
+        let shards = self.read(GroupId::Catalog, |state| catalog::shards(state)).await?;
+        Ok(shard < shards.unwrap_or(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_raft::groups::{Shards, home_shard};
+
+    use super::*;
+
+    #[test]
+    fn home_shards_are_stable_and_evenly_distributed() {
+        let shards = |initial, total| Shards { initial, total };
+        let eight = shards(8, 8);
+        assert_eq!(home_shard("demo", "r1", eight), home_shard("demo", "r1", shards(8, 30)));
+        let mut homes = [0u32; 8];
+        for n in 0..800 {
+            let (request, home) = (format!("r{n}"), home_shard("demo", &format!("r{n}"), eight));
+            assert_eq!(new_run_shard("demo", &request, eight), home);
+            homes[usize::from(home)] += 1;
+        }
+        assert!(homes.iter().all(|n| (50..200).contains(n)), "{homes:?}");
+        // The home shard stores the records of its request ids, so this hash must never change.
+        assert_eq!(home_shard("demo", "r1", shards(u16::MAX, u16::MAX)), 14_952);
+    }
+
+    #[test]
+    fn new_runs_are_evenly_distributed() {
+        let shards = Shards { initial: 3, total: 5 };
+        let mut runs = [0u32; 5];
+        for n in 0..5000 {
+            runs[usize::from(new_run_shard("demo", &format!("r{n}"), shards))] += 1;
+        }
+        assert!(runs.iter().all(|n| (850..1150).contains(n)), "{runs:?}");
+    }
+}

@@ -1,0 +1,163 @@
+//! Proposes writes, and turns the replies into tool results. Replayed calls use the same code, so they get the same
+//! result (IDEM-ORIGINAL).
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use agentprocess::json::{Object, Value};
+use quorate_proto::shard::{Action, Write};
+use quorate_proto::{Claim, Command, GroupId, Refusal, Reply, RunRevision};
+use quorate_statemachine::coordinator::{Coordinator, NextAction};
+use quorate_statemachine::shard::data::hex;
+use quorate_statemachine::shard::read;
+use quorate_statemachine::shard::refuse::run_not_found;
+
+use super::call::Call;
+use super::route::group_of;
+use crate::api::Api;
+use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
+use crate::api::signing::keys::KeyUse;
+use crate::api::signing::token;
+use crate::api::tool::with_leases_ended;
+use crate::api::usage_limits::Admission;
+
+impl Api {
+    /// Executes `action` in a shard. An earlier try of `start_run` may have chosen another shard. All other calls name
+    /// their shard.
+    pub(crate) async fn write(&self, call: &Call, shard: u16, action: Action) -> ToolResult {
+        self.write_new(&Admission::FREE, call, shard, action).await
+    }
+
+    /// The same for a new run or file.
+    pub(crate) async fn write_new(&self, admission: &Admission, call: &Call, shard: u16, action: Action) -> ToolResult {
+        let mut write = Write {
+            caller: call.caller.clone(),
+            request: call.arguments.required_string("requestId")?,
+            fingerprint: call.fingerprint(),
+            context: self.settings.write_context(),
+            evaluation: None,
+            action,
+        };
+        write.set_capacity(admission.capacity);
+        let reply = self.coordinate(write, shard).await?;
+        if let Reply::Run(revision) = &reply
+            && revision.run.0.shard != shard
+        {
+            return Err(ToolError::RetryInShard(revision.run.0.shard));
+        }
+        self.tool_result(call, reply).await
+    }
+
+    /// Proposes what the [`Coordinator`] of a write asks for, until the write has an outcome.
+    pub(crate) async fn coordinate(&self, write: Write, target: u16) -> Result<Reply, ToolError> {
+        // An upload has looked for the home already.
+        let is_upload = matches!(write.action, Action::Upload { .. });
+        let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };
+        let mut coordinator = Coordinator::new(write, home, target, self.attempts.last(home));
+        // Held until the write has an outcome, so that a repeated call waits for this one.
+        let mut evaluating = None;
+        loop {
+            match coordinator.next_action() {
+                NextAction::Propose(shard, command) => {
+                    match self.groups.propose(GroupId::Shard(shard), Command::Shard(command)).await {
+                        Ok(outcome) => coordinator.handle_outcome(outcome),
+                        // The outcome of this proposal is unknown, but the call may have its final refusal already.
+                        Err(unavailable) => {
+                            let refusal = coordinator.final_refusal().cloned();
+                            return Err(ToolError::Refused(refusal.unwrap_or_else(|| unavailable.into())));
+                        }
+                    }
+                }
+                NextAction::Evaluate(revision, step) => {
+                    let waited = self.evaluations.begin(&mut evaluating, coordinator.write().fingerprint).await;
+                    let evaluation =
+                        if waited { None } else { Some(self.evaluate(coordinator.write(), &revision, step).await?) };
+                    coordinator.handle_evaluation(evaluation);
+                }
+                NextAction::RetryInShard(shard) => return Err(ToolError::RetryInShard(shard)),
+                NextAction::Done(outcome) => {
+                    self.attempts.update(coordinator.home(), coordinator.last_attempt());
+                    return Ok(outcome?);
+                }
+            }
+        }
+    }
+
+    async fn tool_result(&self, call: &Call, reply: Reply) -> ToolResult {
+        let mut data = Object::new();
+        match reply {
+            Reply::Run(revision) => return self.run_view(call, revision).await,
+            Reply::Claimed { revision, claim } => return self.claim_view(call, revision, claim).await,
+            Reply::ClaimedAgain { revision, claim, leases_ended } => {
+                return Ok(with_leases_ended(self.claim_view(call, revision, claim).await?, leases_ended));
+            }
+            Reply::Renewed { claim } => {
+                data.set("token", self.token(&call.caller.org, &claim).await?)
+                    .set("expiresAt", claim.expires.to_string());
+            }
+            Reply::EventSent { consumed_by } => {
+                data.set("consumedBy", consumed_by);
+            }
+            Reply::Uploaded { file, sha256, bytes } => {
+                data.set("id", file.to_string()).set("sha256", hex(&sha256)).set("bytes", bytes);
+            }
+            Reply::Done
+            | Reply::NeedsEvaluation { .. }
+            | Reply::Ticked { .. }
+            | Reply::Catalog(_)
+            | Reply::Request(_)
+            | Reply::Leaving(_)
+            | Reply::Reminded(_) => {
+                return Err(retry("unexpected reply of the shard").into());
+            }
+        }
+        Ok(data.into())
+    }
+
+    async fn run_view(&self, call: &Call, revision: RunRevision) -> ToolResult {
+        let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
+        let view = read::run_at(&state, &self.definitions, &revision).map_err(|e| storage_error(&e))?;
+        let mut view = view.ok_or_else(run_not_found)?;
+        self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
+        Ok(view)
+    }
+
+    async fn claim_view(&self, call: &Call, revision: RunRevision, claim: Claim) -> ToolResult {
+        let token = self.token(&call.caller.org, &claim).await?;
+        let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
+        let view = read::claim_view(&state, &self.definitions, &revision, &claim).map_err(|e| storage_error(&e))?;
+        let mut view = view.ok_or_else(run_not_found)?;
+        self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
+        let mut data = Object::new();
+        data.set("token", token);
+        if let Value::Object(view) = view {
+            for (key, value) in view {
+                data.set(key, value);
+            }
+        }
+        Ok(data.into())
+    }
+
+    async fn token(&self, org: &str, claim: &Claim) -> Result<String, Refusal> {
+        let key = self.find_key(claim.signing_key()).await?;
+        self.check_withdrawn(claim.signing_key(), KeyUse::TOKEN)?;
+        let key = key.ok_or_else(|| retry("this node does not know the token's key yet"))?;
+        Ok(token::create(&key, org, claim))
+    }
+}
+
+/// The last known attempt number of each home shard. With an old number, a write needs one more proposal.
+#[derive(Default)]
+pub(crate) struct AttemptHints(Mutex<BTreeMap<u16, u64>>);
+
+impl AttemptHints {
+    fn last(&self, home: u16) -> u64 {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&home).copied().unwrap_or(0)
+    }
+
+    fn update(&self, home: u16, last: u64) {
+        let mut hints = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = hints.entry(home).or_default();
+        *known = last.max(*known);
+    }
+}

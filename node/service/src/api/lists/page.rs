@@ -1,0 +1,109 @@
+//! Merges the pages of several shards into one.
+
+use quorate_proto::{Page, PageSize, QueryAnswer, RunListItem, RunsKey, WorkKey, WorkListItem};
+
+/// Maximum total size of the items of a page, as JSON. A page with a single item may be larger.
+pub(crate) const PAGE_BYTES_MAX: u64 = 2 << 20;
+
+/// A row of a list over several shards.
+pub(crate) trait ListRow: Sized {
+    type Key: Copy + Ord;
+
+    /// The page in an answer to a query for such rows.
+    fn page(answer: QueryAnswer) -> Option<Page<Self::Key, Self>>;
+
+    /// The size of the row on a page.
+    fn bytes(&self) -> u64;
+}
+
+impl ListRow for WorkListItem {
+    type Key = WorkKey;
+
+    fn page(answer: QueryAnswer) -> Option<Page<WorkKey, Self>> {
+        if let QueryAnswer::Work(page) = answer { Some(page) } else { None }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.bytes
+    }
+}
+
+impl ListRow for RunListItem {
+    type Key = RunsKey;
+
+    fn page(answer: QueryAnswer) -> Option<Page<RunsKey, Self>> {
+        if let QueryAnswer::Runs(page) = answer { Some(page) } else { None }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.input_bytes
+    }
+}
+
+/// Merges the pages of several shards, which may start at different positions.
+pub(crate) fn merge<R: ListRow>(pages: Vec<QueryAnswer>, size: PageSize) -> Page<R::Key, R> {
+    let (mut rows, mut end) = (Vec::new(), None::<R::Key>);
+    for page in pages.into_iter().filter_map(R::page) {
+        rows.extend(page.rows);
+        end = end.into_iter().chain(page.more).min();
+    }
+    rows.sort_by_key(|(key, _)| *key);
+    // The shard whose page ended first may have more rows before the remaining rows of the others.
+    if let Some(end) = &end {
+        rows.retain(|(key, _)| key <= end);
+    }
+    let mut total = 0u64;
+    let fitting = rows.iter().take(size.items).take_while(|(_, row)| {
+        total = total.saturating_add(row.bytes());
+        total <= size.bytes
+    });
+    let fitting = fitting.count().max(1);
+    let mut merged = Page { rows, more: end };
+    if merged.rows.len() > fitting {
+        merged.rows.truncate(fitting);
+        merged.more = merged.rows.last().map(|(key, _)| *key);
+    }
+    merged
+}
+
+#[cfg(test)]
+mod tests {
+    use agentprocess::json::Value;
+    use agentprocess::time::Timestamp;
+    use quorate_proto::{RunId, ShardedId};
+
+    use super::*;
+
+    fn merged(pages: &[(&[i64], Option<i64>)], items: usize, bytes: u64) -> (Vec<i64>, Option<i64>) {
+        let run = RunId(ShardedId { shard: 0, random: [0; 10] });
+        let key = |since: i64| WorkKey { since: Timestamp(since), run, position: 0 };
+        let rows = |keys: &[i64]| keys.iter().map(|n| (key(*n), WorkListItem { item: Value::Null, bytes })).collect();
+        let pages = pages.iter().map(|(keys, more)| QueryAnswer::Work(Page { rows: rows(keys), more: more.map(key) }));
+        let page = merge::<WorkListItem>(pages.collect(), PageSize { items, bytes: PAGE_BYTES_MAX });
+        (page.rows.iter().map(|(key, _)| key.since.0).collect(), page.more.map(|key| key.since.0))
+    }
+
+    #[test]
+    fn a_page_ends_where_the_first_shard_page_ended() {
+        for (pages, limit, rows, more) in [
+            (&[(&[1, 4, 6][..], None), (&[2, 3], Some(3))][..], 9, &[1, 2, 3][..], Some(3)),
+            (&[(&[1, 4], Some(4)), (&[2, 3], Some(3))], 2, &[1, 2], Some(2)),
+            (&[(&[1], None), (&[2], None)], 2, &[1, 2], None),
+            (&[(&[], Some(7)), (&[8], None)], 2, &[], Some(7)),
+        ] {
+            assert_eq!(merged(pages, limit, 1), (rows.to_vec(), more));
+        }
+    }
+
+    #[test]
+    fn a_page_has_at_least_one_row_and_a_limited_size() {
+        for (bytes, rows, more) in [
+            (1, &[1, 2, 3][..], None),
+            (PAGE_BYTES_MAX / 2, &[1, 2], Some(2)),
+            (PAGE_BYTES_MAX / 2 + 1, &[1], Some(1)),
+            (u64::MAX, &[1], Some(1)),
+        ] {
+            assert_eq!(merged(&[(&[1, 2, 3], None)], 5, bytes), (rows.to_vec(), more), "{bytes}");
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! Queries to several groups. Each node gets one request for all groups that it leads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::time::Timestamp;
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use quorate_proto::shard::ShardCommand;
+use quorate_proto::{CallerKind, Command, GroupId, PageSize, Query, QueryAnswer, Refusal, RunId, codec};
+use quorate_raft::groups::{GroupState, Leader, Unavailable, run_blocking};
+use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::query::answer;
+use quorate_statemachine::shard::due_timers;
+use quorate_statemachine::shard::read::is_timer_due;
+use serde::{Deserialize, Serialize};
+
+use super::page::{PAGE_BYTES_MAX, merge};
+use crate::api::calls::call::{PeerRequest, PeerResponse};
+use crate::api::envelope::{retry, storage_error};
+use crate::api::people::inbox;
+use crate::api::{Api, acquire_permit};
+
+/// Time limit of a query to one group.
+pub(crate) const QUERY_LIMIT: Duration = Duration::from_secs(8);
+/// Delay before groups that did not answer are asked again.
+const RETRY_DELAY: Duration = Duration::from_millis(25);
+/// Shorter than the time that a list waits for a node.
+const GROUP_LIST_LIMIT: Duration = Duration::from_secs(1);
+/// How many ticks a read proposes at most. One tick fires all due timers of a run, but only some of a shard's.
+pub(crate) const TICKS_MAX: usize = 8;
+
+/// One query for several groups.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct GroupsQuery {
+    pub(crate) groups: Vec<GroupId>,
+    pub(crate) query: Query,
+}
+
+/// The response to a query, from one node or gathered from several.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct QueryResponse {
+    /// One answer for each group, or one merged page from each node if the query is a list.
+    pub(crate) answers: Vec<QueryAnswer>,
+    /// Groups without an answer, with the leader if another node leads the group and is known.
+    pub(crate) unanswered: BTreeMap<GroupId, Option<u64>>,
+    /// The number of shards, if the catalog was queried.
+    pub(crate) shards: Option<u16>,
+}
+
+impl Api {
+    pub(crate) async fn query(&self, group: GroupId, query: Query) -> Result<QueryAnswer, Refusal> {
+        let gathered = self.query_groups([group].into(), &query, QUERY_LIMIT).await;
+        gathered.answers.into_iter().next().ok_or_else(|| retry("no node leads the shard"))
+    }
+
+    /// The latest clock of all groups.
+    pub async fn agreed_time(&self) -> Result<Timestamp, Refusal> {
+        let mut latest = self.read(GroupId::Catalog, |state| catalog::clock(state)).await?;
+        for group in self.groups.shards().groups() {
+            if let QueryAnswer::Clock(at) = self.query(group, Query::Clock).await? {
+                latest = latest.max(at);
+            }
+        }
+        Ok(latest)
+    }
+
+    /// Queries several groups. The result lists those that did not answer in time.
+    pub(crate) async fn query_groups(
+        &self,
+        groups: BTreeSet<GroupId>,
+        query: &Query,
+        limit: Duration,
+    ) -> QueryResponse {
+        let unanswered = groups.into_iter().map(|group| (group, None)).collect();
+        let mut gathered = QueryResponse { unanswered, ..QueryResponse::default() };
+        // After a timeout, `gathered` contains the answers so far.
+        let _ = tokio::time::timeout(limit, self.query_until_answered(&mut gathered, query)).await;
+        gathered
+    }
+
+    async fn query_until_answered(&self, gathered: &mut QueryResponse, query: &Query) {
+        loop {
+            let mut by_leader: BTreeMap<Option<u64>, Vec<GroupId>> = BTreeMap::new();
+            for group in gathered.unanswered.keys() {
+                match self.groups.leader(*group) {
+                    Leader::Here => by_leader.entry(None).or_default().push(*group),
+                    Leader::Node(node) => by_leader.entry(Some(node)).or_default().push(*group),
+                    Leader::Unknown => {}
+                }
+            }
+            let requests = by_leader.into_iter().map(async |(node, groups)| {
+                let query = GroupsQuery { groups: groups.clone(), query: query.clone() };
+                (groups, self.query_node(node, query).await)
+            });
+            let mut requests: FuturesUnordered<_> = requests.collect();
+            while let Some((groups, response)) = requests.next().await {
+                let Ok(response) = response else { continue };
+                for (group, leader) in &response.unanswered {
+                    self.groups.learn_leader(*group, *leader);
+                }
+                gathered
+                    .unanswered
+                    .retain(|group, _| !groups.contains(group) || response.unanswered.contains_key(group));
+                gathered.answers.extend(response.answers);
+                gathered.shards = gathered.shards.or(response.shards);
+            }
+            if gathered.unanswered.is_empty() {
+                return;
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    async fn query_node(&self, node: Option<u64>, query: GroupsQuery) -> Result<QueryResponse, Unavailable> {
+        let (Some(node), Some(group)) = (node, query.groups.first().copied()) else {
+            return Ok(self.answer_query(query).await);
+        };
+        match self.ask_peer(node, group, codec::encode(&PeerRequest::Query(Box::new(query)))).await? {
+            PeerResponse::Query(response) => Ok(*response),
+            PeerResponse::Call(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) => {
+                Err(Unavailable(format!("node {node} does not answer queries")))
+            }
+        }
+    }
+
+    /// Answers a query for the groups that this node leads.
+    pub(crate) async fn answer_query(&self, GroupsQuery { groups, query }: GroupsQuery) -> QueryResponse {
+        let query = Arc::new(query);
+        // A group without a majority must not delay the others of a list.
+        let limit = if is_list(&query) { GROUP_LIST_LIMIT } else { QUERY_LIMIT };
+        let answers = join_all(groups.into_iter().map(async |group| match self.groups.leader(group) {
+            Leader::Here => {
+                let answer = tokio::time::timeout(limit, self.answer_for_group(group, &query)).await;
+                (group, answer.map_or(Err(None), |answer| answer.map_err(|_| None)))
+            }
+            Leader::Node(node) => (group, Err(Some(node))),
+            Leader::Unknown => (group, Err(None)),
+        }));
+        let (answers, mut response) = (answers.await, QueryResponse::default());
+        for (group, answer) in answers {
+            match answer {
+                Ok(GroupAnswer::Answer(answer)) => response.answers.push(answer),
+                Ok(GroupAnswer::Shards(shards)) => response.shards = Some(shards),
+                Err(leader) => drop(response.unanswered.insert(group, leader)),
+            }
+        }
+        response.answers = merge_pages(std::mem::take(&mut response.answers), &query);
+        response
+    }
+
+    async fn answer_for_group(&self, group: GroupId, query: &Arc<Query>) -> Result<GroupAnswer, Refusal> {
+        if group == GroupId::Catalog {
+            let shards = self.read(group, |state| catalog::shards(state)).await?;
+            return Ok(GroupAnswer::Shards(shards.unwrap_or_else(|| self.groups.shards().total)));
+        }
+        let mut has_due_timers = false;
+        let state = if is_list(query) {
+            if matches!(**query, Query::Search { .. } | Query::SearchVersion { .. }) {
+                self.start_reindex(group).await?;
+            }
+            let state;
+            (state, has_due_timers) = self.state_for_list(group).await?;
+            state
+        } else if matches!(**query, Query::Usage { .. }) {
+            // The leader has counted all runs. It need not ask other nodes whether it still leads.
+            self.groups.state_with_own_writes(group).await?
+        } else {
+            self.groups.state(group).await?
+        };
+        let _permit = if is_heavy(query) { Some(acquire_permit(&self.heavy_reads).await?) } else { None };
+        let (definitions, shared_query) = (Arc::clone(&self.definitions), Arc::clone(query));
+        let answer = if has_due_timers { due_timers::answer } else { answer };
+        let read = move || answer(&state, &definitions, state.at, &shared_query);
+        let answer = if is_heavy(query) { run_blocking(read).await? } else { read() };
+        answer.map(GroupAnswer::Answer).map_err(|e| storage_error(&e))
+    }
+
+    /// The state of a shard after its due timers have fired, or only those of `run`. A view must not show, for example,
+    /// a claim whose lease has ended (LEASE-EDGE, TIMER-LATE).
+    pub(crate) async fn state_after_timers(&self, group: GroupId, run: Option<RunId>) -> Result<GroupState, Refusal> {
+        for _ in 0..TICKS_MAX {
+            let state = self.groups.state(group).await?;
+            if !is_timer_due(&state, run, state.at).map_err(|e| storage_error(&e))? {
+                return Ok(state);
+            }
+            self.groups.propose(group, Command::Shard(ShardCommand::Tick { run })).await??;
+        }
+        Ok(self.groups.state(group).await?)
+    }
+}
+
+enum GroupAnswer {
+    Answer(QueryAnswer),
+    Shards(u16),
+}
+
+fn is_list(query: &Query) -> bool {
+    matches!(
+        query,
+        Query::Work { .. }
+            | Query::Runs { .. }
+            | Query::Inbox(_)
+            | Query::Search { .. }
+            | Query::SearchVersion { .. }
+            | Query::Stuck { .. }
+            | Query::Figures(_)
+            | Query::FigureRuns { .. }
+    )
+}
+
+/// Whether a query takes much time or memory.
+fn is_heavy(query: &Query) -> bool {
+    match query {
+        // Each work item contains a hash over all data of its run.
+        Query::Work { caller, .. } => caller.kind == CallerKind::Human,
+        Query::Inbox(query) => inbox::is_long(query),
+        Query::Inputs { .. }
+        | Query::Files { .. }
+        | Query::File { .. }
+        | Query::Journal { .. }
+        | Query::Audit { .. }
+        | Query::Search { .. }
+        | Query::SearchVersion { .. }
+        | Query::Stuck { .. }
+        | Query::LastChanges { .. }
+        | Query::AuditBefore { .. }
+        | Query::ClosedItem { .. }
+        | Query::Figures(_)
+        | Query::FigureRuns { .. }
+        | Query::ExpiredRuns { .. } => true,
+        Query::Runs { .. }
+        | Query::Run { .. }
+        | Query::GroupsWithWork { .. }
+        | Query::RequestUsed { .. }
+        | Query::RequestUsedOrMoved { .. }
+        | Query::RoleMap { .. }
+        | Query::Clock
+        | Query::Starters { .. }
+        | Query::Usage { .. }
+        | Query::FilesInUse { .. }
+        | Query::FileInfo { .. } => false,
+    }
+}
+
+/// Merges the pages of a list, so that a node with many groups sends only one page.
+fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
+    match query {
+        Query::Work { size, .. } => vec![QueryAnswer::Work(merge(answers, *size))],
+        Query::Stuck { limit, .. } => {
+            vec![QueryAnswer::Work(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
+        }
+        Query::Runs { limit, .. }
+        | Query::Search { limit, .. }
+        | Query::SearchVersion { limit, .. }
+        | Query::FigureRuns { limit, .. } => {
+            vec![QueryAnswer::Runs(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
+        }
+        Query::Inbox(query) => vec![QueryAnswer::Inbox(inbox::merge(answers, query.limit))],
+        Query::Inputs { .. }
+        | Query::Files { .. }
+        | Query::File { .. }
+        | Query::RequestUsed { .. }
+        | Query::RequestUsedOrMoved { .. }
+        | Query::RoleMap { .. }
+        | Query::Clock
+        | Query::Starters { .. }
+        | Query::Usage { .. }
+        | Query::Journal { .. }
+        | Query::Audit { .. }
+        | Query::Run { .. }
+        | Query::GroupsWithWork { .. }
+        | Query::LastChanges { .. }
+        | Query::AuditBefore { .. }
+        | Query::FilesInUse { .. }
+        | Query::ClosedItem { .. }
+        | Query::FileInfo { .. }
+        | Query::Figures(_)
+        | Query::ExpiredRuns { .. } => answers,
+    }
+}

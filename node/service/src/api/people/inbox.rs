@@ -1,0 +1,43 @@
+//! The inbox of a person, for the pages: their most urgent work items in all shards.
+
+use quorate_proto::{Inbox, InboxItem, InboxQuery, Query, QueryAnswer, Refusal};
+
+use crate::api::Api;
+use crate::api::envelope::retry;
+use crate::api::lists::list::LIST_LIMIT;
+
+/// Up to this number of items, the read is short enough for each page.
+const SHORT_MAX: usize = 10;
+
+impl Api {
+    /// Each node that leads shards gets one request. If some shards do not answer in time, the result is partial.
+    pub async fn inbox(&self, query: InboxQuery) -> Result<Inbox, Refusal> {
+        let limit = query.limit;
+        let groups = self.groups.shards().groups().collect();
+        let query = Query::Inbox(query);
+        let gathered = self.unless_removed(self.query_groups(groups, &query, LIST_LIMIT)).await?;
+        if gathered.answers.is_empty() {
+            return Err(retry("the shards do not answer"));
+        }
+        Ok(Inbox { is_partial: !gathered.unanswered.is_empty(), ..merge(gathered.answers, limit) })
+    }
+}
+
+/// Whether the query reads many items.
+pub(crate) fn is_long(query: &InboxQuery) -> bool {
+    query.limit > SHORT_MAX || !query.search.is_empty()
+}
+
+pub(crate) fn merge(answers: Vec<QueryAnswer>, limit: usize) -> Inbox {
+    let mut merged = Inbox::default();
+    for answer in answers {
+        let QueryAnswer::Inbox(inbox) = answer else { continue };
+        merged.items.extend(inbox.items);
+        merged.open += inbox.open;
+        merged.new += inbox.new;
+        merged.latest = merged.latest.max(inbox.latest);
+    }
+    merged.items.sort_by_key(InboxItem::urgency);
+    merged.items.truncate(limit);
+    merged
+}

@@ -1,0 +1,7 @@
+//! What pages and commands need for people: their inbox, their names and their notices.
+
+pub(crate) mod inbox;
+pub(crate) mod item_page;
+pub(crate) mod names;
+pub(crate) mod notices;
+pub(crate) mod version_inputs;

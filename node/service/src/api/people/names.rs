@@ -1,0 +1,123 @@
+//! Shows people by name and address. Runs and the audit log keep their identity ids.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use agentprocess::json::{Object, Value};
+use quorate_model::admin::StopRequest;
+use quorate_model::sentence::subject_name;
+use quorate_model::view::{Run, RunContext, RunView, own_part};
+use quorate_proto::catalog::CatalogCommand;
+use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_raft::groups::{GroupState, Groups};
+use quorate_statemachine::catalog::names::{NameRow, by_id, label};
+use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::shard::subject::subject;
+
+use crate::api::Api;
+use crate::api::calls::route::group_of;
+use crate::api::envelope::{self, Envelope, retry};
+
+/// Nothing waits longer for names. It shows ids instead.
+const NAMES_LIMIT: Duration = Duration::from_secs(1);
+
+/// The people of an organization. It holds a state of the catalog, so drop it soon.
+#[derive(Clone, Default)]
+pub struct Names {
+    /// `None` if it did not answer.
+    catalog: Option<GroupState>,
+    org: String,
+}
+
+impl Names {
+    pub async fn read(groups: &dyn Groups, org: &str) -> Self {
+        let catalog = tokio::time::timeout(NAMES_LIMIT, groups.state_with_own_writes(GroupId::Catalog)).await;
+        Self { catalog: catalog.ok().and_then(Result::ok), org: org.to_owned() }
+    }
+
+    /// Those of another organization, at the same moment.
+    #[must_use]
+    pub fn in_organization(&self, org: &str) -> Self {
+        Self { catalog: self.catalog.clone(), org: org.to_owned() }
+    }
+
+    /// Such as “Mira Lee (mira@example.com)” for an identity id or an address. An agent or an unknown person stays as it is.
+    pub fn of(&self, who: &str) -> String {
+        self.find(who).unwrap_or_else(|| who.to_owned())
+    }
+
+    /// `None` if no person is known by this identity id or address.
+    pub fn find(&self, who: &str) -> Option<String> {
+        label(self.catalog.as_ref()?, &self.org, who).ok()?
+    }
+}
+
+impl Api {
+    /// Stores the name and the address in a person's token, unless they are known.
+    pub async fn name_person(&self, caller: &Caller, name: Option<String>) -> Result<(), Refusal> {
+        let new = NameRow { name, address: caller.person.clone().filter(|address| *address != caller.id) };
+        if new == NameRow::default() || self.groups.feature_level() < FeatureLevels::NAMES {
+            return Ok(());
+        }
+        let known = self.read(GroupId::Catalog, |catalog| by_id(catalog, &caller.org, &caller.id)).await?;
+        if known.is_some_and(|known| new.clone().or(known.clone()) == known) {
+            return Ok(());
+        }
+        let (org, id) = (caller.org.clone(), caller.id.clone());
+        let command = CatalogCommand::NamePerson { org, id, name: new.name, address: new.address };
+        self.groups.propose(GroupId::Catalog, Command::Catalog(command)).await?.map(|_| ())
+    }
+
+    /// The identity ids of those who started these runs. Omits the runs of shards that do not answer soon.
+    pub async fn starters(&self, org: &str, runs: Vec<RunId>) -> BTreeMap<RunId, String> {
+        if self.groups.feature_level() < FeatureLevels::NAMES {
+            return BTreeMap::new();
+        }
+        let groups = runs.iter().copied().map(group_of).collect();
+        let query = Query::Starters { org: org.to_owned(), runs };
+        let answers = self.query_groups(groups, &query, NAMES_LIMIT).await.answers.into_iter();
+        answers.flat_map(|answer| if let QueryAnswer::Starters(found) = answer { found } else { Vec::new() }).collect()
+    }
+
+    /// The resource with the [`RunContext`] of a run.
+    pub(crate) async fn read_context(&self, caller: &Caller, run: &str) -> Option<Envelope> {
+        let mut arguments = Object::new();
+        arguments.set("runId", run);
+        let answer = self.call(caller, "get_run", arguments.to_string()).await?;
+        if answer.error_code.is_some() {
+            return Some(answer);
+        }
+        Some(match self.run_context(caller, answer.data()).await {
+            Ok(context) => envelope::ok(&context),
+            Err(refusal) => envelope::refused(&refusal),
+        })
+    }
+
+    /// `view` is the answer of `get_run`.
+    async fn run_context(&self, caller: &Caller, view: &str) -> Result<Value, Refusal> {
+        let view: RunView = serde_json::from_str(view).map_err(|_| retry("unexpected answer of the shard"))?;
+        let (org, run) = (&caller.org, &view.run);
+        let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
+        let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
+        let stop_request = self.stop_request(org, run).await?;
+        let names = Names::read(&*self.groups, org).await;
+        let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
+        let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
+        let requester = Some(names.of(&run.started_by));
+        let own_part = own_part(&view, &caller.id);
+        let context = RunContext { body: version.body, people, own_part, case, requester, stop_request };
+        let text = serde_json::to_vec(&context).unwrap_or_default();
+        agentprocess::json::parse(&text, 4).map_err(|_| retry("cannot write the context of the run"))
+    }
+
+    async fn stop_request(&self, org: &str, run: &Run) -> Result<Option<StopRequest>, Refusal> {
+        if run.has_ended() {
+            return Ok(None);
+        }
+        let unexpected = || retry("unexpected answer of the shard");
+        let id: RunId = run.id.parse().map_err(|_| unexpected())?;
+        let found = self.find_run(org, id).await?;
+        let Some(request) = found.get("stopRequest") else { return Ok(None) };
+        serde_json::from_str(&request.to_string()).map(Some).map_err(|_| unexpected())
+    }
+}

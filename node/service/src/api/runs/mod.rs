@@ -1,0 +1,9 @@
+//! Queries and changes of runs that no tool offers.
+
+pub mod counting;
+pub(crate) mod deletion;
+pub(crate) mod escalation;
+pub(crate) mod figures;
+pub(crate) mod hold;
+pub(crate) mod repair;
+pub(crate) mod search;

@@ -1,0 +1,60 @@
+//! Repairs of open runs: reassignments, requests to stop a run, and cancellations by operators.
+
+use agentprocess::json::Object;
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::shard::{Action, Write};
+use quorate_proto::{Caller, Code, FeatureLevels, Refusal, RunId};
+use quorate_statemachine::shard::data::hex;
+use quorate_statemachine::shard::refuse::run_not_found;
+use sha2::{Digest, Sha256};
+
+use crate::api::Api;
+use crate::api::envelope::{ToolError, retry};
+
+impl Api {
+    /// Refuses while nodes of an older release may run.
+    pub fn check_repair_level(&self) -> Result<(), Refusal> {
+        let (level, needed) = (self.groups.feature_level(), FeatureLevels::REPAIRS);
+        if level >= needed {
+            return Ok(());
+        }
+        let message = format!(
+            "The cluster uses feature level {level}, and this needs level {needed}. To see when that starts: quorate cluster status"
+        );
+        Err(Refusal::new(Code::Conflict, message))
+    }
+
+    /// Executes an action on a run. A repeated change takes effect once for each run, or for each work item that it reassigns.
+    pub async fn repair_run(&self, caller: &Caller, id: ChangeId, run: RunId, action: Action) -> Result<(), Refusal> {
+        self.check_repair_level()?;
+        if !self.shard_exists(run.0.shard).await? {
+            return Err(run_not_found());
+        }
+        let subject =
+            if let Action::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
+        let write = Write {
+            caller: caller.clone(),
+            // Request ids of calls are chosen by their clients, but cannot be the same by accident.
+            request: format!("{run}:repair {} {subject}", hex(&id.request)),
+            fingerprint: Sha256::digest([id.request, id.body].concat()).into(),
+            context: self.settings.write_context(),
+            evaluation: None,
+            action,
+        };
+        match self.coordinate(write, run.0.shard).await {
+            Ok(_) => Ok(()),
+            Err(ToolError::Refused(refusal)) => Err(refusal),
+            Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),
+        }
+    }
+
+    /// Calls the tool `cancel`.
+    pub async fn cancel_run(&self, caller: &Caller, request: String, run: RunId, reason: &str) -> Result<(), Refusal> {
+        let mut arguments = Object::new();
+        arguments.set("runId", run.to_string()).set("reason", reason).set("requestId", request);
+        match self.call(caller, "cancel", arguments.to_string()).await {
+            Some(answer) => answer.refusal().map_or(Ok(()), Err),
+            None => Err(retry("this server has no tool cancel")),
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Queries for operators and the pages: search, stuck steps, and the last changes of a run.
+
+use std::collections::BTreeSet;
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures_util::future::try_join_all;
+use quorate_model::admin::RunQuery;
+use quorate_proto::shard::ShardCommand;
+use quorate_proto::{
+    Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause, StuckList,
+    WorkFilter, WorkListItem, codec,
+};
+use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_statemachine::shard::reindex;
+
+use crate::api::Api;
+use crate::api::calls::route::group_of;
+use crate::api::envelope::{invalid, retry, storage_error};
+use crate::api::lists::list::Position;
+use crate::api::lists::page::PAGE_BYTES_MAX;
+use crate::api::lists::query::QUERY_LIMIT;
+
+/// Steps of each cause in a list of stuck steps.
+const STUCK_PER_CAUSE_MAX: usize = 100;
+/// So many groups without members are listed.
+const GROUPS_MAX: usize = 20;
+/// After this time, a step that no agent has claimed is stuck.
+const UNCLAIMED_MS: i64 = 3_600_000;
+/// After this time, a work item without a due time is stuck. The operators are then reminded of it, too.
+const UNDECIDED_MS: i64 = 7 * 24 * 3_600_000;
+/// Changes of a run in one answer.
+const CHANGES_MAX: u64 = 1000;
+
+/// A page of runs, or of their work items.
+#[derive(Debug)]
+pub struct FoundRuns {
+    /// Each run as `list_runs` shows it, but only with small inputs, and with its open steps. Or each item as a stuck step.
+    pub items: Vec<Object>,
+    /// Continues the search after this page.
+    pub next: Option<String>,
+}
+
+/// Steps that do not go on for the same reason.
+#[derive(Debug)]
+pub struct StuckSteps {
+    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing` or `unclaimed`.
+    pub cause: &'static str,
+    /// The group without members.
+    pub group: Option<String>,
+    /// The oldest problem first.
+    pub items: Vec<Value>,
+    pub has_more: bool,
+}
+
+/// Every caller of `list_runs` may use these queries.
+impl Api {
+    /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then indexes its old runs.
+    pub(crate) async fn start_reindex(&self, group: GroupId) -> Result<(), Refusal> {
+        let state = self.groups.state_with_own_writes(group).await?;
+        let has_level = self.groups.feature_level() >= FeatureLevels::SEARCH_TERMS;
+        if has_level && reindex::needs_entry(&state).map_err(|e| storage_error(&e))? {
+            self.groups.propose(group, Command::Shard(ShardCommand::Tick { run: None })).await??;
+        }
+        Ok(())
+    }
+
+    /// Finds runs of an organization, newest start first.
+    pub async fn search_runs(&self, org: &str, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
+        let (search, version, cursor) = (given.search()?, given.version_number()?, given.cursor.as_deref());
+        if version.is_some() {
+            self.check_repair_level()?;
+        }
+        let query = |after, limit| {
+            let (org, search) = (org.to_owned(), search.clone());
+            match version {
+                Some(version) => Query::SearchVersion { org, search, version, after, limit },
+                None => Query::Search { org, search, after, limit },
+            }
+        };
+        let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
+        let (rows, next) = self.read_runs(query, from, limit).await?;
+        let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
+        Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
+    }
+
+    /// Finds open work items, the oldest first. `cursor` is `next` of the previous page.
+    pub async fn waiting_items(
+        &self,
+        org: &str,
+        filter: &WorkFilter,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<FoundRuns, Refusal> {
+        self.check_repair_level()?;
+        let query =
+            |after| Query::Stuck { org: org.to_owned(), list: StuckList::Assigned(filter.clone()), after, limit };
+        let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
+        let size = PageSize { items: limit, bytes: PAGE_BYTES_MAX };
+        let (rows, next) = self.list::<WorkListItem>(query, &from, size).await?;
+        let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
+        let items = rows.into_iter().filter_map(|(_, row)| row.item.as_object().cloned());
+        Ok(FoundRuns { items: items.collect(), next })
+    }
+
+    /// One run as the search shows it.
+    pub async fn find_run(&self, org: &str, run: RunId) -> Result<Object, Refusal> {
+        if !self.shard_exists(run.0.shard).await? {
+            return Err(run_not_found());
+        }
+        let query = Query::Run { org: org.to_owned(), run };
+        let QueryAnswer::Runs(mut page) = self.query(group_of(run), query).await? else {
+            return Err(retry("unexpected answer of the shard"));
+        };
+        page.rows.pop().map(|(_, row)| row.item).ok_or_else(run_not_found)
+    }
+
+    /// The last changes of a run, or the last ones before a revision.
+    pub async fn last_changes(&self, org: &str, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
+        if !self.shard_exists(run.0.shard).await? {
+            return Err(run_not_found());
+        }
+        let query = Query::LastChanges { org: org.to_owned(), run, before, limit: CHANGES_MAX };
+        let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
+            return Err(retry("unexpected answer of the shard"));
+        };
+        part.ok_or_else(run_not_found)
+    }
+
+    /// Steps that do not go on without help, by cause. Causes without steps are left out.
+    pub async fn stuck_steps(&self, org: &str) -> Result<Vec<StuckSteps>, Refusal> {
+        let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
+        let (groups, is_new_level) = (self.groups_without_members(org).await?, self.check_repair_level().is_ok());
+        let mut lists = Vec::new();
+        lists.extend(is_new_level.then_some(("stop_requested", StuckList::Cause(StuckCause::StopRequested))));
+        lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
+        lists.push(("overdue", StuckList::Cause(StuckCause::Overdue)));
+        lists.extend(is_new_level.then_some(("undecided", StuckList::Undecided { since: ago(UNDECIDED_MS) })));
+        lists.extend([
+            ("escalated", StuckList::Cause(StuckCause::Escalated)),
+            ("failing", StuckList::Cause(StuckCause::Failing)),
+            ("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }),
+        ]);
+        let found = try_join_all(lists.into_iter().map(async |(cause, list)| {
+            let query =
+                |after| Query::Stuck { org: org.to_owned(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX };
+            let size = PageSize { items: STUCK_PER_CAUSE_MAX, bytes: PAGE_BYTES_MAX };
+            let (rows, next) = self.list::<WorkListItem>(query, &Position::default(), size).await?;
+            let group = if let StuckList::Group(group) = &list { Some(group.clone()) } else { None };
+            let items = rows.into_iter().map(|(_, row)| row.item).collect();
+            Ok::<_, Refusal>(StuckSteps { cause, group, items, has_more: next.is_some() })
+        }));
+        Ok(found.await?.into_iter().filter(|steps| !steps.items.is_empty() || steps.has_more).collect())
+    }
+
+    /// Groups that have work, but no members that this node knows of.
+    async fn groups_without_members(&self, org: &str) -> Result<BTreeSet<String>, Refusal> {
+        let shards = self.groups.shards().groups().collect();
+        let response = self.query_groups(shards, &Query::GroupsWithWork { org: org.to_owned() }, QUERY_LIMIT).await;
+        let groups = response
+            .answers
+            .into_iter()
+            .filter_map(|answer| if let QueryAnswer::GroupsWithWork(groups) = answer { Some(groups) } else { None });
+        let groups: BTreeSet<_> = groups.flatten().collect();
+        Ok(groups.into_iter().filter(|group| !(self.has_members)(org, group)).take(GROUPS_MAX).collect())
+    }
+}
+
+pub(crate) fn read_position<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, Refusal> {
+    let position = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| codec::decode(&bytes).ok());
+    position.ok_or_else(|| invalid(vec!["cursor: must be next of the previous page".to_owned()]))
+}

@@ -1,0 +1,135 @@
+//! `claim`. The leader refuses a lost claim from its state, without a log entry (`docs/contributors/adr/request-ids.md`).
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use agentprocess::json::Value;
+use quorate_proto::shard::Action;
+use quorate_proto::{FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::shard::claimable::{self, Preview};
+use quorate_statemachine::shard::homes;
+use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
+
+use crate::api::Api;
+use crate::api::calls::call::Call;
+use crate::api::calls::route::group_of;
+use crate::api::envelope::{ToolError, ToolResult, storage_error};
+
+/// How often a claim is proposed again because its step has changed meanwhile.
+const ROUNDS_MAX: usize = 3;
+/// How long a claim waits for earlier ones in its run. They may wait for a shard that this one does not need.
+const TURN_WAIT: Duration = Duration::from_millis(500);
+
+/// Claims in one run take turns. Otherwise, all that arrive before the first is applied would be proposed.
+#[derive(Default)]
+pub(crate) struct RunningClaims(Mutex<Locks>);
+
+#[derive(Default)]
+struct Locks {
+    by_run: BTreeMap<RunId, Weak<Lock<()>>>,
+    /// Unused locks are removed once there are this many, so that the cost of a claim does not grow with the other claims.
+    sweep_at: usize,
+}
+
+impl RunningClaims {
+    async fn turn(&self, run: RunId) -> Option<OwnedMutexGuard<()>> {
+        let lock = self.lock_of(run);
+        tokio::time::timeout(TURN_WAIT, lock.lock_owned()).await.ok()
+    }
+
+    fn lock_of(&self, run: RunId) -> Arc<Lock<()>> {
+        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if locks.by_run.len() >= locks.sweep_at {
+            locks.by_run.retain(|_, lock| lock.strong_count() > 0);
+            locks.sweep_at = 2 * locks.by_run.len();
+        }
+        let lock = locks.by_run.get(&run).and_then(Weak::upgrade).unwrap_or_default();
+        locks.by_run.insert(run, Arc::downgrade(&lock));
+        lock
+    }
+}
+
+impl Api {
+    pub(crate) async fn claim(&self, call: &Call) -> ToolResult {
+        let run = self.run_of(call).await?;
+        let (step, key) = (call.arguments.required_string("stepId")?, self.signing_key().await?.id);
+        if self.groups.feature_level() < FeatureLevels::FLEETS {
+            return self.write(call, run.0.shard, Action::Claim { run, step, key }).await;
+        }
+        let (request, lease_limit) = (call.arguments.required_string("requestId")?, self.settings.repeated_leases);
+        let preview = |state: &GroupState| {
+            claimable::preview(state, &self.definitions, (&call.caller, &request), (run, &step))
+                .map_err(|e| storage_error(&e))
+        };
+        for round in 0..ROUNDS_MAX {
+            let mut turn = self.claims.turn(run).await;
+            // This state costs no message, but may be old. That is enough to propose a claim, but not to refuse one.
+            let mut state = self.groups.state_with_own_writes(group_of(run)).await?;
+            let mut found = preview(&state)?;
+            if found.lost.is_some() || round > 0 {
+                turn = None;
+                state = self.state_after_timers(group_of(run), Some(run)).await?;
+                found = preview(&state)?;
+            }
+            let Preview { revision: seen, lost } = found;
+            let id = (call.caller.org.as_str(), request.as_str());
+            let is_home = lost.is_some()
+                && self.home_of(id.0, id.1) == run.0.shard
+                && homes::other_home(&state, id).map_err(|e| storage_error(&e))?.is_none();
+            drop(state);
+            // The id is read second: if it is free now, it was also free when the step was read.
+            if let Some(refusal) = lost
+                && (is_home || !self.is_used_at_home(id).await?)
+            {
+                return Err(refusal.into());
+            }
+            let action = Action::ClaimIfReady { run, step: step.clone(), key, seen, lease_limit };
+            let result = self.write(call, run.0.shard, action).await;
+            drop(turn);
+            if !matches!(&result, Err(ToolError::Refused(refusal)) if *refusal == claimable::outdated()) {
+                return result;
+            }
+        }
+        Err(claimable::outdated().into())
+    }
+
+    /// Whether the home of a request id knows a call with it, or has handed it over. Such a claim needs the log: its refusal depends on
+    /// the other call (ERR-ORDER).
+    async fn is_used_at_home(&self, (org, request): (&str, &str)) -> Result<bool, Refusal> {
+        let home = self.home_of(org, request);
+        let query = Query::RequestUsedOrMoved { org: org.to_owned(), request: request.to_owned() };
+        Ok(self.query(GroupId::Shard(home), query).await? != QueryAnswer::RequestUsed(false))
+    }
+}
+
+/// Adds `extensions.leasesEnded` to the result of a claim (LEASE-REPEATED).
+pub(crate) fn with_leases_ended(mut result: Value, count: u32) -> Value {
+    if let Value::Object(fields) = &mut result {
+        let mut extensions = fields.get("extensions").and_then(Value::as_object).cloned().unwrap_or_default();
+        extensions.set("leasesEnded", u64::from(count));
+        fields.set("extensions", extensions);
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::ShardedId;
+
+    use super::*;
+
+    #[test]
+    fn a_run_keeps_its_lock_while_it_is_used_and_no_longer() {
+        let (claims, run) = (RunningClaims::default(), |n| RunId(ShardedId { shard: 0, random: [n; 10] }));
+        let held: Vec<_> = (0..10).map(|n| claims.lock_of(run(n))).collect();
+        for n in 10..200 {
+            drop(claims.lock_of(run(n)));
+            assert!(claims.0.lock().unwrap().by_run.len() <= 2 * held.len());
+        }
+        assert!(Arc::ptr_eq(&held[3], &claims.lock_of(run(3))));
+    }
+}

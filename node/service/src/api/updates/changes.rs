@@ -1,0 +1,93 @@
+//! Tells the clients that wait on this node about changes in all shards (ADR 0037).
+//!
+//! While there are such clients, the node asks the leader of each shard for the changes after those that it knows. The
+//! leader answers as soon as there are any.
+
+use std::time::Duration;
+
+use quorate_proto::{GroupId, codec};
+use quorate_raft::groups::{Changes, Leader, Unavailable, for_each_shard};
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::api::calls::call::{CallResponse, PeerRequest, PeerResponse};
+
+/// After this time without a change, the node asks again: another node may lead the shard now.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Delay before a leader that did not answer is asked again.
+const RETRY_DELAY: Duration = Duration::from_millis(25);
+
+/// Asks for the changes of a shard after a log index.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct ChangesQuery {
+    pub(crate) shard: u16,
+    pub(crate) after: Option<u64>,
+}
+
+impl Api {
+    /// Runs until this future is dropped, or this node is removed from the cluster.
+    pub async fn follow_changes(&self) {
+        tokio::select! {
+            biased;
+            () = self.groups.removed() => self.subscriptions.close(),
+            () = for_each_shard(&*self.groups, |shard| self.follow_shard(shard)) => {}
+            () = self.widen_waves() => {}
+        }
+    }
+
+    async fn follow_shard(&self, group: GroupId) {
+        let GroupId::Shard(shard) = group else { return };
+        let mut after = None;
+        loop {
+            if self.subscriptions.is_empty() {
+                after = None;
+                self.subscriptions.any().await;
+            }
+            match self.changes_after(ChangesQuery { shard, after }).await {
+                Ok(changes) => {
+                    self.subscriptions.notify(changes.topics.as_ref());
+                    after = Some(changes.index);
+                }
+                Err(error) => {
+                    tracing::debug!(shard, reason = error.0, "cannot get changes, asking again");
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
+            }
+        }
+    }
+
+    async fn changes_after(&self, query: ChangesQuery) -> Result<Changes, Unavailable> {
+        let group = GroupId::Shard(query.shard);
+        match self.groups.leader(group) {
+            Leader::Here => Ok(self.local_changes(query).await),
+            Leader::Node(node) => {
+                match self.ask_peer(node, group, codec::encode(&PeerRequest::Changes(query))).await? {
+                    PeerResponse::Changes(changes) => Ok(changes),
+                    PeerResponse::Call(CallResponse::NotLeader(leader)) => {
+                        self.groups.learn_leader(group, leader);
+                        Err(Unavailable(format!("node {node} does not lead it")))
+                    }
+                    PeerResponse::Call(_) | PeerResponse::Query(_) | PeerResponse::Offer(_) => {
+                        Err(Unavailable(format!("node {node} sent an unexpected response")))
+                    }
+                }
+            }
+            Leader::Unknown => Err(Unavailable("it has no leader".to_owned())),
+        }
+    }
+
+    /// Answers the query of another node.
+    pub(crate) async fn answer_changes(&self, query: ChangesQuery) -> PeerResponse {
+        match self.groups.leader(GroupId::Shard(query.shard)) {
+            Leader::Here => PeerResponse::Changes(self.local_changes(query).await),
+            Leader::Node(node) => PeerResponse::Call(CallResponse::NotLeader(Some(node))),
+            Leader::Unknown => PeerResponse::Call(CallResponse::NotLeader(None)),
+        }
+    }
+
+    async fn local_changes(&self, ChangesQuery { shard, after }: ChangesQuery) -> Changes {
+        let changes = self.groups.changes(GroupId::Shard(shard), after);
+        let unchanged = || Changes { index: after.unwrap_or(0), topics: Some([].into()) };
+        tokio::time::timeout(WAIT_MAX, changes).await.unwrap_or_else(|_| unchanged())
+    }
+}

@@ -1,0 +1,6 @@
+//! Resources that clients read, and the updates that they wait for.
+
+pub(crate) mod changes;
+pub mod resources;
+pub mod subscriptions;
+pub(crate) mod waves;

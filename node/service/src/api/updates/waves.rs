@@ -1,0 +1,68 @@
+//! Tells waiting agents about new steps in a wave: one agent first, and more while steps stay unclaimed (`docs/contributors/adr/calls.md`).
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_proto::WorkKey;
+use quorate_statemachine::shard::topics::Topic;
+
+use crate::api::Api;
+use crate::api::lists::list::Position;
+use crate::api::work::work_list::WorkList;
+
+/// Time for the agents of one round to claim their steps.
+const ROUND: Duration = Duration::from_millis(100);
+/// How many agents one round tells at most.
+const WIDTH_MAX: usize = 64;
+/// How many ready steps a round counts at most.
+const COUNTED_MAX: usize = 16;
+
+/// A work list for which agents wait at this node.
+pub(crate) struct Wave {
+    pub(crate) list: WorkList,
+    /// Counts the changes of the list.
+    pub(crate) change: u64,
+    /// Number of the subscription that was told last. The next one follows it, so that all get their turn.
+    pub(crate) last_told: u64,
+    /// How many agents the last round told. 0: the wave has ended.
+    pub(crate) width: usize,
+    /// The oldest ready step in the last round.
+    oldest: Option<WorkKey>,
+}
+
+impl Wave {
+    pub(crate) fn new(list: WorkList) -> Self {
+        Self { list, change: 0, last_told: 0, width: 0, oldest: None }
+    }
+
+    pub(crate) fn end(&mut self) {
+        (self.width, self.oldest) = (0, None);
+    }
+
+    /// Tells one agent for each ready step. If that did not help or there are many, tells twice as many as before: some may be busy.
+    /// `None`: the list could not be read.
+    pub(crate) fn widen(&mut self, ready: Option<&[WorkKey]>) {
+        let (count, oldest) = (ready.map_or(0, <[WorkKey]>::len), ready.and_then(<[WorkKey]>::first).copied());
+        let has_moved = self.oldest.zip(oldest).is_some_and(|(before, now)| before != now);
+        self.width = if has_moved && count < COUNTED_MAX { count } else { count.max(2 * self.width).min(WIDTH_MAX) };
+        self.oldest = oldest;
+    }
+}
+
+impl Api {
+    /// Never returns.
+    pub(crate) async fn widen_waves(&self) {
+        loop {
+            self.subscriptions.any_wave().await;
+            tokio::time::sleep(ROUND).await;
+            let waves = self.subscriptions.waves();
+            join_all(waves.into_iter().map(|(topic, change, list)| self.next_round(topic, change, list))).await;
+        }
+    }
+
+    async fn next_round(&self, topic: Topic, change: u64, list: WorkList) {
+        let page = self.work_page(&list, &Position::default(), COUNTED_MAX).await.ok();
+        let ready: Option<Vec<_>> = page.map(|(rows, _)| rows.into_iter().map(|(key, _)| key).collect());
+        self.subscriptions.next_round(topic, change, ready.as_deref());
+    }
+}

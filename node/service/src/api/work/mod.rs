@@ -1,0 +1,4 @@
+//! Spreads ready steps over the agents that compete for them.
+
+pub(crate) mod offers;
+pub(crate) mod work_list;

@@ -1,0 +1,104 @@
+//! Chooses the first page of an agent's work. It leaves out steps that are offered to other agents (WORK-SPREAD), and deferred steps
+//! (LEASE-REPEATED), but never all steps.
+
+use std::time::Duration;
+
+use quorate_proto::{Caller, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
+use quorate_statemachine::shard::work::DEFERRED;
+use tokio::time::Instant;
+
+use super::offers::OFFER_LIFE;
+use crate::api::Api;
+use crate::api::lists::list::{ListPage, Position};
+use crate::api::lists::page::{PAGE_BYTES_MAX, merge};
+
+/// If the first page has no step for the caller, this many more are read.
+const MORE_PAGES_MAX: usize = 4;
+const MORE_PAGE_ITEMS: usize = 100;
+/// If all steps are offered to others, the list is read again after this time. It doubles each time.
+const FIRST_PAUSE: Duration = Duration::from_millis(20);
+
+/// The work of a caller, in one process or in all.
+#[derive(Clone)]
+pub(crate) struct WorkList {
+    pub(crate) caller: Caller,
+    pub(crate) process: Option<String>,
+}
+
+pub(crate) type WorkPage = ListPage<WorkListItem>;
+
+impl Api {
+    /// Leaves nothing out.
+    pub(crate) async fn work_page(
+        &self,
+        list: &WorkList,
+        from: &Position<WorkKey>,
+        items: usize,
+    ) -> Result<WorkPage, Refusal> {
+        let query = |after| Query::Work {
+            caller: list.caller.clone(),
+            process: list.process.clone(),
+            after,
+            size: size(items),
+        };
+        self.list::<WorkListItem>(query, from, size(items)).await
+    }
+
+    pub(crate) async fn first_agent_page(&self, list: &WorkList, items: usize) -> Result<WorkPage, Refusal> {
+        let is_competing = self.settings.spread_work && self.offers.is_competing(&list.caller);
+        let (deadline, mut pause) = (Instant::now() + OFFER_LIFE, FIRST_PAUSE);
+        loop {
+            let mut page = self.work_page(list, &Position::default(), items).await?;
+            let first = self.choose_first(list, &mut page, is_competing).await;
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            if first.is_some() || page.0.is_empty() || remaining.is_zero() {
+                return Ok(start_at(page, first, items));
+            }
+            // All steps are offered to others. They will be claimed in a moment, or their offers end.
+            tokio::time::sleep(pause.min(remaining)).await;
+            pause *= 2;
+        }
+    }
+
+    /// Adds further pages until there is a step for the caller. Removes the deferred steps if there are others.
+    async fn choose_first(&self, list: &WorkList, (rows, next): &mut WorkPage, is_competing: bool) -> Option<WorkKey> {
+        let (mut first, mut checked) = (None, 0usize);
+        for read in 0..=MORE_PAGES_MAX {
+            let steps: Vec<_> =
+                rows[checked..].iter().filter(|(_, row)| !is_deferred(row)).map(|(key, _)| *key).collect();
+            first = self.choose(steps, is_competing).await;
+            checked = rows.len();
+            // Each page would wait for the shards that do not answer.
+            let from = next.clone().filter(|next| first.is_none() && read < MORE_PAGES_MAX && !next.is_partial());
+            let Some(from) = from else { break };
+            let Ok((more, after)) = self.work_page(list, &from, MORE_PAGE_ITEMS).await else { break };
+            rows.extend(more);
+            *next = after;
+        }
+        if rows.iter().all(|(_, row)| is_deferred(row)) {
+            let steps: Vec<_> = rows.iter().map(|(key, _)| *key).collect();
+            return self.choose(steps, is_competing).await;
+        }
+        rows.retain(|(_, row)| !is_deferred(row));
+        first
+    }
+
+    async fn choose(&self, steps: Vec<WorkKey>, is_competing: bool) -> Option<WorkKey> {
+        if is_competing { self.get_offer(steps).await } else { steps.first().copied() }
+    }
+}
+
+fn size(items: usize) -> PageSize {
+    PageSize { items, bytes: PAGE_BYTES_MAX }
+}
+
+fn is_deferred(row: &WorkListItem) -> bool {
+    row.item.as_object().is_some_and(|item| item.get(DEFERRED).is_some())
+}
+
+/// One page of these rows, without those before `first`.
+fn start_at((mut rows, next): WorkPage, first: Option<WorkKey>, items: usize) -> WorkPage {
+    rows.retain(|(key, _)| first.is_none_or(|first| *key >= first));
+    let page = merge::<WorkListItem>(vec![QueryAnswer::Work(Page { rows, more: None })], size(items));
+    (page.rows, page.more.map(Position::after).or(next))
+}

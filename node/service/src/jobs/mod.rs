@@ -1,0 +1,9 @@
+//! Background work of leaders. Its progress is stored in the groups, so a new leader continues it.
+
+pub mod deputies;
+pub mod figures;
+pub mod homes;
+pub mod notices;
+pub mod outbox;
+pub mod retention;
+pub mod timers;

@@ -1,0 +1,56 @@
+//! `list_runs`: newest start first. A run must be in the run list of each part of the filter.
+
+use agentprocess::json::Object;
+use quorate_proto::{Page, RunFilter, RunId, RunListItem, RunsKey};
+
+use super::run_lists::{RunList, RunLists};
+use crate::shard::read;
+use crate::shard::run::data;
+use crate::shard::run::head::Head;
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::keys::Facet;
+use crate::store::{Fatal, Read};
+
+/// Only inputs up to this size, in bytes, are part of their row. The node that merges the pages of all shards reads
+/// larger inputs afterwards, for the rows that it shows.
+const INPUTS_BYTES_MAX: u64 = 4096;
+
+/// The inputs of a run from [`runs_page`].
+pub fn run_inputs(store: &dyn Read, run: RunId) -> Result<Object, Fatal> {
+    data::inputs(&Journal::new(store, run))
+}
+
+/// At most `limit` runs after `after`.
+pub fn runs_page(
+    store: &dyn Read,
+    org: &str,
+    filter: &RunFilter,
+    after: Option<&RunsKey>,
+    limit: usize,
+) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    let inputs = filter.inputs.iter().flat_map(|i| i.iter().map(|(k, v)| Facet::Input(data::input_digest(k, v))));
+    let others = match (filter.process.clone(), filter.state) {
+        (Some(process), Some(state)) => Some(Facet::ProcessState(process, state)),
+        (Some(process), None) => Some(Facet::Process(process)),
+        (None, state) => state.map(Facet::State),
+    };
+    let conditions = inputs.chain(others).map(|facet| vec![RunList::stored(facet)]).collect();
+    let row = |place: RunsKey| item(store, &listed_head(store, place.run)?).map(Some);
+    RunLists::new(store, org).page(conditions, (after.copied(), None), limit, row)
+}
+
+pub(crate) fn listed_head(store: &dyn Read, run: RunId) -> Result<Head, Fatal> {
+    read::any_head(store, run)?.ok_or_else(|| Fatal(format!("run {run} is listed but gone")))
+}
+
+pub(crate) fn item(store: &dyn Read, head: &Head) -> Result<RunListItem, Fatal> {
+    let mut fields = Object::new();
+    fields.set("id", head.run.to_string()).set("process", head.process.as_str());
+    fields.set("version", u64::from(head.version)).set("state", head.state().as_str());
+    fields.set("outcome", head.ended.as_ref().and_then(|e| e.outcome.clone()));
+    fields.set("startedAt", head.started_at.to_string()).set("updatedAt", head.updated_at.to_string());
+    if head.input_bytes <= INPUTS_BYTES_MAX {
+        fields.set("inputs", run_inputs(store, head.run)?);
+    }
+    Ok(RunListItem { item: fields, input_bytes: head.input_bytes })
+}

@@ -1,0 +1,8 @@
+//! Lists and searches runs.
+
+pub mod list;
+pub mod reindex;
+pub(crate) mod run_lists;
+pub mod search;
+pub mod search_index;
+pub mod search_terms;

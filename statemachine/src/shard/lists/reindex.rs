@@ -1,0 +1,67 @@
+//! Adds the [terms](super::search_terms) of feature level 2 to the runs that a shard had before that level.
+//!
+//! The row [`Key::Reindex`] exists until all runs have them. Until then the shard needs ticks, and each does a part.
+
+use quorate_proto::{FeatureLevels, RunsKey, codec};
+
+use super::{list, search_index};
+use crate::digest::key_after;
+use crate::shard::read;
+use crate::shard::run::head::Head;
+use crate::shard::storage::keys::Key;
+use crate::store::{Fatal, Read, Store};
+
+/// A tick stops after this many runs, or this many bytes of inputs, so that it does not block the shard.
+pub const RUNS_PER_TICK: usize = 100;
+const BYTES_PER_TICK: u64 = 1 << 20;
+
+/// The tag of the rows of [`Key::Head`].
+const HEADS: u8 = 0x20;
+
+/// Call it when the shard gets the level.
+pub(crate) fn start(store: &mut dyn Store) -> Result<(), Fatal> {
+    if has_runs(store)? {
+        store.put(Key::Reindex.encode(), vec![HEADS]);
+    }
+    Ok(())
+}
+
+/// Indexes the next runs. Returns whether more follow.
+pub(crate) fn advance(store: &mut dyn Store) -> Result<bool, Fatal> {
+    let Some(mut next) = store.get(&Key::Reindex.encode())? else { return Ok(false) };
+    let heads = store.scan(next.clone()..vec![HEADS + 1], false, RUNS_PER_TICK + 1)?;
+    let mut bytes = 0;
+    for (done, (key, head)) in heads.into_iter().enumerate() {
+        if done == RUNS_PER_TICK || bytes > BYTES_PER_TICK {
+            store.put(Key::Reindex.encode(), next);
+            return Ok(true);
+        }
+        let head: Head = codec::decode(&head)?;
+        let (place, inputs) = (RunsKey { started: head.started_at, run: head.run }, list::run_inputs(store, head.run)?);
+        for row in search_index::term_rows(&head.org, place, &inputs) {
+            store.put(row.encode(), Vec::new());
+        }
+        bytes += head.input_bytes;
+        next = key_after(&key);
+    }
+    store.delete(Key::Reindex.encode());
+    Ok(false)
+}
+
+pub fn is_running(store: &dyn Read) -> Result<bool, Fatal> {
+    Ok(store.get(&Key::Reindex.encode())?.is_some())
+}
+
+/// Whether all runs have their terms.
+pub fn is_complete(store: &dyn Read) -> Result<bool, Fatal> {
+    Ok(read::feature_level(store)? >= FeatureLevels::SEARCH_TERMS && !is_running(store)?)
+}
+
+/// Whether the shard has runs, but no entry of the level yet.
+pub fn needs_entry(store: &dyn Read) -> Result<bool, Fatal> {
+    Ok(read::feature_level(store)? < FeatureLevels::SEARCH_TERMS && has_runs(store)?)
+}
+
+fn has_runs(store: &dyn Read) -> Result<bool, Fatal> {
+    Ok(!store.scan(vec![HEADS]..vec![HEADS + 1], false, 1)?.is_empty())
+}

@@ -1,0 +1,199 @@
+//! Finds the runs that are in several run lists, newest start first.
+//!
+//! All run lists have the same order, so each can jump to the next run of another (a leapfrog join). The list with the fewest runs
+//! decides the cost, whatever the order of the conditions.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::{Bound, RangeBounds as _};
+
+use agentprocess::time::Timestamp;
+use quorate_proto::{Page, RunsKey};
+
+use crate::shard::storage::keys::{Facet, Key};
+use crate::shard::storage::ranges::runs_range;
+use crate::store::{Fatal, Read};
+
+/// How many index rows one page reads at most. Only long lists with few common runs reach it.
+const ROWS_PER_PAGE_MAX: usize = 20_000;
+/// A scan, or a run that is read and then left out, counts as this many rows.
+const ROWS_PER_LOOKUP: usize = 20;
+const ROWS_PER_SCAN_MIN: usize = 16;
+const ROWS_PER_SCAN_MAX: usize = 1024;
+
+/// A run list, with the rows that were read ahead.
+pub(crate) struct RunList {
+    /// `None` if no rows follow those in `ahead`.
+    unread: Option<Facet>,
+    ahead: VecDeque<RunsKey>,
+    /// How often the last scan was used. A list that mostly jumps reads little ahead.
+    uses: usize,
+}
+
+/// A run must be in one of these lists.
+pub(crate) type Condition = Vec<RunList>;
+
+impl RunList {
+    pub(crate) fn stored(facet: Facet) -> Self {
+        Self { unread: Some(facet), ahead: VecDeque::new(), uses: 0 }
+    }
+
+    pub(crate) fn of(runs: BTreeSet<RunsKey>) -> Self {
+        Self { unread: None, ahead: runs.into_iter().collect(), uses: 0 }
+    }
+}
+
+/// Reads the run lists of an organization for one page.
+pub(crate) struct RunLists<'a> {
+    store: &'a dyn Read,
+    org: &'a str,
+    rows_read: usize,
+}
+
+impl<'a> RunLists<'a> {
+    pub(crate) fn new(store: &'a dyn Read, org: &'a str) -> Self {
+        Self { store, org, rows_read: 0 }
+    }
+
+    /// At most `limit` runs after `after` that meet all conditions and did not start before `since`. `item` can leave a run out.
+    pub(crate) fn page<T>(
+        mut self,
+        mut conditions: Vec<Condition>,
+        (after, since): (Option<RunsKey>, Option<Timestamp>),
+        limit: usize,
+        mut item: impl FnMut(RunsKey) -> Result<Option<T>, Fatal>,
+    ) -> Result<Page<RunsKey, T>, Fatal> {
+        if conditions.is_empty() {
+            conditions.push(vec![RunList::stored(Facet::All)]);
+        }
+        let mut from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut page = Page { rows: Vec::new(), more: None };
+        // Each round moves `page.more` forward, so the next page never repeats this one.
+        while self.rows_read < ROWS_PER_PAGE_MAX {
+            let mut meets_all = true;
+            for condition in &mut conditions {
+                let next = self.first_of_any(condition, from)?;
+                let Some(next) = next.filter(|next| since.is_none_or(|since| next.started >= since)) else {
+                    page.more = None;
+                    return Ok(page);
+                };
+                if let Bound::Included(candidate) = from
+                    && candidate != next
+                {
+                    (page.more, meets_all) = (Some(candidate), false);
+                }
+                from = Bound::Included(next);
+            }
+            if meets_all && let Bound::Included(place) = from {
+                if page.rows.len() == limit {
+                    break;
+                }
+                match item(place)? {
+                    Some(item) => page.rows.push((place, item)),
+                    None => self.rows_read += ROWS_PER_LOOKUP,
+                }
+                (page.more, from) = (Some(place), Bound::Excluded(place));
+            }
+        }
+        Ok(page)
+    }
+
+    fn first_of_any(&mut self, lists: &mut [RunList], from: Bound<RunsKey>) -> Result<Option<RunsKey>, Fatal> {
+        let mut first = None;
+        for list in lists {
+            first = self.first(list, from)?.into_iter().chain(first).min();
+        }
+        Ok(first)
+    }
+
+    /// `from` never moves back between two calls.
+    fn first(&mut self, list: &mut RunList, from: Bound<RunsKey>) -> Result<Option<RunsKey>, Fatal> {
+        let wanted = (from, Bound::Unbounded);
+        while list.ahead.front().is_some_and(|place| !wanted.contains(place)) {
+            list.ahead.pop_front();
+        }
+        if list.ahead.is_empty()
+            && let Some(facet) = list.unread.take()
+        {
+            let range = match from {
+                Bound::Unbounded => runs_range(self.org, &facet, None),
+                Bound::Excluded(place) => runs_range(self.org, &facet, Some(&place)),
+                Bound::Included(place) => {
+                    let start = Key::RunList { org: self.org.to_owned(), facet: facet.clone(), place };
+                    start.encode()..runs_range(self.org, &facet, None).end
+                }
+            };
+            let limit = (4 * list.uses).clamp(ROWS_PER_SCAN_MIN, ROWS_PER_SCAN_MAX);
+            let rows = self.store.scan(range, false, limit)?;
+            self.rows_read += ROWS_PER_LOOKUP + rows.len();
+            list.ahead = rows.iter().map(|(key, _)| place_of(key)).collect::<Result<_, _>>()?;
+            (list.unread, list.uses) = ((rows.len() == limit).then_some(facet), 0);
+        }
+        list.uses += 1;
+        Ok(list.ahead.front().copied())
+    }
+}
+
+pub(crate) fn place_of(key: &[u8]) -> Result<RunsKey, Fatal> {
+    match Key::decode(key) {
+        Some(Key::RunList { place, .. }) => Ok(place),
+        Some(_) | None => Err(Fatal("a run list row without a run list key".to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::{RunId, ShardedId};
+
+    use super::*;
+    use crate::store::{MemoryStore, Store as _};
+
+    const RUNS: i64 = 60_000;
+
+    /// Run `n` started at the time `n`.
+    fn store() -> MemoryStore {
+        let (mut store, run) = (MemoryStore::default(), RunId(ShardedId { shard: 0, random: [0; 10] }));
+        for n in 0..RUNS {
+            let lists = [("even", n % 2 == 0), ("odd", n % 2 == 1 || n == 0), ("rare", n % 9001 == 0)];
+            for (word, _) in lists.into_iter().filter(|(_, is_listed)| *is_listed) {
+                let (facet, place) = (Facet::Word(word.to_owned()), RunsKey { started: Timestamp(n), run });
+                store.put(Key::RunList { org: "o".to_owned(), facet, place }.encode(), Vec::new());
+            }
+        }
+        store
+    }
+
+    fn pages(store: &MemoryStore, conditions: &[&[&str]], limit: usize) -> Vec<Vec<i64>> {
+        let (mut pages, mut after) = (Vec::new(), None);
+        loop {
+            let list = |word: &&str| RunList::stored(Facet::Word((*word).to_owned()));
+            let conditions = conditions.iter().map(|words| words.iter().map(list).collect()).collect();
+            let page = RunLists::new(store, "o").page(conditions, (after, None), limit, |_| Ok(Some(()))).unwrap();
+            pages.push(page.rows.iter().map(|(place, ())| place.started.0).collect());
+            assert!(page.more.is_none() || page.more > after, "no progress");
+            after = page.more;
+            if after.is_none() {
+                return pages;
+            }
+        }
+    }
+
+    #[test]
+    fn a_short_list_fills_the_first_page_in_any_order() {
+        let store = store();
+        let both = [54_006, 36_004, 18_002, 0];
+        assert_eq!(pages(&store, &[&["even"], &["rare"]], 4), [both]);
+        assert_eq!(pages(&store, &[&["rare"], &["even"]], 4), [both]);
+        assert_eq!(pages(&store, &[&["even"], &["rare"]], 1), both.map(|n| [n]));
+        assert_eq!(pages(&store, &[&["even", "odd"], &["rare"]], 9).concat().len(), 7);
+        assert_eq!(pages(&store, &[&["even"], &["none"]], 4), [[0_i64; 0]]);
+    }
+
+    #[test]
+    fn long_lists_with_few_common_runs_are_read_in_parts() {
+        let pages = pages(&store(), &[&["even"], &["odd"]], 4);
+        assert!((2..=5).contains(&pages.len()), "{pages:?}");
+        assert_eq!(pages.concat(), [0]);
+    }
+}

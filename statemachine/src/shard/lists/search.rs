@@ -1,0 +1,180 @@
+//! The search of runs, newest start first.
+//!
+//! Each condition of a search names some run lists, and a run must be in one of them.
+
+use std::collections::BTreeSet;
+
+use agentprocess::StepKind;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::{Page, RunId, RunListItem, RunSearch, RunsKey, ShardedId, WorkItemId};
+
+use super::run_lists::{Condition, RunList, RunLists, place_of};
+use super::search_index::{input_words, words};
+use super::search_terms::{Wanted, folded_inputs, input_terms};
+use super::{list, reindex};
+use crate::shard::people::requester;
+use crate::shard::people::subject::subject;
+use crate::shard::read;
+use crate::shard::run::head::{Head, StepState};
+use crate::shard::steps::item::{assigned_to, mode, overdue};
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::keys::Facet;
+use crate::shard::storage::ranges::word_range;
+use crate::store::{Fatal, Read};
+
+/// If more words start with the last word of a search, the search reads the inputs of runs instead. Then many runs match, so it finds
+/// them soon.
+const ROWS_PER_PREFIX_MAX: usize = 5000;
+
+/// Comes after all runs that started at the same time.
+const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
+
+/// At most `limit` runs after `after`.
+pub fn search_page(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    search: &RunSearch,
+    page: (Option<&RunsKey>, usize),
+    at: Timestamp,
+) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    version_page(store, definitions, org, (search, None), page, at)
+}
+
+/// The same for one version, if it is given. Runs of earlier releases are in no list by version, so this reads the heads of the runs
+/// that match otherwise.
+pub fn version_page(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    (search, version): (&RunSearch, Option<u32>),
+    (after, limit): (Option<&RunsKey>, usize),
+    at: Timestamp,
+) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    let newest = search.before.map(|started| RunsKey { started, run: LAST_RUN });
+    let after = after.copied().max(newest);
+    let has_terms = reindex::is_complete(store)?;
+    let Wanted { terms, mut prefix, substrings } =
+        if has_terms { Wanted::new(&search.text) } else { by_words(&search.text) };
+    let mut conditions: Vec<Condition> =
+        conditions(search, terms).into_iter().map(|any| any.into_iter().map(RunList::stored).collect()).collect();
+    if let Some(runs) = prefix.as_ref().map_or(Ok(None), |prefix| runs_with_prefix(store, org, prefix))? {
+        conditions.push(vec![RunList::of(runs)]);
+        prefix = None;
+    }
+    RunLists::new(store, org).page(conditions, (after, search.since), limit, |place| {
+        if let Some(prefix) = &prefix {
+            let inputs = list::run_inputs(store, place.run)?;
+            let words = if has_terms { input_terms(&inputs) } else { input_words(&inputs) };
+            if !words.iter().any(|word| word.starts_with(prefix)) {
+                return Ok(None);
+            }
+        }
+        if !has_all(store, place.run, &substrings)? {
+            return Ok(None);
+        }
+        let head = list::listed_head(store, place.run)?;
+        version.is_none_or(|version| version == head.version).then(|| item(store, definitions, &head, at)).transpose()
+    })
+}
+
+/// A page with one run. It is empty if the organization has no such run.
+pub fn run(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    run: RunId,
+    at: Timestamp,
+) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    let found = read::head(store, org, run)?.map(|head| {
+        let place = RunsKey { started: head.started_at, run };
+        Ok((place, item(store, definitions, &head, at)?))
+    });
+    Ok(Page { rows: found.into_iter().collect::<Result<_, Fatal>>()?, more: None })
+}
+
+/// What a text means while some runs have only the words of feature level 1.
+fn by_words(text: &str) -> Wanted {
+    let mut terms: Vec<_> = words(text).collect();
+    let prefix = terms.pop();
+    Wanted { terms, prefix, substrings: Vec::new() }
+}
+
+fn has_all(store: &dyn Read, run: RunId, substrings: &[String]) -> Result<bool, Fatal> {
+    if substrings.is_empty() {
+        return Ok(true);
+    }
+    let text = folded_inputs(&list::run_inputs(store, run)?);
+    Ok(substrings.iter().all(|part| text.contains(part)))
+}
+
+/// The lists of each condition.
+fn conditions(search: &RunSearch, terms: Vec<String>) -> Vec<Vec<Facet>> {
+    let mut conditions = Vec::new();
+    match (&search.process, search.states.as_slice()) {
+        (None, []) => {}
+        (Some(process), []) => conditions.push(vec![Facet::Process(process.clone())]),
+        (None, states) => conditions.push(states.iter().map(|state| Facet::State(*state)).collect()),
+        (Some(process), states) => {
+            conditions.push(states.iter().map(|state| Facet::ProcessState(process.clone(), *state)).collect());
+        }
+    }
+    conditions.extend(search.outcome.iter().map(|outcome| vec![Facet::Outcome(outcome.clone())]));
+    conditions.extend(search.person.iter().map(|person| vec![Facet::Person(person.to_ascii_lowercase())]));
+    conditions.extend(terms.into_iter().map(|term| vec![Facet::Word(term)]));
+    conditions
+}
+
+/// `None` if there are too many.
+fn runs_with_prefix(store: &dyn Read, org: &str, prefix: &str) -> Result<Option<BTreeSet<RunsKey>>, Fatal> {
+    let rows = store.scan(word_range(org, prefix), false, ROWS_PER_PREFIX_MAX + 1)?;
+    if rows.len() > ROWS_PER_PREFIX_MAX {
+        return Ok(None);
+    }
+    rows.iter().map(|(key, _)| place_of(key)).collect::<Result<_, _>>().map(Some)
+}
+
+/// A row of `list_runs`, and who is to act.
+pub(crate) fn item(
+    store: &dyn Read,
+    definitions: &Definitions,
+    head: &Head,
+    at: Timestamp,
+) -> Result<RunListItem, Fatal> {
+    let RunListItem { mut item, input_bytes } = list::item(store, head)?;
+    item.set("mode", mode(head)).set("startedBy", head.started_by.as_str()).set("legalHold", head.legal_hold);
+    item.set("startedByAgent", head.initiator.is_none());
+    if let Some(request) = requester::stop_request(store, head)? {
+        item.set("stopRequest", request);
+    }
+    let definition = definitions.of(store, head)?;
+    let inputs = match item.get("inputs") {
+        Some(Value::Object(inputs)) => inputs.clone(),
+        Some(_) | None => list::run_inputs(store, head.run)?,
+    };
+    item.set(
+        "subject",
+        subject(&definition.process, &inputs).map(|(field, value)| {
+            let mut subject = Object::new();
+            subject.set("field", field).set("value", value);
+            subject
+        }),
+    );
+    let steps = definition.process.steps.iter().zip(&head.steps);
+    let open = steps.filter(|(step, state)| state.is_open() && !matches!(step.kind, StepKind::Parallel { .. }));
+    let open = open.map(|(step, state)| {
+        let mut fields = Object::new();
+        fields.set("id", step.id.as_str()).set("kind", step.kind_name());
+        fields.set("state", state.state.map(StepState::as_str));
+        let item = state.item.as_ref().map(|item| WorkItemId { run: head.run, number: item.number }.to_string());
+        fields.set("workItem", item);
+        fields.set("assignedTo", state.item.as_ref().map(|item| assigned_to(&item.assigned)));
+        fields.set("claimedBy", state.claim.as_ref().map(|claim| claim.holder.as_str()));
+        fields.set("due", state.due.map(|due| due.to_string())).set("overdue", overdue(state.due, at));
+        fields.set("fires", state.fires.map(|fires| fires.to_string()));
+        Value::from(fields)
+    });
+    item.set("open", open.collect::<Vec<_>>());
+    Ok(RunListItem { item, input_bytes })
+}

@@ -1,0 +1,67 @@
+//! How a work item was closed, for people who come too late.
+
+use agentprocess::json::Object;
+use quorate_proto::WorkItemId;
+
+use crate::shard::audit::{act, step_id};
+use crate::shard::read;
+use crate::shard::run::data::set_if_some;
+use crate::shard::run::event::{Event, Record};
+use crate::shard::run::fold::{begin, fold};
+use crate::shard::run::head::{Head, Pointer};
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::definitions::Definitions;
+use crate::store::{Fatal, Read};
+
+/// Who closed a work item, when and how. `what` is the name of the act in the audit log, or `withdrawn` if nobody decided.
+/// `None` if the item is open, or the organization has no such item.
+pub fn closed_item(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    item: WorkItemId,
+) -> Result<Option<Object>, Fatal> {
+    let Some(now) = read::head(store, org, item.run)? else { return Ok(None) };
+    if !(1..=now.items).contains(&item.number) || now.open_item(item.number).is_some() {
+        return Ok(None);
+    }
+    let (definition, journal) = (definitions.of(store, &now)?, Journal::new(store, item.run));
+    let (mut head, mut step): (Option<Head>, _) = (None, None);
+    for revision in 1..=now.revision {
+        let row = journal.row(revision)?;
+        for (index, event) in (0..).zip(&row.events) {
+            match (&mut head, event) {
+                (Some(head), _) => fold(head, Pointer { revision, index }, row.at, event)?,
+                (None, Event::Started(started)) => head = Some(begin(item.run, row.at, started)),
+                (None, _) => {}
+            }
+            let open = head.as_ref().and_then(|head| head.open_item(item.number)).map(|(step, _)| step);
+            if let (Some(step), None) = (step, open) {
+                let mut fields = Object::new();
+                fields.set("at", row.at.to_string()).set("by", row.by.as_str());
+                fields.set("what", act(event).map_or("withdrawn", |(what, _)| what));
+                let step = u32::try_from(step).ok().and_then(|step| step_id(&definition.process, step));
+                set_if_some(&mut fields, "step", step);
+                set_if_some(&mut fields, "note", note(event));
+                return Ok(Some(fields));
+            }
+            step = open;
+        }
+    }
+    Ok(None)
+}
+
+fn note(event: &Event) -> Option<&str> {
+    if let Event::Returned { note, .. } = event {
+        return Some(note);
+    }
+    if let Event::Ended { note, .. } = event {
+        return note.as_deref();
+    }
+    let Event::Completed { record, .. } = event else { return None };
+    match record {
+        Record::Approved { note } => note.as_deref(),
+        Record::Rejected { note, .. } | Record::Failed { note } => Some(note),
+        Record::Work(_) | Record::Waited | Record::Delivered(_) => None,
+    }
+}

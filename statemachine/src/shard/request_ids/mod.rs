@@ -1,0 +1,5 @@
+//! Makes each request id take effect at most once, also when shards are added or restored.
+
+pub mod homes;
+pub mod request;
+pub mod restore;

@@ -1,0 +1,182 @@
+//! Run data (§3.1): its JSON, its hash, and its size.
+
+use agentprocess::json::{self, Object, Value};
+use agentprocess::time::Timestamp;
+use agentprocess::{DataPath, Process};
+use sha2::{Digest, Sha256};
+
+use super::event::{CheckEscalation, Delivery, Event, EvidenceRecord, Record, WorkRecord};
+use super::head::{Head, Pointer, StepHead};
+use super::journal::Journal;
+use crate::store::Fatal;
+
+pub use agentprocess::hex;
+
+/// `data` of the run view, without file URLs: the inputs, and the steps with a record in file order (VIEW-TIME).
+pub fn run_data(head: &Head, process: &Process, journal: &Journal) -> Result<Value, Fatal> {
+    let mut steps = Object::new();
+    for (step, state) in process.steps.iter().zip(&head.steps) {
+        if let Some(entry) = step_data(state, journal)? {
+            steps.set(step.id.as_str(), entry);
+        }
+    }
+    let mut data = Object::new();
+    data.set("inputs", inputs(journal)?).set("steps", steps);
+    Ok(data.into())
+}
+
+/// `snapshot` of the run view: SHA-256 over the NUM-COMPARE form of run data (SNAP-HASH).
+pub fn snapshot(data: &Value) -> String {
+    hex(&Sha256::digest(json::canonical(data).as_bytes()))
+}
+
+/// Length of run data and of the held events' data as compact JSON (CAP-MEASURE). The head has the lengths of all
+/// parts, so this reads no journal rows.
+pub fn bytes(head: &Head, process: &Process) -> u64 {
+    let mut total = len(r#"{"inputs":,"steps":{}}"#) + head.input_bytes;
+    let mut entries = 0;
+    for (step, state) in process.steps.iter().zip(&head.steps) {
+        let Some(record_bytes) = record_bytes(state) else { continue };
+        entries += 1;
+        // `"id":{…,"history":[…]}`: the record without its braces, then a comma. No record is empty.
+        total += len(&step.id) + len(r#""":{"history":[]}"#);
+        total += if record_bytes == 0 { 0 } else { record_bytes - 2 + 1 };
+        total += state.history.iter().map(|c| c.bytes).sum::<u64>() + commas(state.history.len());
+    }
+    total + commas(entries) + head.held_bytes
+}
+
+/// Length of a value as compact JSON.
+pub fn value_bytes(value: &Value) -> u64 {
+    len(&value.to_string())
+}
+
+/// The run's inputs as sent.
+pub fn inputs(journal: &Journal) -> Result<Object, Fatal> {
+    journal.find(Pointer { revision: 1, index: 0 }, |event, _| {
+        if let Event::Started(started) = event { Some(started.inputs.clone()) } else { None }
+    })
+}
+
+/// The value at a path, from current records only, never from `history` (PATH-ABSENT).
+pub fn at_path(head: &Head, journal: &Journal, path: &DataPath) -> Result<Option<Value>, Fatal> {
+    match path {
+        DataPath::Input(field) => Ok(inputs(journal)?.get(field).cloned()),
+        DataPath::Output { step, field } => {
+            let Some(current) = head.steps.get(*step).and_then(|s| s.current) else { return Ok(None) };
+            let record = record_at(current.at, journal)?;
+            Ok(record.get("output").and_then(Value::as_object).and_then(|o| o.get(field)).cloned())
+        }
+    }
+}
+
+/// Digest of one input, for the run lists. Equal values have equal digests: 1 and 1.0, for example (RUNS-MATCH).
+pub fn input_digest(name: &str, value: &Value) -> [u8; 16] {
+    let mut pair = Object::new();
+    pair.set(name, value.clone());
+    let full: [u8; 32] = Sha256::digest(json::canonical(&pair.into()).as_bytes()).into();
+    let mut half = [0; 16];
+    half.copy_from_slice(&full[..16]);
+    half
+}
+
+/// A completion's record as run data shows it, without `history`.
+pub fn record(record: &Record, by: &str, at: Timestamp, journal: &Journal) -> Result<Object, Fatal> {
+    let mut fields = Object::new();
+    match record {
+        Record::Work(work) => work_fields(&mut fields, work),
+        Record::Approved { note } => {
+            fields.set("decision", "approved");
+            set_if_some(&mut fields, "note", note.as_deref());
+        }
+        Record::Rejected { note, .. } => {
+            fields.set("decision", "rejected").set("note", note.as_str());
+        }
+        Record::Failed { note } => {
+            fields.set("decision", "failed").set("note", note.as_str());
+        }
+        Record::Waited => {}
+        Record::Delivered(Delivery::Now(data)) => {
+            fields.set("output", data.clone());
+        }
+        Record::Delivered(Delivery::Held(held)) => {
+            let data = journal.find(held.place, |event, _| {
+                if let Event::EventHeld { data, .. } = event { Some(data.clone()) } else { None }
+            })?;
+            fields.set("output", data);
+        }
+    }
+    fields.set("by", by).set("at", at.to_string());
+    Ok(fields)
+}
+
+/// The escalation of a step by its check.
+pub fn escalation(place: Pointer, journal: &Journal) -> Result<CheckEscalation, Fatal> {
+    journal.find(
+        place,
+        |event, _| {
+            if let Event::CheckEscalated(escalation) = event { Some((**escalation).clone()) } else { None }
+        },
+    )
+}
+
+fn record_at(place: Pointer, journal: &Journal) -> Result<Object, Fatal> {
+    let (stored, by, at) = journal.find(place, |event, at| {
+        if let Event::Completed { record, by, .. } = event { Some((record.clone(), by.clone(), at)) } else { None }
+    })?;
+    record(&stored, &by, at, journal)
+}
+
+/// Length of a step's record without `history`, or 0 if it has only a history. `None` if run data does not show the step.
+fn record_bytes(state: &StepHead) -> Option<u64> {
+    let current = state.current.map(|current| current.bytes);
+    current.or(state.check.escalated.map(|check| check.bytes)).or((!state.history.is_empty()).then_some(0))
+}
+
+fn step_data(state: &StepHead, journal: &Journal) -> Result<Option<Object>, Fatal> {
+    let mut entry = Object::new();
+    if let Some(current) = state.current {
+        entry = record_at(current.at, journal)?;
+    } else if let Some(check) = state.check.escalated {
+        entry.set("check", escalation(check.at, journal)?.verdict);
+    } else if state.history.is_empty() {
+        return Ok(None);
+    }
+    let history = state.history.iter().map(|c| record_at(c.at, journal).map(Value::from));
+    entry.set("history", history.collect::<Result<Vec<_>, _>>()?);
+    Ok(Some(entry))
+}
+
+fn work_fields(fields: &mut Object, work: &WorkRecord) {
+    fields.set("output", work.output.clone());
+    fields.set("evidence", work.evidence.iter().map(evidence).collect::<Vec<Value>>());
+    set_if_some(fields, "summary", work.summary.as_deref());
+    set_if_some(fields, "next", work.next.as_deref());
+    set_if_some(fields, "reason", work.reason.as_deref());
+    if let Some(check) = &work.check {
+        fields.set("check", check.clone());
+    }
+}
+
+fn evidence(item: &EvidenceRecord) -> Value {
+    let mut fields = Object::new();
+    fields.set("kind", item.kind.as_str()).set("ref", item.reference.as_str());
+    if let Some(sha256) = &item.sha256 {
+        fields.set("sha256", hex(sha256));
+    }
+    fields.into()
+}
+
+pub(crate) fn set_if_some(fields: &mut Object, name: &str, text: Option<&str>) {
+    if let Some(text) = text {
+        fields.set(name, text);
+    }
+}
+
+fn len(text: &str) -> u64 {
+    text.len() as u64
+}
+
+fn commas(entries: usize) -> u64 {
+    entries.saturating_sub(1) as u64
+}

@@ -1,0 +1,210 @@
+//! The events in a run's journal. The journal alone determines the run's state.
+
+use agentprocess::EvidenceKind;
+use agentprocess::json::Object;
+use agentprocess::time::Timestamp;
+use quorate_proto::{Attempt, ClientInfo};
+use serde::{Deserialize, Serialize};
+
+use super::head::{Assigned, Pointer};
+
+/// The events of one accepted write, of timers that fired together, or of refused submissions
+/// ([`refused_work`](crate::shard::submission::refused_work)).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JournalRow {
+    /// The group's clock.
+    pub at: Timestamp,
+    /// Identity id of the caller, or `server`.
+    pub by: String,
+    /// The accepted write. `None` for timers and refused submissions.
+    pub write: Option<WriteInfo>,
+    pub events: Vec<Event>,
+}
+
+/// What the journal keeps of an accepted write, besides its events.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteInfo {
+    /// Its request id.
+    pub request: String,
+    /// For which attempt another shard, the id's home, reserved the id.
+    pub reserved: Option<Attempt>,
+    pub client: ClientInfo,
+    /// For a decision: hash of the run data that the person saw (SNAP-HASH).
+    pub snapshot: Option<String>,
+}
+
+/// Steps are numbered by their position in the process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Event {
+    /// The run started.
+    Started(Box<Started>),
+    /// A new attempt of a step started. Agent steps are now `ready`, all others `waiting`.
+    Reached {
+        step: u32,
+        /// Whether this is an agent step.
+        claimable: bool,
+        /// When the step becomes overdue.
+        due: Option<Timestamp>,
+        /// When the step's wait ends, or its `wait_for` times out.
+        fires: Option<Timestamp>,
+    },
+    /// A person step got its work item.
+    ItemOpened { step: u32, assigned: Assigned },
+    /// An agent claimed a step. `expires` is the end of its lease.
+    Claimed { step: u32, holder: String, expires: Timestamp },
+    /// The holder renewed the claim. `progress` is never blank.
+    Renewed { step: u32, expires: Timestamp, progress: Option<String> },
+    /// The lease of a claim ended. Agents may claim the step again.
+    LeaseEnded { step: u32 },
+    /// Submitted work was not accepted. Only its issues are kept (HANDOFF-UNCHANGED).
+    Refused { step: u32, issues: Vec<String> },
+    /// The holder or an operator escalated the step to a group of people.
+    Escalated { step: u32, by: String, note: String, group: String },
+    /// Submitted work waits for its evaluation (CHK-LEASE). `call` is the fingerprint of the call.
+    EvaluationStarted { step: u32, call: [u8; 32], until: Timestamp },
+    /// The call that waited for an evaluation was refused, but not because of a verdict. `failed`: the evaluator did not
+    /// answer.
+    EvaluationEnded { step: u32, failed: bool },
+    /// Submitted work failed its check.
+    CheckFailed { step: u32, issues: Vec<String>, verdict: Object },
+    /// A check escalated the step to a group of people.
+    CheckEscalated(Box<CheckEscalation>),
+    /// A person returned an escalated step to the agents, or to the assignee of a task. The attempt continues.
+    Returned { step: u32, by: String, note: String },
+    /// A step completed or failed, and left a record.
+    Completed {
+        step: u32,
+        /// Identity id, or `server`.
+        by: String,
+        record: Record,
+        /// Length of the record as compact JSON.
+        bytes: u64,
+    },
+    /// A step without a record completed: a finish step, or a parallel step whose branches have all joined.
+    Passed { step: u32 },
+    /// A branch of a parallel step reached `join`. `entry` is the branch's first step.
+    Joined { parallel: u32, entry: u32 },
+    /// A rejection moved the current records of these steps to `history`.
+    Rewound { steps: Vec<u32> },
+    /// The run received an event that no step waits for yet. `bytes` is the length of `data` as compact JSON.
+    EventHeld { name: String, by: String, data: Object, bytes: u64 },
+    /// A step became overdue, and people were notified.
+    Overdue { step: u32 },
+    /// The run ended.
+    Ended {
+        /// `None` if it was cancelled.
+        outcome: Option<String>,
+        /// Identity id, or `server`.
+        by: String,
+        note: Option<String>,
+    },
+    /// An operator set a legal hold.
+    HoldSet { reason: String },
+    /// An operator released the legal hold.
+    HoldReleased { reason: String },
+    /// The open work item of a step got another assignee (ITEM-REASSIGN). Since feature level 2, like the events below.
+    Reassigned { step: u32, from: Assigned, to: Assigned, reason: String },
+    /// The person who started the run asked the operators to cancel it.
+    StopRequested { reason: String },
+    /// An operator declined that request.
+    StopDeclined { reason: String },
+}
+
+/// Work that a person decides about, because its check was unsure or had no answer (CHK-UNSURE).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckEscalation {
+    pub step: u32,
+    /// Identity id of the submitter.
+    pub by: String,
+    /// The submitted work.
+    pub candidate: WorkRecord,
+    /// One line for each answer that does not pass. Empty if the evaluator did not answer.
+    pub issues: Vec<String>,
+    pub verdict: Object,
+    pub group: String,
+    /// Length of the step's data with only the verdict, as compact JSON.
+    pub bytes: u64,
+}
+
+/// How a run started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Started {
+    pub org: String,
+    pub process: String,
+    pub version: u32,
+    /// Content hash of the version.
+    pub hash: String,
+    /// `mode: "test"`.
+    pub test: bool,
+    /// Identity id of the caller.
+    pub by: String,
+    /// The caller. `None` for an agent (START-INITIATOR).
+    pub initiator: Option<Assigned>,
+    /// The inputs as sent.
+    pub inputs: Object,
+    /// Length of the inputs as compact JSON.
+    pub bytes: u64,
+    /// Number of steps in the process.
+    pub steps: u32,
+}
+
+/// The record of a completed step. The records make up run data (§3.1).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Record {
+    /// An agent or task step was completed.
+    Work(WorkRecord),
+    /// An approval was given.
+    Approved { note: Option<String> },
+    /// An approval was rejected. `kept` says whether the run goes back to `on_reject`: the rejection then stays current
+    /// until the approval completes again (REWORK-KEPT).
+    Rejected { note: String, kept: bool },
+    /// The step ended the run as `failed`.
+    Failed { note: String },
+    /// A wait ended, or a `wait_for` timed out (WAIT-TIMEOUT).
+    Waited,
+    /// A `wait_for` step took an event.
+    Delivered(Delivery),
+}
+
+/// The data of the event that a step took.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Delivery {
+    /// The event arrived while the step waited.
+    Now(Object),
+    /// The event arrived earlier.
+    Held(HeldEvent),
+}
+
+/// An event that arrived before a step waited for it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldEvent {
+    pub name: String,
+    /// The place of its `EventHeld` in the journal, with its data and sender.
+    pub place: Pointer,
+    /// Length of its data as compact JSON.
+    pub bytes: u64,
+}
+
+/// The record of an agent or task step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkRecord {
+    pub output: Object,
+    pub evidence: Vec<EvidenceRecord>,
+    pub summary: Option<String>,
+    /// The chosen next step, if there was a choice.
+    pub next: Option<String>,
+    /// Why it was chosen.
+    pub reason: Option<String>,
+    /// The verdict of the check (profile-check §3).
+    pub check: Option<Object>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EvidenceRecord {
+    #[serde(with = "quorate_proto::stored_process")]
+    pub kind: EvidenceKind,
+    /// File id, URL or document number.
+    pub reference: String,
+    /// Hash of the content, for a file.
+    pub sha256: Option<[u8; 32]>,
+}

@@ -1,0 +1,50 @@
+//! Reads a run's journal, including the row that is not stored yet.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use agentprocess::time::Timestamp;
+use quorate_proto::{RunId, codec};
+
+use super::event::{Event, JournalRow};
+use super::head::Pointer;
+use crate::shard::storage::keys::Key;
+use crate::store::{Fatal, Read};
+
+/// The journal of one run. It reads each row once, when it is first needed.
+pub struct Journal<'a> {
+    store: &'a dyn Read,
+    run: RunId,
+    /// Rows by revision.
+    cache: RefCell<BTreeMap<u64, JournalRow>>,
+    /// The row that the current log entry adds, with its revision.
+    pub(crate) pending: Option<(u64, JournalRow)>,
+}
+
+impl<'a> Journal<'a> {
+    pub fn new(store: &'a dyn Read, run: RunId) -> Self {
+        Self { store, run, cache: RefCell::default(), pending: None }
+    }
+
+    /// Returns what `f` extracts from the event at `place`. Fails if `f` expects another event there.
+    pub fn find<T>(&self, place: Pointer, f: impl FnOnce(&Event, Timestamp) -> Option<T>) -> Result<T, Fatal> {
+        let mut cache = self.cache.borrow_mut();
+        let row = match &self.pending {
+            Some((revision, row)) if *revision == place.revision => row,
+            Some(_) | None => match cache.entry(place.revision) {
+                Entry::Occupied(cached) => cached.into_mut(),
+                Entry::Vacant(missing) => missing.insert(self.row(place.revision)?),
+            },
+        };
+        let found = row.events.get(place.index as usize).and_then(|event| f(event, row.at));
+        found.ok_or_else(|| Fatal(format!("run {}: unexpected event at {place:?} of the journal", self.run)))
+    }
+
+    /// Reads a stored row.
+    pub(crate) fn row(&self, revision: u64) -> Result<JournalRow, Fatal> {
+        let bytes = self.store.get(&Key::Journal { run: self.run, revision }.encode())?;
+        let bytes = bytes.ok_or_else(|| Fatal(format!("run {} has no journal row {revision}", self.run)))?;
+        Ok(codec::decode(&bytes)?)
+    }
+}

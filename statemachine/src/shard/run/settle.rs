@@ -1,0 +1,83 @@
+//! Makes a run take all steps that need no call: due timers fire, and waiting steps take held events (§3.6).
+
+use agentprocess::json::Object;
+use agentprocess::{StepIndex, StepKind};
+
+use super::advance::{awaited_events, complete, follow, position, waiting_for};
+use super::change::{Change, SERVER};
+use super::event::{Delivery, Event, HeldEvent, Record};
+use crate::shard::people::reminders::Receivers;
+use crate::shard::steps::repeated_leases;
+use crate::shard::timers::timer::{TimerKind, first_due};
+use crate::store::Fatal;
+
+/// Delivers held events and fires due timers until neither is possible. Returns how many timers fired.
+///
+/// A held event comes before a timeout (TIMEOUT-RACE). Timers fire in the order of their times, and what they cause
+/// happens at the current time (TIMER-LATE).
+pub fn settle(change: &mut Change) -> Result<usize, Fatal> {
+    let mut fired = 0;
+    while change.head.ended.is_none() {
+        if deliver_held_event(change)? {
+            continue;
+        }
+        let Some(timer) = first_due(&change.head, change.at) else { break };
+        fire(change, timer.position as usize, timer.kind)?;
+        fired += 1;
+    }
+    Ok(fired)
+}
+
+/// Delivers the oldest held event that a step waits for. Returns whether there was one.
+fn deliver_held_event(change: &mut Change) -> Result<bool, Fatal> {
+    if change.head.held_bytes == 0 {
+        return Ok(false);
+    }
+    let mut oldest: Option<HeldEvent> = None;
+    for name in awaited_events(change) {
+        let first = change.held_events.first(name)?;
+        oldest = oldest.into_iter().chain(first).min_by_key(|held| held.place);
+    }
+    let taken = oldest.and_then(|held| Some((waiting_for(change, &held.name)?, held)));
+    let Some(((step, target), held)) = taken else { return Ok(false) };
+    let sender = |event: &Event, _| if let Event::EventHeld { by, .. } = event { Some(by.clone()) } else { None };
+    let by = change.journal.find(held.place, sender)?;
+    complete(change, step, &by, Record::Delivered(Delivery::Held(held)))?;
+    follow(change, step, target)?;
+    Ok(true)
+}
+
+fn fire(change: &mut Change, step: StepIndex, kind: TimerKind) -> Result<(), Fatal> {
+    match kind {
+        TimerKind::Lease => {
+            repeated_leases::tell_operators(change, step)?;
+            change.emit(Event::LeaseEnded { step: position(step)? })
+        }
+        TimerKind::Wait => {
+            let (StepKind::Wait { next: target, .. }
+            | StepKind::WaitUntil { next: target, .. }
+            | StepKind::WaitFor { on_timeout: target, .. }) = change.process().steps[step].kind
+            else {
+                return Err(Fatal(format!("run {}: step {step} does not wait", change.head.run)));
+            };
+            complete(change, step, SERVER, Record::Waited)?;
+            follow(change, step, target)
+        }
+        TimerKind::Due => {
+            notify_overdue(change, step)?;
+            change.emit(Event::Overdue { step: position(step)? })
+        }
+    }
+}
+
+/// Notifies the assignee and the operators (DUE-NOTIFY).
+fn notify_overdue(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
+    let state = &change.head.steps[step];
+    let receivers = state.item.as_ref().map(|item| Receivers::of(&item.assigned)).unwrap_or_default();
+    let receivers = receivers.and_group(change.version()?.operators);
+    let mut details = Object::new();
+    details.set("due", state.due.map(|due| due.to_string()));
+    change.notify("step_overdue", step, receivers.clone(), details);
+    change.tell("step_overdue", step, receivers);
+    Ok(())
+}

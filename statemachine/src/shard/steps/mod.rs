@@ -1,0 +1,9 @@
+//! Open steps: who may take them, what they show, and which of them are stuck.
+
+pub mod backlog;
+pub mod claimable;
+pub mod item;
+pub mod repeated_leases;
+pub mod stuck;
+pub mod work;
+pub(crate) mod workflows;

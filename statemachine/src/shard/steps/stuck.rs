@@ -1,0 +1,297 @@
+//! Steps that do not go on without help: overdue and escalated steps, steps that agents fail to complete or do not claim, work
+//! of groups without members, old work without a due time, and runs that their requester wants to stop. Also the work of any assignee.
+//!
+//! The first three have index rows. Those of overdue and escalated steps are computed from the head of their run
+//! ([`crate::shard::storage::index`]). The row of a step that agents fail to complete counts the failures since the step became ready or was returned.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use agentprocess::Assignee;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::{Page, StuckCause, StuckList, WorkFilter, WorkKey, WorkListItem, codec};
+use serde::{Deserialize, Serialize};
+
+use super::item::{escalation, handoff};
+use super::repeated_leases;
+use crate::shard::lists::search;
+use crate::shard::read;
+use crate::shard::run::change::WriteBatch;
+use crate::shard::run::data;
+use crate::shard::run::event::Event;
+use crate::shard::run::head::{Assigned, Head, StepHead};
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::index::index_form;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::ranges::{
+    all_group_items, all_inboxes, item_range, ready_range, stuck_range, undated_range,
+};
+use crate::store::{Fatal, Read, Store};
+
+/// How many rows one read scans at most.
+const ROWS_PER_PAGE_MAX: usize = 1000;
+/// How many groups one read returns at most.
+const GROUPS_MAX: usize = 1000;
+/// Old work items are found for this many groups and people.
+const ASSIGNEES_MAX: usize = 5000;
+/// Agents correct refused work. A step is listed once they have failed this often.
+const REFUSALS_MIN: u32 = 3;
+
+/// How often agents failed to complete a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failures {
+    /// Claims whose lease ended.
+    pub leases_ended: u32,
+    /// Refused submissions.
+    pub refused: u32,
+}
+
+impl Failures {
+    pub(crate) fn is_stuck(self) -> bool {
+        self.leases_ended > 0 || self.refused >= REFUSALS_MIN
+    }
+
+    fn plus(self, other: Self) -> Self {
+        let (leases_ended, refused) =
+            (self.leases_ended.saturating_add(other.leases_ended), self.refused.saturating_add(other.refused));
+        Self { leases_ended, refused }
+    }
+}
+
+/// Adds the index rows of a step that follow from the head alone.
+pub(crate) fn add_rows(head: &Head, (position, step): (u32, &StepHead), keys: &mut BTreeSet<Vec<u8>>) {
+    let mut add = |cause, since| {
+        let place = WorkKey { since, run: head.run, position };
+        keys.insert(Key::Stuck { org: head.org.clone(), cause, place }.encode());
+    };
+    if let Some(due) = step.due.filter(|_| step.overdue_notified && step.is_open()) {
+        add(StuckCause::Overdue, due);
+    }
+    if let Some(item) = step.item.as_ref().filter(|item| item.escalation.is_some()) {
+        add(StuckCause::Escalated, item.opened);
+    }
+}
+
+pub(crate) fn failures_key(head: &Head, (position, step): (u32, &StepHead)) -> Key {
+    let place = WorkKey { since: step.ready_since, run: head.run, position };
+    Key::Stuck { org: head.org.clone(), cause: StuckCause::Failing, place }
+}
+
+/// Counts the failures among new events, and deletes the counts of steps that no longer need them.
+pub(crate) fn count_failures(
+    store: &dyn Read,
+    (before, after): (&Head, &Head),
+    events: &[Event],
+    writes: &mut WriteBatch,
+) -> Result<(), Fatal> {
+    if before.claims == 0 {
+        return Ok(());
+    }
+    for (position, (old, new)) in (0..).zip(before.steps.iter().zip(&after.steps)).filter(|(_, (old, _))| old.is_open())
+    {
+        let key = failures_key(before, (position, old));
+        let is_same_attempt = new.is_open()
+            && new.ready_since == old.ready_since
+            && !repeated_leases::restarts_count(store, events, position)?;
+        let added =
+            events.iter().filter_map(|event| failure(event, position)).fold(Failures::default(), Failures::plus);
+        if is_same_attempt && added == Failures::default() {
+            continue;
+        }
+        let counted = read::row::<Failures>(store, &key)?;
+        if is_same_attempt {
+            writes.put(&key, codec::encode(&counted.unwrap_or_default().plus(added)));
+        } else if counted.is_some() {
+            writes.delete(&key);
+        }
+    }
+    Ok(())
+}
+
+fn failure(event: &Event, position: u32) -> Option<Failures> {
+    if let Event::LeaseEnded { step } = event {
+        return (*step == position).then_some(Failures { leases_ended: 1, refused: 0 });
+    }
+    if let Event::CheckFailed { step, .. } = event { (*step == position).then_some(REFUSED) } else { None }
+}
+
+const REFUSED: Failures = Failures { leases_ended: 0, refused: 1 };
+
+/// Counts a refused submission of an agent.
+pub fn count_refusal(store: &mut dyn Store, head: &Head, step: (u32, &StepHead)) -> Result<(), Fatal> {
+    if step.1.claim.is_some() {
+        let key = failures_key(head, step);
+        let counted = read::row::<Failures>(store, &key)?.unwrap_or_default();
+        store.put(key.encode(), codec::encode(&counted.plus(REFUSED)));
+    }
+    Ok(())
+}
+
+/// Groups of people with open work.
+pub fn groups_with_work(store: &dyn Read, org: &str) -> Result<Vec<String>, Fatal> {
+    let mut groups: Vec<String> = Vec::new();
+    while groups.len() < GROUPS_MAX {
+        let range = all_group_items(org, groups.last().map(String::as_str));
+        let Some((key, _)) = store.scan(range, false, 1)?.pop() else { break };
+        match Key::decode(&key) {
+            Some(Key::Item { assigned: Assigned::Group(group), .. }) => groups.push(group),
+            Some(_) | None => return Err(Fatal("a group's work without a key of it".to_owned())),
+        }
+    }
+    Ok(groups)
+}
+
+/// At most `limit` steps of a list after `after`, the oldest problem first.
+pub fn stuck_page(
+    store: &dyn Read,
+    definitions: &Definitions,
+    (org, list): (&str, &StuckList),
+    (after, limit): (Option<&WorkKey>, usize),
+    at: Timestamp,
+) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
+    let (rows, end) = read_rows(store, org, list, (after, limit))?;
+    let mut page = Page { rows: Vec::new(), more: None };
+    for (place, value) in rows {
+        if let StuckList::Unclaimed { since } | StuckList::Undecided { since } = list
+            && place.since > *since
+        {
+            page.more = None;
+            return Ok(page);
+        }
+        if page.rows.len() == limit {
+            return Ok(page);
+        }
+        page.more = Some(place);
+        let mut failures = Failures::default();
+        let is_listed = if let StuckList::Assigned(filter) = list {
+            is_selected(store, definitions, filter, place)?
+        } else if *list == StuckList::Cause(StuckCause::Failing) {
+            failures = codec::decode(&value)?;
+            failures.is_stuck()
+        } else {
+            true
+        };
+        if is_listed {
+            page.rows.push((place, item(store, definitions, place, failures, at)?));
+        }
+    }
+    page.more = end;
+    Ok(page)
+}
+
+/// The values of index rows, and the place after which more can follow.
+type Rows = (BTreeMap<WorkKey, Vec<u8>>, Option<WorkKey>);
+
+/// Merges the first rows of all ranges of a list.
+fn read_rows(
+    store: &dyn Read,
+    org: &str,
+    list: &StuckList,
+    (after, limit): (Option<&WorkKey>, usize),
+) -> Result<Rows, Fatal> {
+    // This list has many ranges, and skips none of their rows.
+    let rows_max = if matches!(list, StuckList::Undecided { .. }) { limit + 1 } else { ROWS_PER_PAGE_MAX };
+    let (mut found, mut end) = (BTreeMap::new(), None::<WorkKey>);
+    for range in ranges(store, org, list, after)? {
+        let rows = store.scan(range, false, rows_max)?;
+        let (is_full, mut reached) = (rows.len() == rows_max, None);
+        for (key, value) in rows {
+            let Some(
+                Key::Stuck { place, .. }
+                | Key::Item { place, .. }
+                | Key::Inbox { place, .. }
+                | Key::Ready { place, .. },
+            ) = Key::decode(&key)
+            else {
+                return Err(Fatal("a stuck step without a key of one".to_owned()));
+            };
+            found.insert(place, value);
+            reached = Some(place);
+        }
+        end = end.into_iter().chain(reached.filter(|_| is_full)).min();
+    }
+    // The range that was cut first may have more rows before the remaining rows of the others.
+    found.retain(|place, _| end.is_none_or(|end| *place <= end));
+    Ok((found, end))
+}
+
+fn ranges(
+    store: &dyn Read,
+    org: &str,
+    list: &StuckList,
+    after: Option<&WorkKey>,
+) -> Result<Vec<Range<Vec<u8>>>, Fatal> {
+    Ok(match list {
+        StuckList::Cause(cause) => vec![stuck_range(org, *cause, after)],
+        StuckList::Unclaimed { .. } => vec![ready_range(org, None, after)],
+        StuckList::Group(group) => vec![item_range(org, &Assigned::Group(group.clone()), None, after)],
+        StuckList::Assigned(WorkFilter { assigned, process, .. }) => {
+            assigned.iter().map(|one| item_range(org, &index_form(one), process.as_deref(), after)).collect()
+        }
+        StuckList::Undecided { .. } => {
+            assignees(store, org)?.iter().map(|one| undated_range(org, one, after)).collect()
+        }
+    })
+}
+
+/// Groups and people with open work.
+fn assignees(store: &dyn Read, org: &str) -> Result<Vec<Assigned>, Fatal> {
+    let mut found = Vec::new();
+    while found.len() < ASSIGNEES_MAX {
+        let Some((key, _)) = store.scan(all_inboxes(org, found.last()), false, 1)?.pop() else { break };
+        let Some(Key::Inbox { assigned, .. }) = Key::decode(&key) else {
+            return Err(Fatal("an inbox row without an inbox key".to_owned()));
+        };
+        found.push(assigned);
+    }
+    Ok(found)
+}
+
+/// Whether a work item has the version and the role of a filter.
+fn is_selected(
+    store: &dyn Read,
+    definitions: &Definitions,
+    filter: &WorkFilter,
+    place: WorkKey,
+) -> Result<bool, Fatal> {
+    if filter.version.is_none() && filter.role.is_none() {
+        return Ok(true);
+    }
+    let missing = || Fatal(format!("run {}: a work row without its work", place.run));
+    let (head, position) = (read::any_head(store, place.run)?.ok_or_else(missing)?, place.position as usize);
+    let definition = definitions.of(store, &head)?;
+    let step = definition.process.steps.get(position).ok_or_else(missing)?;
+    let item = head.steps.get(position).and_then(|state| state.item.as_ref()).ok_or_else(missing)?;
+    let has_role = |role: &String| {
+        item.escalation.is_none() && matches!(step.person(), Some(Assignee::Role(name)) if name == role)
+    };
+    Ok(filter.version.is_none_or(|version| version == head.version) && filter.role.as_ref().is_none_or(has_role))
+}
+
+/// The run as the search shows it, with the step that is stuck.
+fn item(
+    store: &dyn Read,
+    definitions: &Definitions,
+    place: WorkKey,
+    failures: Failures,
+    at: Timestamp,
+) -> Result<WorkListItem, Fatal> {
+    let missing = || Fatal(format!("run {}: a stuck step that does not exist", place.run));
+    let head = read::any_head(store, place.run)?.ok_or_else(missing)?;
+    let position = place.position as usize;
+    let state = head.steps.get(position).ok_or_else(missing)?;
+    let definition = definitions.of(store, &head)?;
+    let step = definition.process.steps.get(position).ok_or_else(missing)?;
+    let journal = Journal::new(store, place.run);
+    let mut fields = Object::new();
+    fields.set("run", search::item(store, definitions, &head, at)?.item);
+    fields.set("stepId", step.id.as_str()).set("since", place.since.to_string());
+    fields.set("leasesEnded", u64::from(failures.leases_ended)).set("refused", u64::from(failures.refused));
+    fields.set("handoff", handoff(&state.handoff, &journal)?);
+    let escalated = state.item.as_ref().and_then(|item| item.escalation);
+    fields.set("escalation", escalated.map(|place| escalation(place, &journal)).transpose()?);
+    let item = Value::from(fields);
+    Ok(WorkListItem { bytes: data::value_bytes(&item), item })
+}

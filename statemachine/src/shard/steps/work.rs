@@ -1,0 +1,128 @@
+//! `get_work`: the steps that an agent may claim, or the work items that a person may decide. Reads only the runs of
+//! the page.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::{Caller, CallerKind, Page, PageSize, WorkKey, WorkListItem};
+
+use super::item::{self, mode, overdue};
+use super::repeated_leases;
+use crate::shard::read;
+use crate::shard::run::data;
+use crate::shard::run::head::{Assigned, Head};
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::index;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::ranges::{item_range, ready_range};
+use crate::store::{Fatal, Read};
+
+/// A work item contains a hash over all data of its run. This many bytes of run data count as one byte of the page, so
+/// that one page does not read the data of many large runs.
+const RUN_DATA_BYTES_PER_PAGE_BYTE: u64 = 8;
+
+/// An agent's item has this field while its step is deferred (LEASE-REPEATED). Only the node that merges the pages of all shards knows
+/// whether other work is ready. It removes the field.
+pub const DEFERRED: &str = "deferred";
+
+/// The caller's oldest work after `after`.
+pub fn work_page(
+    store: &dyn Read,
+    definitions: &Definitions,
+    caller: &Caller,
+    process: Option<&str>,
+    after: Option<&WorkKey>,
+    size: PageSize,
+    at: Timestamp,
+) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
+    let mut keys = BTreeSet::new();
+    for range in ranges(caller, process, after) {
+        for (key, _) in store.scan(range, false, size.items + 1)? {
+            match Key::decode(&key) {
+                Some(Key::Ready { place, .. } | Key::Item { place, .. }) => keys.insert(place),
+                Some(_) | None => return Err(Fatal("a work row without a work key".to_owned())),
+            };
+        }
+    }
+    let (mut page, mut bytes) = (Page { rows: Vec::new(), more: None }, 0);
+    for key in keys {
+        if page.rows.len() == size.items || bytes >= size.bytes {
+            return Ok(page);
+        }
+        let item = list_item(store, definitions, caller.kind, key, at)?;
+        bytes += item.bytes;
+        page.rows.push((key, item));
+        page.more = Some(key);
+    }
+    page.more = None;
+    Ok(page)
+}
+
+/// The index ranges of the caller's work: one for each process of an agent (WORK-MAY), or for each group of a person
+/// and for the person alone.
+pub(crate) fn ranges(caller: &Caller, process: Option<&str>, after: Option<&WorkKey>) -> Vec<Range<Vec<u8>>> {
+    match caller.kind {
+        CallerKind::Agent => match (&caller.processes, process) {
+            (None, process) => vec![ready_range(&caller.org, process, after)],
+            (Some(allowed), Some(one)) if !allowed.contains(one) => Vec::new(),
+            (Some(_), Some(one)) => vec![ready_range(&caller.org, Some(one), after)],
+            (Some(allowed), None) => allowed.iter().map(|p| ready_range(&caller.org, Some(p), after)).collect(),
+        },
+        CallerKind::Human => {
+            assigned_to(caller).map(|assigned| item_range(&caller.org, &assigned, process, after)).collect()
+        }
+    }
+}
+
+/// The assignees whose work items a person may decide, as index rows name them: the groups, and the person alone.
+pub(crate) fn assigned_to(caller: &Caller) -> impl Iterator<Item = Assigned> {
+    let groups = caller.groups.iter().map(|group| Assigned::Group(group.clone()));
+    groups.chain(read::assignees(caller).map(|own| index::index_form(&own)))
+}
+
+fn list_item(
+    store: &dyn Read,
+    definitions: &Definitions,
+    kind: CallerKind,
+    key: WorkKey,
+    at: Timestamp,
+) -> Result<WorkListItem, Fatal> {
+    let no_work = || Fatal(format!("run {}: a work row without its work", key.run));
+    let head = read::any_head(store, key.run)?.ok_or_else(no_work)?;
+    let definition = definitions.of(store, &head)?;
+    let process = &definition.process;
+    let journal = Journal::new(store, key.run);
+    let position = key.position as usize;
+    let (step, state) = process.steps.get(position).zip(head.steps.get(position)).ok_or_else(no_work)?;
+    let (mut fields, mut run_data_bytes) = (Object::new(), 0);
+    fields.set("runId", head.run.to_string());
+    match kind {
+        CallerKind::Agent => {
+            fields.set("stepId", step.id.as_str());
+            run_fields(&mut fields, &head);
+            fields.set("readySince", state.ready_since.to_string()).set("due", state.due.map(|d| d.to_string()));
+            fields.set("overdue", overdue(state.due, at)).set("handoff", item::handoff(&state.handoff, &journal)?);
+            fields.set("claim", item::claim_call(&head, &step.id));
+            if repeated_leases::is_deferred(store, &head, position, at)? {
+                fields.set(DEFERRED, true);
+            }
+        }
+        CallerKind::Human => {
+            run_fields(&mut fields, &head);
+            let open = state.item.as_ref().ok_or_else(no_work)?;
+            run_data_bytes = data::bytes(&head, process);
+            let snapshot = data::snapshot(&data::run_data(&head, process, &journal)?);
+            fields.set("workItem", item::work_item(&head, process, (position, open), &journal, &snapshot)?);
+        }
+    }
+    let item = Value::from(fields);
+    let bytes = data::value_bytes(&item) + run_data_bytes / RUN_DATA_BYTES_PER_PAGE_BYTE;
+    Ok(WorkListItem { item, bytes })
+}
+
+fn run_fields(fields: &mut Object, head: &Head) {
+    fields.set("process", head.process.as_str()).set("version", u64::from(head.version)).set("mode", mode(head));
+}

@@ -1,0 +1,74 @@
+//! The index rows of a run. They are computed from its head alone, so that they always match it.
+
+use std::collections::BTreeSet;
+
+use agentprocess::time::Timestamp;
+use quorate_proto::{RunsKey, WorkKey};
+
+use super::keys::{Facet, Key};
+use crate::shard::run::head::{Assigned, Head, StepState};
+use crate::shard::steps::stuck;
+use crate::shard::timers::timer::{Timer, timers};
+
+/// The due time of work items without one: they come last in an inbox.
+pub const NEVER: Timestamp = Timestamp(i64::MAX);
+
+/// The keys of all index rows of a run.
+pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
+    let mut keys = BTreeSet::new();
+    add_run_lists(head, &mut keys);
+    if head.legal_hold {
+        keys.insert(Key::LegalHold { run: head.run }.encode());
+    } else if let Some(ended) = &head.ended {
+        let (org, process) = (head.org.clone(), head.process.clone());
+        keys.insert(Key::Ended { org, process, at: ended.at, run: head.run }.encode());
+    }
+    for (position, step) in (0..).zip(&head.steps) {
+        stuck::add_rows(head, (position, step), &mut keys);
+        if step.state == Some(StepState::Ready) {
+            let place = WorkKey { since: step.ready_since, run: head.run, position };
+            for process in [None, Some(head.process.clone())] {
+                keys.insert(Key::Ready { org: head.org.clone(), process, place }.encode());
+            }
+        }
+        if let Some(item) = &step.item {
+            let place = WorkKey { since: item.opened, run: head.run, position };
+            for process in [None, Some(head.process.clone())] {
+                let assigned = index_form(&item.assigned);
+                keys.insert(Key::Item { org: head.org.clone(), assigned, process, place }.encode());
+            }
+            let (assigned, due) = (index_form(&item.assigned), step.due.unwrap_or(NEVER));
+            keys.insert(Key::Inbox { org: head.org.clone(), assigned, due, place }.encode());
+        }
+    }
+    for Timer { at, position, kind } in timers(head) {
+        keys.insert(Key::Timer { at, run: head.run, position, kind }.encode());
+    }
+    keys
+}
+
+/// An assignee as it appears in the keys of work lists. People are in lower case there: case does not distinguish them
+/// (PERSON-VALUE).
+pub fn index_form(assigned: &Assigned) -> Assigned {
+    match assigned {
+        Assigned::Group(group) => Assigned::Group(group.clone()),
+        Assigned::Person(person) => Assigned::Person(person.to_ascii_lowercase()),
+        Assigned::Identity(id) => Assigned::Identity(id.clone()),
+    }
+}
+
+fn add_run_lists(head: &Head, keys: &mut BTreeSet<Vec<u8>>) {
+    let state = head.state();
+    let facets = [
+        Facet::All,
+        Facet::Process(head.process.clone()),
+        Facet::State(state),
+        Facet::ProcessState(head.process.clone(), state),
+    ];
+    let place = RunsKey { started: head.started_at, run: head.run };
+    let outcome = head.ended.as_ref().and_then(|ended| ended.outcome.clone()).map(Facet::Outcome);
+    let inputs = head.input_digests.iter().map(|digest| Facet::Input(*digest));
+    for facet in facets.into_iter().chain(outcome).chain(inputs) {
+        keys.insert(Key::RunList { org: head.org.clone(), facet, place }.encode());
+    }
+}

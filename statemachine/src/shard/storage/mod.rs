@@ -1,0 +1,9 @@
+//! The rows of a shard: their keys, their indexes, and what is computed from all of them.
+
+pub mod definitions;
+pub mod index;
+pub mod keys;
+pub mod ranges;
+pub mod rows;
+pub mod usage;
+pub mod verify;

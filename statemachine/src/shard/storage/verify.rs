@@ -1,0 +1,96 @@
+//! Checks all rows of a shard against each other, for restored backups.
+
+use std::ops::{AddAssign, Range};
+
+use quorate_proto::{FileId, codec};
+use sha2::{Digest, Sha256};
+
+use super::index;
+use super::keys::Key;
+use super::rows::FileRow;
+use crate::digest::key_after;
+use crate::shard::run::fold::fold_rows;
+use crate::shard::run::head::Head;
+use crate::shard::run::journal::Journal;
+use crate::store::{Fatal, Read};
+
+/// Number of rows to read at once.
+const SCAN_ROWS: usize = 100;
+
+/// What a shard contains.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Contents {
+    pub runs: u64,
+    pub files: u64,
+    pub request_ids: u64,
+}
+
+impl AddAssign for Contents {
+    fn add_assign(&mut self, other: Self) {
+        self.runs += other.runs;
+        self.files += other.files;
+        self.request_ids += other.request_ids;
+    }
+}
+
+/// Checks that each run has the state that its journal describes, and is in its lists; and that each file has its digest.
+pub fn verify(shard: &dyn Read) -> Result<Contents, Fatal> {
+    let mut contents = Contents::default();
+    for_each(shard, vec![0x20]..vec![0x21], |_, head| {
+        contents.runs += 1;
+        verify_run(shard, &codec::decode(head)?)
+    })?;
+    for_each(shard, vec![0x60]..vec![0x61], |_, _| {
+        contents.request_ids += 1;
+        Ok(())
+    })?;
+    for_each(shard, vec![0x70]..vec![0x71], |key, row| {
+        contents.files += 1;
+        match Key::decode(key) {
+            Some(Key::File { file }) => verify_file(shard, file, &codec::decode(row)?),
+            Some(_) | None => Err(Fatal("a file row without a file key".to_owned())),
+        }
+    })?;
+    Ok(contents)
+}
+
+fn for_each(
+    shard: &dyn Read,
+    mut range: Range<Vec<u8>>,
+    mut check: impl FnMut(&[u8], &[u8]) -> Result<(), Fatal>,
+) -> Result<(), Fatal> {
+    loop {
+        let rows = shard.scan(range.clone(), false, SCAN_ROWS)?;
+        let Some((last, _)) = rows.last() else { return Ok(()) };
+        range.start = key_after(last);
+        for (key, row) in &rows {
+            check(key, row)?;
+        }
+    }
+}
+
+fn verify_run(shard: &dyn Read, head: &Head) -> Result<(), Fatal> {
+    let journal = Journal::new(shard, head.run);
+    if fold_rows(head.run, (1..=head.revision).map(|revision| journal.row(revision)))? != *head {
+        return Err(Fatal(format!("run {} differs from its journal", head.run)));
+    }
+    for key in index::rows(head) {
+        if shard.get(&key)?.is_none() {
+            return Err(Fatal(format!("run {} is missing in a list", head.run)));
+        }
+    }
+    Ok(())
+}
+
+fn verify_file(shard: &dyn Read, file: FileId, row: &FileRow) -> Result<(), Fatal> {
+    // Its bytes are in the store of uploads.
+    if row.chunks == 0 {
+        return Ok(());
+    }
+    let mut hash = Sha256::new();
+    for index in 0..row.chunks {
+        let chunk = shard.get(&Key::FileChunk { file, index }.encode())?;
+        hash.update(chunk.ok_or_else(|| Fatal(format!("chunk {index} of file {file} is missing")))?);
+    }
+    if hash.finalize()[..] == row.sha256 { Ok(()) } else { Err(Fatal(format!("file {file} is damaged"))) }
+}

@@ -1,0 +1,117 @@
+//! What the evaluator of a check sees of a run (profile-check §2).
+
+use agentprocess::Question;
+use agentprocess::json::{Object, Value};
+use quorate_proto::RunRevision;
+
+use crate::shard::read::head_at;
+use crate::shard::run::data;
+use crate::shard::run::head::Head;
+use crate::shard::storage::definitions::Definitions;
+use crate::store::{Fatal, Read};
+
+/// The run that submitted work belongs to, and the questions about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Material {
+    /// Those of the step.
+    pub instructions: String,
+    /// The process document's body.
+    pub body: String,
+    /// Run data without file URLs.
+    pub data: Value,
+    /// Whether `data` is only a part of the run data.
+    pub truncated: bool,
+    pub questions: Vec<Question>,
+}
+
+/// The material for the check of a step. The run data has at most `bytes_max` bytes as compact JSON.
+pub fn material(
+    store: &dyn Read,
+    definitions: &Definitions,
+    revision: &RunRevision,
+    step: u32,
+    bytes_max: u64,
+) -> Result<Material, Fatal> {
+    let gone = || Fatal(format!("run {} is gone", revision.run));
+    let (head, journal) = head_at(store, revision)?.ok_or_else(gone)?;
+    let definition = definitions.of(store, &head)?;
+    let work = definition.process.steps.get(step as usize).and_then(|step| step.work());
+    let Some((work, check)) = work.and_then(|work| Some((work, work.check.as_ref()?))) else {
+        return Err(Fatal(format!("run {}: step {step} has no check", head.run)));
+    };
+    let mut data = data::run_data(&head, &definition.process, &journal)?;
+    let oldest_first = steps_by_age(&head).into_iter().map(|step| definition.process.steps[step].id.as_str());
+    let truncated = truncate(&mut data, oldest_first, bytes_max);
+    Ok(Material {
+        instructions: work.instructions.clone(),
+        body: definition.body.clone(),
+        data,
+        truncated,
+        questions: check.questions.clone(),
+    })
+}
+
+/// The steps with data, those that completed first at the beginning.
+fn steps_by_age(head: &Head) -> Vec<usize> {
+    let last = |step: usize| {
+        let state = &head.steps[step];
+        state.current.or_else(|| state.history.last().copied()).map(|completion| completion.order)
+    };
+    let mut steps: Vec<usize> = (0..head.steps.len()).filter(|step| last(*step).is_some()).collect();
+    steps.sort_by_key(|step| last(*step));
+    steps
+}
+
+/// Removes whole steps until the data fits, oldest first, and the inputs last (CHK-TRUNC). Returns whether it removed
+/// anything.
+fn truncate<'a>(data: &mut Value, oldest_first: impl Iterator<Item = &'a str>, bytes_max: u64) -> bool {
+    let mut bytes = data::value_bytes(data);
+    if bytes <= bytes_max {
+        return false;
+    }
+    let Value::Object(data) = data else { return false };
+    if let Some(Value::Object(steps)) = data.get_mut("steps") {
+        for id in oldest_first {
+            if bytes <= bytes_max {
+                return true;
+            }
+            if let Some(removed) = steps.remove(id) {
+                let comma = u64::from(!steps.is_empty());
+                bytes -= data::value_bytes(&id.into()) + 1 + data::value_bytes(&removed) + comma;
+            }
+        }
+    }
+    if bytes > bytes_max {
+        data.set("inputs", Object::new());
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    /// R/K-14
+    #[test]
+    fn the_oldest_steps_are_removed_first_and_the_inputs_last() {
+        let text = r#"{"inputs":{"n":1},"steps":{"c":{"v":"33"},"a":{"v":"1"},"b":{"v":"2"}}}"#;
+        let truncated = |bytes_max: u64| {
+            let mut data = agentprocess::json::parse(text.as_bytes(), 10).unwrap();
+            let truncated = truncate(&mut data, ["a", "b", "c"].into_iter(), bytes_max);
+            assert!(data::value_bytes(&data) <= bytes_max.max(24), "{data}");
+            (truncated, data.to_string())
+        };
+        let all = text.len() as u64;
+        assert_eq!(truncated(all), (false, text.to_owned()));
+        let without_a = r#"{"inputs":{"n":1},"steps":{"c":{"v":"33"},"b":{"v":"2"}}}"#;
+        assert_eq!(truncated(all - 1), (true, without_a.to_owned()));
+        assert_eq!(truncated(without_a.len() as u64), (true, without_a.to_owned()));
+        let only_c = r#"{"inputs":{"n":1},"steps":{"c":{"v":"33"}}}"#;
+        assert_eq!(truncated(without_a.len() as u64 - 1), (true, only_c.to_owned()));
+        let no_steps = r#"{"inputs":{"n":1},"steps":{}}"#;
+        assert_eq!(truncated(only_c.len() as u64 - 1), (true, no_steps.to_owned()));
+        assert_eq!(truncated(no_steps.len() as u64), (true, no_steps.to_owned()));
+        assert_eq!(truncated(1), (true, r#"{"inputs":{},"steps":{}}"#.to_owned()));
+    }
+}

@@ -1,0 +1,5 @@
+//! Leases, due dates and waits.
+
+pub mod due_timers;
+pub mod tick;
+pub mod timer;
