@@ -24,13 +24,19 @@ mod task;
 mod transport;
 mod worker;
 
+use std::pin::Pin;
+
 pub use args::Args;
 
 /// Works until a signal arrives or, with `--once`, until no step is ready.
 ///
 /// The program must offer this function as its subcommand `worker`: it starts itself to supervise child processes.
 /// Use a runtime with one thread, since each further thread costs memory and start-up time in every supervisor.
-pub async fn run(args: Args) -> anyhow::Result<()> {
+pub fn run(args: Args) -> Pin<Box<dyn Future<Output = anyhow::Result<()>>>> {
+    Box::pin(work(args))
+}
+
+async fn work(args: Args) -> anyhow::Result<()> {
     if let Some(parent) = args.supervise {
         std::process::exit(supervisor::run(parent, &args.command, args.sandbox.as_deref()).await);
     }

@@ -138,7 +138,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Ready(ready) => ready.run().await,
         Command::Token(token) => token.run(),
         Command::Process(process) => process.run().await,
-        Command::Worker(args) => Box::pin(quorate_worker::run(*args)).await,
+        Command::Worker(args) => quorate_worker::run(*args).await,
         Command::Workflow(workflow) => workflow.run(),
         Command::Cluster(cluster) => Box::pin(cluster.run()).await,
         Command::Backup(backup) => backup.run().await,

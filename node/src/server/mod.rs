@@ -83,7 +83,7 @@ impl Server {
         let limits = ConnectionLimits { connections_max: file_limit::connections_max(), ..ConnectionLimits::default() };
         let mut serve_listener = |listener: TcpListener, limits: ConnectionLimits, starting: Router| {
             let (router, tracker) = (StartupRouter::new(closing.clone()), TaskTracker::new());
-            let (metrics, stop) = (Arc::clone(&metrics), stop.clone().cancelled_owned());
+            let (metrics, stop) = (Arc::clone(&metrics), Box::pin(stop.clone().cancelled_owned()));
             let served = serve::serve(listener, router.router(starting), limits, metrics, tracker.clone(), stop);
             tasks.push(AbortOnDropHandle::new(tokio::spawn(served)));
             (router, tracker)

@@ -64,8 +64,8 @@ impl Mail {
     }
 
     /// Connects and logs in, but sends no message.
-    pub async fn try_login(&self) -> Result<(), String> {
-        self.server.try_login().await
+    pub fn try_login(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(self.server.try_login())
     }
 
     pub fn message(

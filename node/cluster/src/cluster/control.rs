@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use agentprocess::time::Span;
-use futures_util::future::{join, join_all};
+use futures_util::future::{BoxFuture, join, join_all};
 use quorate_env::clock::Clock;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_env::volume::Volume;
@@ -93,7 +93,11 @@ struct LoopState {
 
 impl Control {
     /// Runs until it is dropped.
-    pub async fn run(self) {
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_loop())
+    }
+
+    async fn run_loop(self) {
         let (control, mut state) = (Arc::new(self), LoopState::default());
         let (mut actions, mut search) = (None, None);
         loop {

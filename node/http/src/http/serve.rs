@@ -12,6 +12,7 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{ConnectInfo, Request};
 use axum::http::header::CONNECTION;
 use axum::http::{HeaderMap, HeaderValue, Version};
+use futures_util::future::BoxFuture;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
@@ -63,19 +64,29 @@ const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Stopping(pub CancellationToken);
 
 /// Serves until `stop` resolves. Then accepts no more connections, and waits for running requests and the tasks of `tracker`.
-pub async fn serve(
+pub fn serve(
     listener: TcpListener,
     router: Router,
     limits: ConnectionLimits,
     metrics: Arc<Metrics>,
     tracker: TaskTracker,
-    stop: impl Future<Output = ()>,
+    stop: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(accept_connections(listener, router, limits, metrics, tracker, stop))
+}
+
+async fn accept_connections(
+    listener: TcpListener,
+    router: Router,
+    limits: ConnectionLimits,
+    metrics: Arc<Metrics>,
+    tracker: TaskTracker,
+    mut stop: BoxFuture<'static, ()>,
 ) {
     let connections = Connections::new(limits.connections_max, metrics.evicted_connections.clone());
     metrics.limits.add(connections.usage(limits.name));
     let builder = builder();
     let stopping = CancellationToken::new();
-    let mut stop = std::pin::pin!(stop);
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener) => accepted,

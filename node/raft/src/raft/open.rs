@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering}
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use openraft::{Config, SnapshotPolicy};
 use quorate_env::clock::{Clock, system_time};
 use quorate_env::engine::keys::{MetaKey, SHARDS_MAX};
@@ -133,7 +133,11 @@ pub struct StoreInfo {
 
 impl RaftGroups {
     /// Opens the groups of a node, or creates them. A single node leads all groups when this returns.
-    pub async fn start(options: Options) -> Result<Arc<Self>, OpenError> {
+    pub fn start(options: Options) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
+        Box::pin(Self::open(options))
+    }
+
+    async fn open(options: Options) -> Result<Arc<Self>, OpenError> {
         let store = StoreInfo::open(&options)?;
         if let Some(why) = divergence(options.engine.as_ref())? {
             return Err(OpenError::Damaged(why));
@@ -203,7 +207,11 @@ impl RaftGroups {
     }
 
     /// Opens the shards that were added to the local catalog since the last call.
-    pub async fn open_added_shards(&self) -> Result<(), OpenError> {
+    pub fn open_added_shards(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(self.open_missing_shards())
+    }
+
+    async fn open_missing_shards(&self) -> Result<(), OpenError> {
         let damaged = |why: String| OpenError::Damaged(why);
         let state = self.local_state(GroupId::Catalog).map_err(|e| damaged(e.0))?;
         let total = catalog::shards(&state).map_err(|e| damaged(e.0))?.unwrap_or(0);

@@ -2,6 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use anyhow::{Context, bail, ensure};
+use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::create_restored_cluster;
 use quorate_env::engine::{Batch, flush};
 use quorate_env::volume::{Store, Volume};
@@ -36,12 +37,22 @@ pub enum RestoredNode {
 impl RestoredNode {
     /// Restores all groups. `restored` is called after each one. If this fails or is interrupted, it can be repeated, and no node
     /// starts on the folder until then.
-    pub async fn restore(
+    pub fn restore<'a>(
+        self,
+        volume: &'a dyn Volume,
+        storage: &'a Storage,
+        options: RestoreOptions,
+        restored: fn(&GroupReport),
+    ) -> BoxFuture<'a, anyhow::Result<Report>> {
+        Box::pin(self.restore_store(volume, storage, options, restored))
+    }
+
+    async fn restore_store(
         self,
         volume: &dyn Volume,
         storage: &Storage,
         options: RestoreOptions,
-        restored: impl Fn(&GroupReport),
+        restored: fn(&GroupReport),
     ) -> anyhow::Result<Report> {
         delete_unused_store(volume).await?;
         volume.delete(Store::Restoring)?;

@@ -19,6 +19,7 @@ mod work_metrics;
 use std::sync::Arc;
 
 use anyhow::bail;
+use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::is_cluster_node;
 use quorate_cluster::cluster::control::{Control, SharedUnfit};
 use quorate_env::metrics::MetricsRegistry;
@@ -62,11 +63,15 @@ pub struct Node {
 
 impl Node {
     /// Returns once the node has opened its groups. Until then, `waiting_for` says what it is waiting for.
-    pub async fn start(
+    pub fn start(
         options: NodeOptions,
         ports: Ports,
         waiting_for: &watch::Sender<String>,
-    ) -> anyhow::Result<Self> {
+    ) -> BoxFuture<'_, anyhow::Result<Self>> {
+        Box::pin(Self::open(options, ports, waiting_for))
+    }
+
+    async fn open(options: NodeOptions, ports: Ports, waiting_for: &watch::Sender<String>) -> anyhow::Result<Self> {
         let equal_settings = warnings::equal_settings(&options, &ports);
         let rules = options.retention_rules(&ports);
         let (clock, metrics, limits) = (&ports.clock, &ports.metrics, options.health_limits);

@@ -198,7 +198,7 @@ impl Server {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         let (stop, stopped) = oneshot::channel::<()>();
-        let stopped = async move { drop(stopped.await) };
+        let stopped = Box::pin(async move { drop(stopped.await) });
         let ended = tokio::spawn(serve(listener, router, limits, Arc::clone(&metrics), tracker, stopped));
         let client = super::client::client(Duration::from_secs(10)).unwrap();
         Self { base, tools, metrics, issuer, client, stop: Some(stop), ended }

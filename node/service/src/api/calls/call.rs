@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use quorate_proto::{Caller, Code, GroupId, Refusal, WorkKey, codec};
 use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable};
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,11 @@ fn decode_response(node: u64, response: &[u8]) -> Result<PeerResponse, Unavailab
 
 impl Api {
     /// Executes a call on the leader of its shard, or here if any node can execute it.
-    pub(crate) async fn route(&self, mut call: Call) -> Envelope {
+    pub(crate) fn route(&self, call: Call) -> BoxFuture<'_, Envelope> {
+        Box::pin(self.route_until_done(call))
+    }
+
+    async fn route_until_done(&self, mut call: Call) -> Envelope {
         call.shard = self.shard_of(&call);
         let mut copies = Vec::new();
         loop {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use agentprocess::time::Timestamp;
 use futures_util::StreamExt as _;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{CallerKind, Command, GroupId, PageSize, Query, QueryAnswer, Refusal, RunId, codec};
@@ -68,17 +68,19 @@ impl Api {
     }
 
     /// Queries several groups. The result lists those that did not answer in time.
-    pub(crate) async fn query_groups(
-        &self,
+    pub(crate) fn query_groups<'a>(
+        &'a self,
         groups: BTreeSet<GroupId>,
-        query: &Query,
+        query: &'a Query,
         limit: Duration,
-    ) -> QueryResponse {
-        let unanswered = groups.into_iter().map(|group| (group, None)).collect();
-        let mut gathered = QueryResponse { unanswered, ..QueryResponse::default() };
-        // After a timeout, `gathered` contains the answers so far.
-        let _ = tokio::time::timeout(limit, self.query_until_answered(&mut gathered, query)).await;
-        gathered
+    ) -> BoxFuture<'a, QueryResponse> {
+        Box::pin(async move {
+            let unanswered = groups.into_iter().map(|group| (group, None)).collect();
+            let mut gathered = QueryResponse { unanswered, ..QueryResponse::default() };
+            // After a timeout, `gathered` contains the answers so far.
+            let _ = tokio::time::timeout(limit, self.query_until_answered(&mut gathered, query)).await;
+            gathered
+        })
     }
 
     async fn query_until_answered(&self, gathered: &mut QueryResponse, query: &Query) {
