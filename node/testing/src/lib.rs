@@ -3,7 +3,10 @@
 
 pub mod drafts;
 pub mod engine;
+pub mod issuer;
+pub mod results;
 pub mod samples;
+pub mod shard;
 
 /// A temporary folder, deleted when dropped.
 pub struct Folder(std::path::PathBuf);

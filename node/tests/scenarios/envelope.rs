@@ -1,9 +1,9 @@
 //! Checks the form of every answer: the envelope of §4, and its data against the JSON Schemas.
 
 use agentprocess::json::Value;
+use quorate_testing::results::check_result;
 
 use crate::json::at;
-use crate::results::check_result;
 
 pub fn check(tool: &str, envelope: &Value) -> Result<(), String> {
     let ok = at(envelope, "ok").and_then(Value::as_bool).ok_or_else(|| format!("no envelope: {envelope}"))?;

@@ -23,8 +23,6 @@ mod memory;
 mod names;
 mod player;
 mod races;
-#[path = "../support/results.rs"]
-mod results;
 mod server;
 mod show;
 mod sketch;

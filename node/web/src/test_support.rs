@@ -1,11 +1,9 @@
 //! The test servers of the crates below the pages.
+//!
+//! They cannot be in `quorate-testing`: the unit tests of their own crates use them, and would get a second copy of their crate.
 #![allow(clippy::unwrap_used, dead_code, reason = "shared with other tests")]
 
 #[path = "../../http/src/admin/tests/server.rs"]
 pub(crate) mod admin;
 #[path = "../../service/src/api/tests/server.rs"]
 pub(crate) mod api;
-#[path = "../../tests/support/results.rs"]
-pub(crate) mod results;
-#[path = "../../http/src/auth/tests/signing.rs"]
-pub(crate) mod signing;

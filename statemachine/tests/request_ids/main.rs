@@ -11,5 +11,5 @@ mod moving;
 mod restored;
 mod shards;
 mod steps;
-#[path = "../support/mod.rs"]
-mod support;
+
+use quorate_testing::shard as support;

@@ -1,9 +1,6 @@
 //! The rules of a shard, and its rows.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod audit;
 mod checks;
 mod feature_levels;
@@ -23,3 +20,5 @@ mod search_terms;
 mod time;
 mod transfer;
 mod usage;
+
+use quorate_testing::shard as support;

@@ -11,11 +11,10 @@ use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use quorate_http::auth::config::AuthConfig;
+use quorate_testing::issuer::{jwk, sign};
 use reqwest::Url;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-
-use crate::test_support::signing::{jwk, sign};
 
 /// This variable always exists.
 const SECRET_ENV: &str = "PATH";

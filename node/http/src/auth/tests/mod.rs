@@ -11,19 +11,17 @@ mod people;
 mod private_issuer;
 mod providers;
 mod settings;
-mod signing;
 mod tokens;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorate_testing::issuer::{jwk, sign};
 use serde_json::{Value, json};
 
 use super::Authenticator;
 use super::config::AuthConfig;
-
-use signing::{jwk, sign};
 
 const ISSUER: &str = "https://login.example.com/";
 const AUDIENCE: &str = "https://quorate.example.com/mcp";

@@ -11,17 +11,13 @@ use quorate_proto::Entry;
 use quorate_statemachine::store::{MemoryStore as ExpectedRows, Read};
 use quorate_testing::Folder;
 use quorate_testing::engine::flush_now;
+use quorate_testing::shard::ops::{Driver, Op, ops};
 
 use super::super::state_machine::StateMachineStore;
 use super::super::state_rows::StateRows;
 use super::super::type_config::{EncodedEntry, LogEntry, LogId, TypeConfig};
 use super::storage::open_state_machine;
 use super::*;
-
-#[path = "../../../../../statemachine/tests/support/mod.rs"]
-mod support;
-
-use support::ops::{Driver, Op, ops};
 
 /// Compare the states after this number of entries. It is no multiple of the batch size of the state machine.
 const ENTRIES_PER_CHECK: usize = 7;

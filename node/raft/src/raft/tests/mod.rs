@@ -2,7 +2,6 @@
 
 mod append_pipeline;
 mod consistency_check;
-mod direct_calls;
 mod disk_failures;
 mod durability;
 mod engine_equality;

@@ -1,7 +1,7 @@
 //! Starts and stops the nodes of a [`TestNetwork`].
 
-pub(super) use super::direct_calls::TestNetwork;
 use super::*;
+pub(super) use crate::direct_calls::TestNetwork;
 
 /// Starts one of the nodes 1, 2 and 3.
 pub(super) async fn start_node(network: &TestNetwork, node: u64, engine: Arc<dyn Engine>) -> Arc<RaftGroups> {

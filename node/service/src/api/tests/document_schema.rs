@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use agentprocess::Document;
 use jsonschema::ValidationError;
 use jsonschema::error::ValidationErrorKind;
+use quorate_testing::results::{ours, read, upstream, validator};
 use serde_json::{Value, json};
-
-use super::results::{ours, read, upstream, validator};
 
 /// The parsed frontmatter of all processes in this repository, and of the protocol's if they are available.
 fn frontmatters() -> Vec<Value> {

@@ -21,9 +21,6 @@ mod pages;
 mod repeated_leases;
 mod requests;
 mod requests_per_call;
-#[path = "../../../../tests/support/results.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod results;
 mod retention;
 mod retries;
 mod schemas;

@@ -1,9 +1,5 @@
 //! Limits the number of requests between nodes for one API call.
 
-#[path = "../../../../raft/src/raft/tests/direct_calls.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod direct_calls;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -14,10 +10,10 @@ use quorate_env::clock::Clock;
 use quorate_env::engine::memory::Memory;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, RunId};
-use quorate_raft::raft::{Options, PeerCallError, RaftGroups, Transport, request_kind};
+use quorate_raft::direct_calls::TestNetwork;
+use quorate_raft::raft::{Options, RaftGroups, request_kind};
 use quorate_testing::drafts::import_draft;
 
-use self::direct_calls::TestNetwork;
 use crate::api::{Api, Settings};
 
 const SHARDS: u16 = 5;

@@ -3,8 +3,8 @@
 
 use agentprocess::IssueList;
 use agentprocess::json::{self, Object, Value};
+use quorate_testing::results::{ours, read, upstream, validator};
 
-use super::results::{ours, read, upstream, validator};
 use crate::api::calls::schema::ROOT;
 use crate::api::tools::{Tool, tools};
 

@@ -15,9 +15,8 @@ use quorate_raft::memory::MemoryGroups;
 use quorate_raft::raft::RaftGroups;
 use quorate_service::api::envelope::Envelope;
 use quorate_service::api::{Api, Settings};
+use quorate_testing::results::check_result;
 use tokio::runtime::Handle;
-
-use super::results::check_result;
 
 pub struct TestServer<G = MemoryGroups> {
     pub groups: Arc<G>,

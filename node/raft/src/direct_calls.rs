@@ -1,4 +1,5 @@
-//! Connects several nodes in one process. The tests of `quorate-service` include this file, too.
+//! Connects several nodes in one process, for tests.
+#![expect(clippy::unwrap_used, reason = "only tests use it")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
@@ -7,43 +8,40 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use quorate_proto::GroupId;
 
-use super::{Options, PeerCallError, RaftGroups, Transport};
+use crate::raft::{Options, PeerCallError, RaftGroups, Transport};
 
 /// Calls the other nodes directly. A disconnected node neither sends nor receives.
 #[derive(Clone, Default)]
-pub(super) struct TestNetwork {
+pub struct TestNetwork {
     from: u64,
     delay: Duration,
     nodes: Arc<Mutex<BTreeMap<u64, Weak<RaftGroups>>>>,
 }
 
 impl TestNetwork {
-    pub(super) fn with_delay(delay: Duration) -> Self {
+    pub fn with_delay(delay: Duration) -> Self {
         Self { delay, ..Self::default() }
     }
 
-    pub(super) fn transport_of(&self, node: u64) -> Self {
+    #[must_use]
+    pub fn transport_of(&self, node: u64) -> Self {
         Self { from: node, ..self.clone() }
     }
 
     /// Adds the number and the transport of a node.
-    pub(super) fn options_of(&self, node: u64, options: Options) -> Options {
+    pub fn options_of(&self, node: u64, options: Options) -> Options {
         Options { node, transport: Arc::new(self.transport_of(node)), ..options }
     }
 
     /// Starts and connects a node.
-    pub(super) async fn start(&self, options: Options) -> Arc<RaftGroups> {
+    pub async fn start(&self, options: Options) -> Arc<RaftGroups> {
         let groups = RaftGroups::start(options).await.unwrap();
         self.connect(&groups);
         groups
     }
 
     /// Starts one of the nodes in `hosts`. All of them have the catalog.
-    pub(super) async fn start_placed(
-        &self,
-        hosts: &BTreeMap<GroupId, BTreeSet<u64>>,
-        options: Options,
-    ) -> Arc<RaftGroups> {
+    pub async fn start_placed(&self, hosts: &BTreeMap<GroupId, BTreeSet<u64>>, options: Options) -> Arc<RaftGroups> {
         let default_initial_voters = hosts.values().flatten().copied().collect();
         let groups = self.start(Options { default_initial_voters, initial_voters: hosts.clone(), ..options }).await;
         groups.set_hosts(hosts.iter().map(|(group, hosts)| (*group, hosts)));
@@ -54,15 +52,15 @@ impl TestNetwork {
         self.nodes.lock().unwrap().get(&node).and_then(Weak::upgrade)
     }
 
-    pub(super) fn connect(&self, groups: &Arc<RaftGroups>) {
+    pub fn connect(&self, groups: &Arc<RaftGroups>) {
         self.nodes.lock().unwrap().insert(groups.node(), Arc::downgrade(groups));
     }
 
-    pub(super) fn is_connected(&self, node: u64) -> bool {
+    pub fn is_connected(&self, node: u64) -> bool {
         self.node(node).is_some()
     }
 
-    pub(super) fn disconnect(&self, node: u64) {
+    pub fn disconnect(&self, node: u64) {
         self.nodes.lock().unwrap().remove(&node);
     }
 }

@@ -1,13 +1,5 @@
 //! A shard in memory. Tests set its clock, and can replay its log.
-#![allow(
-    dead_code,
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::missing_panics_doc,
-    clippy::wildcard_enum_match_arm,
-    clippy::match_same_arms,
-    reason = "shared by several tests"
-)]
+#![allow(clippy::wildcard_enum_match_arm, clippy::match_same_arms, reason = "tests")]
 
 pub mod coverage;
 pub mod examples;

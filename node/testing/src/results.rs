@@ -22,7 +22,6 @@ pub fn check_result(tool: &str, data: &Value) -> Result<(), String> {
     if errors.is_empty() { Ok(()) } else { Err(format!("{tool}: {}\n{data}", errors.join("; "))) }
 }
 
-/// Crates at different depths include this file.
 fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|folder| folder.join("Cargo.lock").exists()).unwrap()
 }
@@ -37,7 +36,6 @@ fn upstream_folder() -> PathBuf {
 }
 
 /// The folder of the protocol's schemas. If it does not exist, the calling test counts as skipped.
-#[allow(dead_code, reason = "shared with other tests")]
 pub fn upstream() -> Option<PathBuf> {
     let folder = upstream_folder();
     if folder.is_dir() {
