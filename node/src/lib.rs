@@ -3,6 +3,7 @@
 pub mod cli;
 pub mod config;
 pub mod server;
+pub mod version;
 
 pub use quorate_adapters::{engine, object_storage, telemetry};
 pub use quorate_env::{clock, live};

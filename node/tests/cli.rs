@@ -32,6 +32,8 @@ mod reload;
 mod serve;
 #[path = "cli/stores.rs"]
 mod stores;
+#[path = "cli/version.rs"]
+mod version;
 #[path = "cli/workflow.rs"]
 mod workflow;
 

@@ -18,11 +18,13 @@ pub struct Diagnostics {
     /// Without secrets.
     pub settings: Value,
     pub log: RecentLog,
+    /// The commit that this node was built from. The server sets it.
+    pub commit: &'static str,
 }
 
 impl Diagnostics {
     pub fn new(settings: &Value, log: RecentLog) -> Self {
-        Self { settings: without_secrets("", settings), log }
+        Self { settings: without_secrets("", settings), log, ..Self::default() }
     }
 }
 

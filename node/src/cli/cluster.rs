@@ -225,7 +225,8 @@ fn feature_level_text(status: &FeatureLevelStatus) -> String {
 }
 
 fn status_text(status: &ClusterStatus) -> String {
-    let mut text = "NODE   STATE         LEADS     CLOCK  DISK FREE    FLUSH  ZONE         ADDRESS\n".to_owned();
+    let mut text =
+        "NODE   STATE         LEADS     CLOCK  DISK FREE    FLUSH  VERSION          ZONE         ADDRESS\n".to_owned();
     let mut levels = status.nodes.iter().map(|node| &node.feature_levels).filter(|levels| !levels.is_empty());
     let first = levels.next();
     let same_levels = levels.all(|levels| Some(levels) == first);
@@ -243,10 +244,11 @@ fn status_text(status: &ClusterStatus) -> String {
         let reason = node.reason.as_ref().filter(|_| node.drained_since.is_some());
         let reason = reason.map_or(String::new(), |reason| format!("  {reason}"));
         let zone = node.zone.as_deref().unwrap_or("-");
+        let version = node.version_text().unwrap_or_else(|| "-".to_owned());
         // Writing to a string cannot fail.
         let _ = writeln!(
             text,
-            "{:<6} {:<12} {:>6} {clock:>9} {free:>10} {flush:>8}  {zone:<12} {address}{levels}{reason}",
+            "{:<6} {:<12} {:>6} {clock:>9} {free:>10} {flush:>8}  {version:<16} {zone:<12} {address}{levels}{reason}",
             node.node, node.state, node.leads
         );
     }

@@ -13,6 +13,7 @@ use quorate_model::admin::NodeDiagnostics;
 use serde_json::Value;
 
 use super::client::{Client, Connection};
+use crate::version::VERSION_AND_COMMIT;
 
 /// Collect information for support. Requires the access token of an operator
 ///
@@ -60,7 +61,7 @@ async fn collect(client: &Client) -> Vec<(&'static str, String)> {
     let pretty = |value: &Value| format!("{value:#}\n");
     let or_reason =
         |result: anyhow::Result<String>| result.unwrap_or_else(|error| format!("not available: {error:#}\n"));
-    let mut files = vec![("version.txt", format!("quorate {} wrote this file\n", env!("CARGO_PKG_VERSION")))];
+    let mut files = vec![("version.txt", format!("quorate {VERSION_AND_COMMIT} wrote this file\n"))];
     for (name, path) in [("cluster.json", "/cluster"), ("plan.json", "/cluster/plan")] {
         files.push((name, or_reason(client.get(path).await.map(|value| pretty(&value)))));
     }
@@ -71,7 +72,9 @@ async fn collect(client: &Client) -> Vec<(&'static str, String)> {
         Ok(node) => {
             files.push((
                 "node.json",
-                pretty(&serde_json::json!({ "version": node.version, "settings": node.settings })),
+                pretty(
+                    &serde_json::json!({ "version": node.version, "commit": node.commit, "settings": node.settings }),
+                ),
             ));
             files.push(("log.txt", node.log.join("\n") + "\n"));
         }

@@ -72,7 +72,7 @@ use tokio::runtime::{Builder, Runtime};
 ///   quorate config check --config quorate.yaml
 ///   quorate serve --config quorate.yaml
 #[derive(Parser)]
-#[command(version, verbatim_doc_comment)]
+#[command(version = crate::version::VERSION_AND_COMMIT, verbatim_doc_comment)]
 #[expect(clippy::doc_markdown, reason = "the help shows this text as it is")]
 struct Cli {
     #[command(subcommand)]

@@ -21,6 +21,7 @@ use quorate_adapters::object_storage;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_http::admin::{self, Admin};
+use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::health::public_health;
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
@@ -38,6 +39,8 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 pub use options::{AdminListen, ClusterOptions, LiveSettings, Options};
 use startup::StartupRouter;
+
+use crate::version::COMMIT;
 
 /// Profiles that this version of Quorate supports at every feature level. `check-1` also needs an evaluator.
 pub(crate) const PROFILES: [&str; 2] = [PARALLEL_PROFILE, CHECK_PROFILE];
@@ -119,6 +122,7 @@ impl Server {
             health_limits: options.health_limits,
             upgrade_after: options.upgrade_after,
             snapshot_entries: None,
+            commit: COMMIT,
         };
         let node = Node::start(node, ports, &waiting_for).await?;
         metrics.register(authenticator.get().metrics());
@@ -135,7 +139,7 @@ impl Server {
             metrics: Arc::clone(&metrics),
             readiness: Arc::clone(&node.readiness),
             plan: Arc::clone(&node.plan),
-            diagnostics: options.diagnostics,
+            diagnostics: Diagnostics { commit: COMMIT, ..options.diagnostics },
             backup: node.backup.clone(),
             cluster: Arc::clone(&node.status),
             guard: admin_guard,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::Read as _;
 
+use quorate::version::{COMMIT, VERSION_AND_COMMIT};
 use quorate_load::ports::free_ports;
 
 use super::*;
@@ -96,7 +97,10 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
     assert!(status == 0 && out.contains("metrics.txt"), "{out}{err}");
     let files = files(&bundle);
     for (name, part) in [
-        ("version.txt", env!("CARGO_PKG_VERSION")),
+        ("version.txt", VERSION_AND_COMMIT),
+        ("node.json", concat!("\"version\": \"", env!("CARGO_PKG_VERSION"), "\"")),
+        ("node.json", &format!("\"commit\": \"{COMMIT}\"")),
+        ("cluster.json", &format!("\"commit\": \"{COMMIT}\"")),
         ("cluster.json", "\"leader\": 1"),
         ("ready.txt", "ready"),
         ("metrics.txt", "quorate_group_leads"),

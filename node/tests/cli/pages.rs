@@ -61,6 +61,7 @@ async fn an_operator_drains_and_resumes_a_node() {
     let page = browser.wait_for("/cluster", "Any one node can fail").await;
     assert!(page.contains("All 3 shards are available.") && page.contains("<h2>What it does next</h2>"), "{page}");
     assert_eq!(page.matches(">Drain<span").count(), 3, "{page}");
+    assert_eq!(page.matches(quorate::version::VERSION_AND_COMMIT).count(), 3, "{page}");
 
     let question = browser.page("/cluster/nodes/2/drain").await;
     let request = question.split_once("name=\"request\" value=\"").unwrap().1.split('"').next().unwrap().to_owned();

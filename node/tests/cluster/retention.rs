@@ -35,7 +35,8 @@ async fn nodes_agree_on_retention_and_operators_erase_runs() {
     };
     restart_with_rule(&mut cluster, 2).await;
     cluster.wait_for_readiness(0, &["ready\nThe retention settings differ"]).await;
-    check(&cluster, "cluster status", 0, "The retention settings differ");
+    let status = check(&cluster, "cluster status", 0, "The retention settings differ");
+    assert_eq!(status.matches(quorate::version::VERSION_AND_COMMIT).count(), 3, "{status}");
     check(&cluster, "retention preview", 0, "(all others)  forever");
     for index in 0..2 {
         restart_with_rule(&mut cluster, index).await;

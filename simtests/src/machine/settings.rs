@@ -76,6 +76,7 @@ impl Machine {
             },
             upgrade_after: Span(1000),
             snapshot_entries: Some(setup.snapshot_entries * factor),
+            commit: "unknown",
             settings,
         }
     }

@@ -16,6 +16,16 @@ use super::{Connector, lock};
 /// A DNS name and a port.
 pub(super) const ADDRESS_BYTES_MAX: usize = 260;
 
+/// A peer's version and commit are cut to this length.
+const BUILD_CHARS_MAX: usize = 64;
+
+/// The program that runs on a node. Only the status shows it: feature levels decide which nodes work together.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Build {
+    pub version: String,
+    pub commit: String,
+}
+
 /// This node and what it needs to connect to others.
 pub struct LocalNode {
     /// Id of the cluster. Nodes of other clusters are refused.
@@ -27,6 +37,7 @@ pub struct LocalNode {
     pub clock: Arc<Clock>,
     pub connector: Arc<Connector>,
     pub release: Release,
+    pub build: Build,
     /// The feature level of the cluster, as far as this node knows.
     pub feature_level: AtomicU32,
     /// Proves the number of this node.
@@ -49,6 +60,8 @@ impl LocalNode {
             feature_level: self.feature_level.load(Ordering::Relaxed),
             signature: Vec::new(),
             settings: self.settings.clone(),
+            version: self.build.version.clone(),
+            commit: self.build.commit.clone(),
         };
         hello.signature = self.key.sign(&hello, session);
         hello
@@ -103,6 +116,12 @@ pub(super) fn release(hello: &Hello) -> Release {
     Release { levels: decode_levels(hello.levels), since: Timestamp(hello.release_since_ms) }
 }
 
+/// The build of the node that sent this hello. Nodes of version 0.1.0 do not send it.
+pub(super) fn build(hello: &Hello) -> Option<Build> {
+    let printable = |text: &str| text.chars().filter(char::is_ascii_graphic).take(BUILD_CHARS_MAX).collect();
+    (!hello.version.is_empty()).then(|| Build { version: printable(&hello.version), commit: printable(&hello.commit) })
+}
+
 pub(super) fn encode_levels(FeatureLevels { oldest, newest }: FeatureLevels) -> peers::FeatureLevels {
     peers::FeatureLevels { oldest, newest }
 }
@@ -126,6 +145,7 @@ mod tests {
             clock: Arc::new(Clock::system()),
             connector: crate::peers::tests::plain_connector(),
             release: release(1, 1),
+            build: Build { version: format!("0.{number}.0"), commit: format!("c{number}") },
             feature_level: AtomicU32::new(1),
             key: NodeKey::random(),
             known_keys: Mutex::default(),
@@ -156,6 +176,16 @@ mod tests {
         let long = Hello { address: "a".repeat(261), ..hello };
         assert_eq!(error(long, None), "its address has more than 260 bytes");
         assert_eq!(one.check_hello(None, None, &no_tls()), Err("it sent no hello".to_owned()));
+    }
+
+    #[test]
+    fn a_peer_is_accepted_with_another_build_or_without_one() {
+        let (one, hello) = (local_node(1), local_node(2).hello(1, &no_tls()));
+        let reported = |hello| build(&one.check_hello(Some(hello), None, &no_tls()).unwrap());
+        assert_eq!(reported(hello.clone()), Some(local_node(2).build));
+        assert_eq!(reported(Hello { version: String::new(), commit: String::new(), ..hello.clone() }), None);
+        let long = reported(Hello { commit: "a\n".repeat(1000), ..hello });
+        assert_eq!(long.unwrap().commit, "a".repeat(64));
     }
 
     /// Node 1 and node 2: the oldest and newest level that they support, and the level of the cluster that they know.

@@ -9,7 +9,7 @@ use quorate_proto::Release;
 use quorate_proto::peers::{Hello, Setting};
 use tokio::sync::Notify;
 
-use super::hello::{LocalNode, release};
+use super::hello::{Build, LocalNode, build, release};
 use super::session::Session;
 use super::skew::{Skew, SkewEstimator};
 use super::{PeerStats, REMOVED, exchange, lock};
@@ -148,6 +148,12 @@ impl Link {
     pub(super) fn release(&self) -> Option<Release> {
         let connected = self.session().is_ok();
         connected.then(|| release(&lock(&self.hello)))
+    }
+
+    /// The peer's build while it is connected.
+    pub(super) fn build(&self) -> Option<Build> {
+        self.session().ok()?;
+        build(&lock(&self.hello))
     }
 
     /// The names of the settings in which the peer differs from this node, while it is connected.

@@ -34,7 +34,7 @@ use quorate_raft::raft::{PeerCallError, RaftGroups, ReplicaStats, Transport};
 use tokio::sync::watch;
 
 pub use client::Connector;
-pub use hello::LocalNode;
+pub use hello::{Build, LocalNode};
 use link::Link;
 pub use listener::{JoinHandler, PeerListener};
 pub use node_info::{BootstrapStage, ClusterProposal, Identity, InstanceId, JoinError, NodeInfo};
@@ -196,6 +196,11 @@ impl Peers {
         let address_book = lock(&self.address_book);
         let peers = address_book.iter().filter_map(|(peer, running)| Some((*peer, running.link.release()?)));
         peers.chain([(self.local.number, self.local.release)]).collect()
+    }
+
+    /// The builds of the connected peers that report one.
+    pub fn builds(&self) -> BTreeMap<u64, Build> {
+        lock(&self.address_book).iter().filter_map(|(peer, running)| Some((*peer, running.link.build()?))).collect()
     }
 
     /// Refuses nodes from now on that cannot prove their numbers with these keys.

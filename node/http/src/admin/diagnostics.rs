@@ -16,5 +16,6 @@ use super::extract::NodeOperator;
 )]
 pub(super) async fn show(State(admin): State<Arc<Admin>>, NodeOperator(_): NodeOperator) -> Json<NodeDiagnostics> {
     let (version, settings) = (env!("CARGO_PKG_VERSION").to_owned(), admin.diagnostics.settings.clone());
-    Json(NodeDiagnostics { version, settings, log: admin.diagnostics.log.lines() })
+    let commit = Some(admin.diagnostics.commit.to_owned());
+    Json(NodeDiagnostics { version, commit, settings, log: admin.diagnostics.log.lines() })
 }

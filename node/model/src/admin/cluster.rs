@@ -79,6 +79,17 @@ pub struct NodeStatus {
     /// The feature levels that its release supports. Empty if it does not answer.
     #[serde(default)]
     pub feature_levels: Vec<u32>,
+    /// Its version. `null` if it is not connected, or has version 0.1.0.
+    pub version: Option<String>,
+    /// The commit that it was built from, or `unknown`. `null` if `version` is.
+    pub commit: Option<String>,
+}
+
+impl NodeStatus {
+    /// Such as `0.2.0 (9cc8877)`.
+    pub fn version_text(&self) -> Option<String> {
+        Some(format!("{} ({})", self.version.as_ref()?, self.commit.as_ref()?))
+    }
 }
 
 /// A Raft group.
@@ -249,6 +260,8 @@ pub struct Drained {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeDiagnostics {
     pub version: String,
+    /// The commit that it was built from, or `unknown`. Nodes of version 0.1.0 do not report it.
+    pub commit: Option<String>,
     /// Without secrets.
     pub settings: serde_json::Value,
     /// The latest lines of the log, the oldest first.

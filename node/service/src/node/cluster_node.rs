@@ -10,7 +10,7 @@ use quorate_cluster::cluster::control::ClusterMember;
 use quorate_cluster::cluster::joining::add_node;
 use quorate_cluster::cluster::leaving::check_node_is_unneeded;
 use quorate_cluster::cluster::topology::Topology;
-use quorate_cluster::peers::{JoinHandler, LocalNode, NodeKey, PeerListener, Peers, raft_handler};
+use quorate_cluster::peers::{Build, JoinHandler, LocalNode, NodeKey, PeerListener, Peers, raft_handler};
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::catalog::Node;
 use quorate_proto::peers::Setting;
@@ -36,6 +36,7 @@ impl ClusterNode {
     pub(super) async fn start(
         alone: raft::Options,
         options: MemberOptions,
+        build: Build,
         equal_settings: Vec<Setting>,
         guard: &NewClusterGuard,
         waiting_for: &watch::Sender<String>,
@@ -70,6 +71,7 @@ impl ClusterNode {
             clock,
             connector: Arc::clone(&connector),
             release: store.release,
+            build,
             feature_level: store.feature_level.into(),
             key,
             known_keys: Mutex::default(),

@@ -74,6 +74,7 @@ impl Node {
     async fn open(options: NodeOptions, ports: Ports, waiting_for: &watch::Sender<String>) -> anyhow::Result<Self> {
         let equal_settings = warnings::equal_settings(&options, &ports);
         let rules = options.retention_rules(&ports);
+        let build = options.build();
         let (clock, metrics, limits) = (&ports.clock, &ports.metrics, options.health_limits);
         let engine = store::open(&*ports.volume, &limits, waiting_for).await?;
         let mut alone = raft::Options::alone(options.shards, Arc::clone(clock), engine);
@@ -85,7 +86,8 @@ impl Node {
             None => (start_single_node(alone, &guard, waiting_for).await?, None),
             Some(member) => {
                 store::recall_members(&*ports.volume, &member.connector, &member.settings.join).await;
-                let node = ClusterNode::start(alone, member, equal_settings, &guard, waiting_for).await?;
+                let node =
+                    ClusterNode::start(alone, member, build.clone(), equal_settings, &guard, waiting_for).await?;
                 ports.volume.delete(Store::SetAside)?;
                 (Arc::clone(&node.groups), Some(node))
             }
@@ -139,6 +141,7 @@ impl Node {
                 Arc::clone(&groups),
                 Arc::clone(clock),
                 peers,
+                build,
                 options.upgrade_after,
                 limits.behind_entries_max,
             ),

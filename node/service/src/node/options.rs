@@ -6,7 +6,7 @@ use std::sync::Arc;
 use agentprocess::time::Span;
 use quorate_cluster::cluster::bootstrap::BootstrapSettings;
 use quorate_cluster::cluster::fitness::HealthLimits;
-use quorate_cluster::peers::Connector;
+use quorate_cluster::peers::{Build, Connector};
 use quorate_env::clock::Clock;
 use quorate_env::delivery::{NoticeSender, NotificationSender};
 use quorate_env::live::Live;
@@ -40,9 +40,15 @@ pub struct NodeOptions {
     pub upgrade_after: Span,
     /// A group builds a snapshot after this number of entries. `None`: the default.
     pub snapshot_entries: Option<u64>,
+    /// The commit that this node was built from.
+    pub commit: &'static str,
 }
 
 impl NodeOptions {
+    pub(super) fn build(&self) -> Build {
+        Build { version: env!("CARGO_PKG_VERSION").to_owned(), commit: self.commit.to_owned() }
+    }
+
     /// The retention rules with the window of the backup. The oldest base is up to `base_every` older than `keep`.
     pub(super) fn retention_rules(&self, ports: &Ports) -> Rules {
         let backup = self.backup.as_ref().filter(|_| ports.upload_store.is_some());

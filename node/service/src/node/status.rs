@@ -9,7 +9,7 @@ use quorate_cluster::cluster::members::Members;
 use quorate_cluster::cluster::placement::{self, Move, PlannerInput, PlannerStep};
 use quorate_cluster::cluster::topology::{Report, Topology, reported_leaders};
 use quorate_cluster::cluster::upgrade::NextLevel;
-use quorate_cluster::peers::Peers;
+use quorate_cluster::peers::{Build, Peers};
 use quorate_env::clock::Clock;
 use quorate_model::admin::{
     ClusterPlan, ClusterStatus, FeatureLevelStatus, GroupStatus, NextStep, NodePlan, NodeStatus, ReplicaStatus,
@@ -27,13 +27,15 @@ pub(super) fn cluster(
     groups: Arc<RaftGroups>,
     clock: Arc<Clock>,
     peers: Option<Arc<Peers>>,
+    build: Build,
     upgrade_after: Span,
     behind_max: u64,
 ) -> Cluster {
     Arc::new(move || {
         let (groups, clock, peers) = (Arc::clone(&groups), Arc::clone(&clock), peers.clone());
+        let build = build.clone();
         Box::pin(async move {
-            let mut status = ask_all_nodes(Arc::clone(&groups), peers, upgrade_after, behind_max).await;
+            let mut status = ask_all_nodes(Arc::clone(&groups), peers, build, upgrade_after, behind_max).await;
             status.request_id_move = crate::jobs::homes::status(&groups);
             status.problems.extend(retention::problems(&groups, &clock));
             status
@@ -44,6 +46,7 @@ pub(super) fn cluster(
 async fn ask_all_nodes(
     groups: Arc<RaftGroups>,
     peers: Option<Arc<Peers>>,
+    build: Build,
     upgrade_after: Span,
     behind_max: u64,
 ) -> ClusterStatus {
@@ -57,10 +60,13 @@ async fn ask_all_nodes(
         groups.statuses(topology.iter().flat_map(Topology::replica_nodes)).await
     };
     let mut status = cluster_status(groups.node(), reports, peers.as_deref(), topology.as_ref());
+    let mut builds = peers.as_deref().map(Peers::builds).unwrap_or_default();
+    builds.insert(groups.node(), build);
     let releases = peers.map_or_else(|| [(groups.node(), groups.release())].into(), |peers| peers.releases());
     for node in &mut status.nodes {
         let levels = releases.get(&node.node).map(|release| release.levels);
         node.feature_levels = levels.into_iter().flat_map(|levels| levels.oldest..=levels.newest).collect();
+        (node.version, node.commit) = builds.remove(&node.node).map(|build| (build.version, build.commit)).unzip();
     }
     status.feature_level = topology.map(|topology| feature_level(&topology, &releases, upgrade_after));
     status.problems = problems(&status, behind_max);
@@ -123,6 +129,8 @@ fn cluster_status(
             disk_free_bytes: disk.and_then(|(free, _)| free),
             flush_us: disk.map(|(_, flush)| flush),
             feature_levels: Vec::new(),
+            version: None,
+            commit: None,
         });
         for stats in groups {
             replicas.entry(stats.group).or_default().push((node, stats));

@@ -24,6 +24,7 @@ pub(super) struct Node {
     /// Class and icon of the state.
     pub(super) mark: (&'static str, &'static str),
     pub(super) reason: Option<String>,
+    pub(super) version: String,
     pub(super) zone: String,
     pub(super) leads: usize,
     pub(super) clock: String,
@@ -104,6 +105,7 @@ impl Node {
             state,
             mark,
             reason: node.reason.clone(),
+            version: node.version_text().unwrap_or_else(unknown),
             zone: node.zone.clone().unwrap_or_else(unknown),
             leads: node.leads,
             clock: node.clock_ahead_ms.map_or_else(unknown, |ms| format!("{ms:+} ms")),
@@ -163,6 +165,8 @@ mod tests {
             disk_free_bytes: None,
             flush_us: Some(1250),
             feature_levels: Vec::new(),
+            version: (state != "unreachable").then(|| "0.2.0".to_owned()),
+            commit: (state != "unreachable").then(|| "abc1234".to_owned()),
         }
     }
 
@@ -217,5 +221,6 @@ mod tests {
         let shown: Vec<_> = replicas.map(|replica| (replica.class, replica.text.as_str())).collect();
         assert_eq!(shown, [("leads", "Leads"), ("behind", "2,000"), ("behind", "No answer")]);
         assert_eq!((overview.nodes[0].clock.as_str(), overview.nodes[0].flush.as_str()), ("-3 ms", "1.2 ms"));
+        assert_eq!((overview.nodes[0].version.as_str(), overview.nodes[2].version.as_str()), ("0.2.0 (abc1234)", "–"));
     }
 }

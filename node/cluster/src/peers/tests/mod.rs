@@ -87,6 +87,7 @@ fn local_node(number: u64, address: SocketAddr) -> LocalNode {
         clock: Arc::new(Clock::test(Timestamp(1_800_000_000_000))),
         connector: plain_connector(),
         release: Release { levels: FeatureLevels::SUPPORTED, since: Timestamp(0) },
+        build: super::Build::default(),
         feature_level: AtomicU32::new(FeatureLevels::SUPPORTED.newest),
         key: NodeKey::random(),
         known_keys: Mutex::default(),

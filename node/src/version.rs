@@ -1,0 +1,7 @@
+//! The version of this program, and the commit that it was built from (`build.rs`).
+
+/// Such as `9cc8877`, or `unknown`.
+pub const COMMIT: &str = env!("BUILD_COMMIT");
+
+/// Such as `0.2.0 (9cc8877)`.
+pub const VERSION_AND_COMMIT: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BUILD_COMMIT"), ")");
