@@ -1,6 +1,13 @@
-//! Slows the caller that keeps this node busy, while others call. The same holds for an organization and other organizations.
+//! Keeps one caller from slowing down all others on a busy node (`docs/contributors/adr/limits.md`).
 //!
-//! Nobody has a maximum rate on a node with idle capacity. See `docs/contributors/adr/limits.md`.
+//! Callers have no maximum rate by default. Twice a second, the node checks whether it was busy. If so, it marks the caller that sent
+//! the most as *limited*. A limited caller is held to a maximum rate, but only while other callers send requests, too. Organizations
+//! are limited in the same way, and *client* stands for both.
+//!
+//! For example, with the default settings, an import sends 3,000 requests a second and keeps the node busy. It is now limited for 30
+//! seconds, but keeps its speed as long as it is alone. Then a person opens a page. While that request runs, and for 50 ms afterwards,
+//! the import is held to 200 requests a second, after a short burst. Its other requests wait, and get status 429 if that takes more
+//! than 10 seconds.
 
 mod clients;
 #[cfg(test)]
@@ -21,38 +28,40 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use clients::Clients;
 
-/// Larger requests count as several.
+/// A request counts as one more request for each this many bytes of its body.
 const BYTES_PER_REQUEST: u64 = 16 << 10;
-/// No request counts as more than the requests of this time.
+/// One request uses up at most this much of its caller's rate, however large it is.
 const COST_MAX: Duration = Duration::from_secs(1);
-/// The load is measured over this time.
+/// The node measures its load in windows of this length.
 const WINDOW: Duration = Duration::from_millis(500);
-/// A window ends early after enough bytes to make the node busy, but not after fewer than these.
+/// A window ends early once the node has accepted enough bytes to count as busy, and at least this many.
 const WINDOW_BYTES_MIN: u64 = 16 << 20;
-/// The total weight of the large requests in progress of all limited clients. This allows 8 MiB for a caller, and 16 MiB for an organization.
+/// Maximum total [`weight`] of the large requests that limited clients have in progress. A caller can use a quarter of it (8 MiB),
+/// and an organization half (16 MiB).
 const IN_PROGRESS_MAX: u32 = 2048;
-/// The maximum weight of one request in progress. So a caller can have four of any size.
+/// One request takes at most this much of [`IN_PROGRESS_MAX`], so a caller can have four requests of any size in progress.
 const WEIGHT_MAX: u32 = 128;
-/// A large request waits this much longer in the queue if no other client calls.
+/// If no other client is active, a large request may wait this much longer behind its own client's requests.
 const OWN_QUEUE_WAIT: Duration = Duration::from_mins(1);
-/// Shortest time until a waiting request checks again whether others still call.
+/// A waiting request sleeps at least this long before it checks again whether other clients are active.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
-/// How long after its slot a request waits for a moment in which no request of others runs. This does not lower the rate.
+/// After its scheduled start, a request waits at most this long for a moment in which no other client has a running request. This
+/// does not lower the rate, because later requests keep their scheduled starts.
 const IDLE_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// The settings `fair_sharing`.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct FairSharing {
-    /// The node is busy if its threads for requests work for this share of the time.
+    /// The node is busy if the threads that handle requests work for at least this share of the time.
     pub busy_percent: u64,
-    /// It is also busy if it accepts request bodies at this rate.
+    /// The node is also busy if it accepts request bodies at this rate or faster.
     pub busy_bytes_per_s: u64,
-    /// How long a client stays limited after it kept the node busy. 0: no valid caller is limited.
+    /// How long a client stays limited after it kept the node busy. With 0, callers with a valid token are never limited.
     pub hold_s: u64,
-    /// The rate of a limited caller while others call. An organization gets it for each processor.
+    /// The maximum rate of a limited caller while other callers are active. For an organization, it is multiplied by the number of CPUs.
     pub requests_per_s: u64,
-    /// Each request of others makes the limit apply for this much longer.
+    /// Each request of another client makes the maximum rate apply for this much longer.
     pub yield_ms: u64,
     /// How long a request waits before it is refused.
     pub wait_s: u64,
@@ -81,7 +90,7 @@ impl RateExceeded {
     }
 }
 
-/// Returns how long a thread for requests has worked so far, on average.
+/// Returns how long the threads that handle requests have worked so far, as the average of one thread.
 type BusyTime = Box<dyn Fn() -> Duration + Send + Sync>;
 
 pub struct RateLimit {
@@ -114,7 +123,7 @@ impl State {
 /// A request counts as running until this is dropped.
 pub struct Turn {
     state: Arc<Mutex<State>>,
-    /// The hash of the client and the number of the request, among callers and among organizations.
+    /// The request is counted once for its caller and once for its organization. Each entry has the client's hash and the request's number.
     requests: [(RateExceeded, u64, u64); 2],
     _in_progress: Option<FairPermits>,
 }
@@ -172,7 +181,8 @@ impl RateLimit {
         if weight(bytes) > 1
             && let Some(limit) = self.first_limit(shares, |clients, client, now| clients.is_limited(client, now))
         {
-            // The queue of a flood forms here, where it can still yield to others.
+            // A flood of large requests queues here, before the rate is applied. So queued requests still slow down if other clients
+            // become active.
             let mut permits = pin!(self.in_progress.acquire(org, caller, weight(bytes).min(WEIGHT_MAX)));
             if let Ok(permits) = timeout_at(deadline, &mut permits).await {
                 in_progress = permits;
@@ -195,7 +205,7 @@ impl RateLimit {
         Ok(Turn { state: Arc::clone(&self.state), requests, _in_progress: in_progress })
     }
 
-    /// The first limit whose client meets the condition.
+    /// Tests the caller and then its organization. Returns the limit of the first one that meets the condition.
     fn first_limit(
         &self,
         shares: [(RateExceeded, u64, Duration); 2],
@@ -205,7 +215,7 @@ impl RateLimit {
         shares.into_iter().find_map(|(limit, client, _)| condition(state.clients(limit), client, now).then_some(limit))
     }
 
-    /// Slows a client that has no valid token, whatever the load.
+    /// Limits the address of a request without a valid token, even if the node is not busy.
     pub async fn wait_for_address(&self, address: Option<IpAddr>) {
         let (deadline, client) = (self.arrive(), self.hasher.hash_one(address));
         lock(&self.state).callers.limit(client, Instant::now(), deadline + WINDOW);
@@ -213,7 +223,8 @@ impl RateLimit {
         let _ = self.wait_for_others(RateExceeded::Caller, client, self.cost(0), deadline).await;
     }
 
-    /// Ends the window if it is over. Returns until when a new request may wait.
+    /// Is called for each new request, and returns its deadline. If the window is over, this also starts the next one, and limits the
+    /// heaviest clients if the node was busy.
     fn arrive(&self) -> Instant {
         let (mut state, now) = (lock(&self.state), Instant::now());
         let length = now - state.window_start;
@@ -232,7 +243,8 @@ impl RateLimit {
         now + Duration::from_secs(self.settings.wait_s)
     }
 
-    /// A limited client waits for its next slot, and then for an idle moment. It stops waiting when the others stop calling.
+    /// Delays a request of a limited client until its rate allows it, and then briefly until the other clients are idle. Returns early
+    /// when the other clients are no longer active. Fails if the rate allows no start before the deadline.
     async fn wait_for_others(
         &self,
         limit: RateExceeded,
@@ -246,7 +258,7 @@ impl RateLimit {
         let slot = lock(&self.state).clients(limit).reserve(client, cost, arrival, deadline);
         let (end, mut now) = (slot.unwrap_or(deadline), arrival);
         while now < end {
-            // The pauses grow, since thousands of requests can wait.
+            // Thousands of requests can wait here. Each checks less often the longer it has waited, to save CPU time.
             let pause = ((now - arrival) / 4).max(PAUSE_MIN);
             sleep_until(until.max(now + pause).min(end)).await;
             now = Instant::now();
@@ -261,14 +273,14 @@ impl RateLimit {
         Ok(())
     }
 
-    /// The time that a request takes of its caller's rate.
+    /// Returns how much of its caller's rate a request uses up. At 200 requests a second, a small request costs 5 ms.
     fn cost(&self, bytes: u64) -> Duration {
         let interval = Duration::from_nanos(1_000_000_000 / self.settings.requests_per_s.max(1));
         interval.saturating_mul(weight(bytes)).min(COST_MAX)
     }
 }
 
-/// A request with this body counts as this many small requests.
+/// Returns how many small requests a request with this body size counts as.
 fn weight(bytes: u64) -> u32 {
     u32::try_from(1 + bytes / BYTES_PER_REQUEST).unwrap_or(u32::MAX)
 }
@@ -277,7 +289,7 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Unlike CPU time, it includes the time in which a thread waits for a processor or for the store.
+/// Unlike CPU time, the busy time includes the time in which a thread waits for a CPU or for the store.
 fn busy_time_of_runtime() -> Duration {
     let Ok(runtime) = Handle::try_current() else { return Duration::ZERO };
     let metrics = runtime.metrics();

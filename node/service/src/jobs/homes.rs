@@ -1,7 +1,17 @@
-//! Moves the homes of request ids to added shards (`docs/contributors/adr/request-ids.md`).
+//! Moves request ids to their new home shards after shards were added (`docs/contributors/adr/request-ids.md`).
 //!
-//! The leader of the catalog does this. The catalog and the shards store the progress, and each step can be repeated. So a new leader
-//! continues, and an old one does no harm.
+//! The *home* of a request id is the shard that makes sure that the id is used only once. The *layout* assigns a home to each id,
+//! and depends on the number of shards. When that number grows, some ids get a new home, and the leader of the catalog moves them.
+//!
+//! For example, a cluster grows from two shards to three:
+//!
+//! 1. The leader records in the catalog that a move from layout 2 to layout 3 has started, and announces it to all three shards.
+//! 2. It asks shard 0 for the ids whose home is now shard 2, and copies them there in batches. Then it records that shard 0 is done.
+//! 3. It does the same for shard 1.
+//! 4. It announces to all shards that the move has ended, and records that in the catalog.
+//!
+//! The catalog and the shards store the progress, and every step is idempotent. So a new leader continues an interrupted move, and
+//! late commands of a former leader do no harm.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,25 +33,26 @@ use crate::api::Api;
 const INTERVAL: Duration = Duration::from_millis(300);
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
-/// Runs until it is dropped.
+/// Keeps the routing of this node up to date, and moves ids while this node leads the catalog. Runs until it is dropped.
 pub async fn run(api: Arc<Api>, groups: Arc<RaftGroups>) {
     join(follow(&api, &groups), lead(&groups)).await;
 }
 
-/// The move that is running or due, by this node's replica of the catalog.
+/// Returns the progress of the running or next move, according to this node's replica of the catalog.
 pub fn status(groups: &RaftGroups) -> Option<RequestIdMove> {
     let pending = read(groups)?.1?;
     let old_shards = pending.sources(groups.shards().initial);
     Some(RequestIdMove { shards: pending.to, old_shards, old_shards_done: pending.done })
 }
 
-/// The row in this node's replica of the catalog, and the move that is running or due.
+/// Reads this node's replica of the catalog. Returns the recorded progress, and the move that must be started or continued, if any.
 fn read(groups: &RaftGroups) -> Option<(HomeMove, Option<HomeMove>)> {
     let state = groups.local_state(GroupId::Catalog).ok()?;
     let (row, shards) = (catalog::home_move(&state).ok()?, total_shards(&state, groups.shards().initial).ok()?);
     Some((row, row.pending(shards).filter(|_| groups.feature_level() >= FeatureLevels::MOVING_HOMES)))
 }
 
+/// Tells the tools about the progress, so that they send each request id straight to its current home.
 async fn follow(api: &Api, groups: &RaftGroups) {
     loop {
         if let Some((row, _)) = read(groups) {
@@ -51,6 +62,7 @@ async fn follow(api: &Api, groups: &RaftGroups) {
     }
 }
 
+/// Starts or continues a move whenever this node leads the catalog.
 async fn lead(groups: &RaftGroups) {
     let mut has_announced = false;
     loop {
@@ -62,7 +74,7 @@ async fn lead(groups: &RaftGroups) {
                     tokio::time::sleep(PAUSE_AFTER_FAILURE).await;
                 }
             }
-            // A recovery can bring back a shard as it was before the last move.
+            // After a recovery, a shard can have its state from before the last move. So announce the current layout once.
             Some((row, None)) if !has_announced => {
                 has_announced = true;
                 if let Err(reason) = announce(groups, row).await {
@@ -75,7 +87,7 @@ async fn lead(groups: &RaftGroups) {
     }
 }
 
-/// Carries out a move, or the rest of it. `row` is what the catalog has.
+/// Starts or continues the move `pending`, and returns when it has ended. `row` is the progress that the catalog has recorded.
 pub async fn move_homes(groups: &dyn Groups, row: HomeMove, mut pending: HomeMove) -> Result<(), String> {
     if row != pending {
         record(groups, row, pending).await?;
@@ -94,7 +106,7 @@ pub async fn move_homes(groups: &dyn Groups, row: HomeMove, mut pending: HomeMov
     Ok(())
 }
 
-/// Tells all shards of the new layout.
+/// Tells all shards the old and the new layout. If both are the same, the move has ended.
 async fn announce(groups: &dyn Groups, HomeMove { from, to, .. }: HomeMove) -> Result<(), String> {
     let (initial, mut proposals) = (groups.shards().initial, Vec::new());
     for shard in 0..to {
@@ -103,7 +115,7 @@ async fn announce(groups: &dyn Groups, HomeMove { from, to, .. }: HomeMove) -> R
     join_all(proposals).await.into_iter().try_for_each(|reply| reply.map(drop))
 }
 
-/// Copies the ids that leave a shard to their new homes, one part after another.
+/// Copies the ids that leave the shard `source` to their new homes, in batches. Each request for a batch confirms the previous one.
 async fn hand_over(groups: &dyn Groups, source: u16, to: u16) -> Result<(), String> {
     let mut received = None;
     loop {
@@ -124,6 +136,7 @@ async fn hand_over(groups: &dyn Groups, source: u16, to: u16) -> Result<(), Stri
     }
 }
 
+/// Stores the progress in the catalog.
 async fn record(groups: &dyn Groups, before: HomeMove, after: HomeMove) -> Result<(), String> {
     propose(groups, GroupId::Catalog, Command::Catalog(CatalogCommand::MoveHomes { before, after })).await.map(drop)
 }

@@ -1,7 +1,12 @@
-//! Moves the homes of request ids between shards (`docs/contributors/adr/request-ids.md`).
+//! A shard's part in moving request ids to their new home shards (`docs/contributors/adr/request-ids.md`).
 //!
-//! One entry ends the old home's say about all ids that leave it. From then on, it tells each coordinator the new home and what it
-//! has stored for the id. The coordinator gives that to the new home first. So no call waits for the rows to be copied.
+//! The first `Send` entry of a move is the switch. After this entry, the old home shard redirects all request ids that move to
+//! another shard. The redirect contains the id's reservation, if there is one. The coordinator of the call stores that in the new home
+//! before it continues there. So no call waits until all rows are copied.
+//!
+//! For example, the id `a` moves from shard 0 to shard 2. Shard 0 has reserved it for a call about a run in shard 1, and the client
+//! repeats that call during the move. Shard 0 answers `Moved`, with shard 2 and the reservation. The coordinator sends the reservation
+//! to shard 2, and repeats the call there. When the regular copy of `a` arrives later, shard 2 ignores it.
 
 use std::ops::Range;
 
@@ -18,7 +23,7 @@ use crate::shard::storage::keys::Key;
 use crate::shard::storage::rows::RequestRow;
 use crate::store::{Fatal, Read, Store};
 
-/// How many request ids one entry reads for the reply, and how many it deletes, at most.
+/// One entry returns at most this many request ids, and deletes at most this many.
 pub const ROWS_PER_ENTRY: usize = 1000;
 
 /// A shard without this row has never handed over an id.
@@ -45,11 +50,11 @@ impl HomesRow {
         [old, if from == to { old } else { Layout { initial, shards: to }.home(org, id) }]
     }
 
-    /// The shard to ask about an id, unless this one is its home.
+    /// Returns the shard to ask about an id, or `None` if this shard is its home.
     fn other_home(&self, id: (&str, &str)) -> Option<u16> {
         let ([old, new], shard) = (self.homes_of(id), self.homes.shard);
         if new == shard {
-            // Only the old home sends coordinators here, after it has given up the id.
+            // A coordinator comes to the new home only after the old home has given up the id.
             None
         } else if old == shard {
             self.sending.is_some().then_some(new)
@@ -67,8 +72,8 @@ pub fn other_home(store: &dyn Read, id: (&str, &str)) -> Result<Option<u16>, Fat
     Ok(homes_row(store)?.and_then(|row| row.other_home(id)))
 }
 
-/// The reply to a command for the home of an id, if the id has left this shard. `row` is the id's row. A record is true anywhere, so
-/// a shard with a record answers by itself.
+/// Returns a redirect if another shard is the home of an id. `row` is the id's row in this shard. A recorded result stays valid when
+/// the home changes, so a shard that has one does not redirect.
 pub(crate) fn redirect(
     store: &dyn Read,
     id: (&str, &str),
@@ -144,7 +149,7 @@ fn send(store: &mut dyn Store, mut row: HomesRow, received: Option<&[u8]>) -> Re
     Ok(reply)
 }
 
-/// The ids that leave this shard among the first rows of `keys`.
+/// Reads the first rows in the range `keys`, and returns those ids among them that leave this shard.
 fn leaving(store: &dyn Read, row: &HomesRow, records: Attempt, keys: Range<Vec<u8>>) -> Result<LeavingIds, Fatal> {
     let rows = store.scan(keys.clone(), false, ROWS_PER_ENTRY)?;
     let until = rows.get(ROWS_PER_ENTRY - 1).map_or(keys.end, |(last, _)| key_after(last));
@@ -159,7 +164,8 @@ fn leaving(store: &dyn Read, row: &HomesRow, records: Attempt, keys: Range<Vec<u
     Ok(LeavingIds { ids, until })
 }
 
-/// What a new home gets for a row. A record stays in its shard, and the new home gets a reservation for that shard.
+/// Converts a row into the message for its new home. A recorded result stays in this shard, so the new home gets a reservation that
+/// points here.
 pub(crate) fn moved_id(key: &[u8], value: &[u8], records: Attempt) -> Result<MovedId, Fatal> {
     let Some(Key::Request { org, id }) = Key::decode(key) else {
         return Err(Fatal("a request id without a key of one".to_owned()));
@@ -173,26 +179,27 @@ pub(crate) fn moved_id(key: &[u8], value: &[u8], records: Attempt) -> Result<Mov
     Ok(MovedId { org, request: id, holder: IdHolder { fingerprint, reservation } })
 }
 
-/// The attempt in the reservations for the records that a shard hands over. It is stale at once, so it can only replay.
+/// Creates the attempt for the reservations that point at recorded results in this shard. The shard refuses new writes with this
+/// attempt from the start, so a call that uses it can only get the recorded result.
 pub(crate) fn record_attempt(store: &mut dyn Store, shard: u16) -> Result<Attempt, Fatal> {
     let attempt = Attempt { home: shard, number: next_number(store)? };
     refuse_attempts_up_to(store, attempt)?;
     Ok(attempt)
 }
 
-/// Whether a reservation stands for a record in a former home. A home never reserves an id for itself.
+/// Whether a reservation points at a recorded result in a former home. No other reservation has its own home as the target.
 pub(crate) fn is_record(reservation: Reservation) -> bool {
     reservation.target == reservation.attempt.home
 }
 
-/// Stores an id in its new home `shard`. A row that is there already is the same or a newer one.
+/// Stores an id in its new home `shard`. An existing row is kept, because it is at least as new as the copy.
 pub(crate) fn receive(store: &mut dyn Store, shard: u16, moved: &MovedId) -> Result<(), Fatal> {
     let MovedId { org, request, holder: IdHolder { fingerprint, reservation } } = moved;
     if read::request(store, org, request)?.is_some() {
         return Ok(());
     }
     if reservation.target == shard {
-        // The call has not taken effect here. It starts over, with one entry.
+        // The reserved call has not taken effect here. Fence its attempt, so that it starts over and needs only one entry.
         return fence(store, (org, request), reservation.attempt);
     }
     let row = RequestRow::Reserved { fingerprint: *fingerprint, reservation: *reservation };
@@ -200,8 +207,8 @@ pub(crate) fn receive(store: &mut dyn Store, shard: u16, moved: &MovedId) -> Res
     Ok(())
 }
 
-/// An attempt of this home that is later than all writes which were sent here so far. `None` if `attempt` is such an attempt,
-/// because this shard gave it.
+/// Creates an attempt of this shard that is later than all writes which were sent here so far. Returns `None` if this shard created
+/// `attempt`, which then serves that purpose.
 pub(crate) fn own_attempt(store: &mut dyn Store, attempt: Attempt) -> Result<Option<Attempt>, Fatal> {
     let Some(row) = homes_row(store)?.filter(|row| row.homes.shard != attempt.home) else { return Ok(None) };
     Ok(Some(Attempt { home: row.homes.shard, number: next_number(store)? }))
@@ -212,7 +219,7 @@ pub(crate) fn forget(store: &mut dyn Store, (org, id): (&str, &str)) -> Result<(
     let Some(row) = homes_row(store)?.filter(|row| is_ever_home(row.homes.initial, row.homes.shard, org, id)) else {
         return Ok(());
     };
-    // Repetitions of the call may have been sent here as to its home, even if another home had reserved the id.
+    // Delayed repetitions of the call may still treat this shard as the home, even if another home reserved the id. Refuse them.
     let attempt = record_attempt(store, row.homes.shard)?;
     if row.other_home((org, id)).is_some() {
         store.put(Key::FreedRequest { org: org.to_owned(), id: id.to_owned() }.encode(), codec::encode(&attempt));
@@ -220,7 +227,7 @@ pub(crate) fn forget(store: &mut dyn Store, (org, id): (&str, &str)) -> Result<(
     Ok(())
 }
 
-/// At most `limit` ids that their present homes must free.
+/// Returns at most `limit` ids whose records were deleted here, and which their present homes must free.
 pub fn freed_requests(store: &dyn Read, limit: usize) -> Result<Vec<ReservedRequest>, Fatal> {
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
         Some(Key::FreedRequest { org, id }) => {

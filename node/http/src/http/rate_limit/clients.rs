@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A limited client can send the requests of this time at once.
+/// A limited client may get ahead of its rate by this much: at 200 requests a second, it can send 80 at once.
 const BURST: Duration = Duration::from_millis(400);
-/// Limited clients yield for at most this long after the last request of the others.
+/// The maximum rate applies for at most this long after the last request of a client that is not limited.
 const YIELD_MAX: Duration = Duration::from_secs(1);
-/// An older request waits for something else than this node, such as a model.
+/// A request no longer counts as running after this time. It probably waits for another service, such as a model.
 const RUNNING_MAX: Duration = Duration::from_millis(500);
-/// The others count as idle this long after their last request.
+/// The clients that are not limited count as idle once their last request ended this long ago.
 const GAP_MAX: Duration = Duration::from_millis(2);
 
 pub(super) struct Clients {
     /// The cost of each client's requests in this window.
     costs: HashMap<u64, Duration>,
     limited: HashMap<u64, Limited>,
-    /// When the running requests of the others started, by their number.
+    /// The start times of the running requests of clients that are not limited, by request number.
     running: BTreeMap<u64, Instant>,
     last_request: u64,
     last_finish: Instant,
@@ -45,7 +45,7 @@ impl Clients {
         }
     }
 
-    /// With `limit_until`, limits the client that has sent the most, if that is more than its rate.
+    /// Forgets the costs of a window. If `limit_until` is set, limits the client that has sent the most, provided that it exceeded the rate.
     pub(super) fn end_window(&mut self, length: Duration, limit_until: Option<Instant>, now: Instant) {
         self.limited.retain(|_, limited| limited.until > now);
         let heaviest = std::mem::take(&mut self.costs).into_iter().max_by_key(|(_, cost)| *cost);
@@ -53,7 +53,7 @@ impl Clients {
             && cost > length
         {
             if !self.is_limited(client, now) {
-                // It must not yield to its own earlier requests.
+                // The client's own earlier requests must not count as activity of other clients.
                 self.yield_until = now;
             }
             self.limit(client, now, until);
