@@ -83,6 +83,11 @@ pub struct Hello {
     /// The sender's settings that must be equal on all nodes.
     #[prost(message, repeated, tag = "10")]
     pub settings: ::prost::alloc::vec::Vec<Setting>,
+    /// The sender's version, and the commit that it was built from. Only for the status. Empty from nodes of version 0.1.0.
+    #[prost(string, tag = "11")]
+    pub version: ::prost::alloc::string::String,
+    #[prost(string, tag = "12")]
+    pub commit: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Setting {
