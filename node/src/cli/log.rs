@@ -56,7 +56,12 @@ fn with_crates(filter: &str) -> String {
             .chain(module.strip_prefix("web").map(|rest| format!(",quorate_web{rest}")))
             .chain(module.strip_prefix("server").map(|rest| format!(",quorate_service::node{rest}")))
     });
-    std::iter::once(filter.to_owned()).chain(added).collect()
+    // A filter need not name the module `jobs`: `quorate::outbox` and `quorate_service::outbox` work, too.
+    let jobs = filter.split(',').map(str::trim).filter_map(|directive| {
+        let module = directive.strip_prefix("quorate::").or_else(|| directive.strip_prefix("quorate_service::"))?;
+        Some(format!(",quorate_service::jobs::{module}"))
+    });
+    std::iter::once(filter.to_owned()).chain(added).chain(jobs).collect()
 }
 
 #[cfg(test)]
@@ -70,5 +75,14 @@ mod tests {
         assert!(tracing::enabled!(target: "quorate_raft::raft::groups", tracing::Level::DEBUG));
         assert!(tracing::enabled!(target: "quorate_web::inbox", tracing::Level::DEBUG));
         assert!(!tracing::enabled!(target: "quorate_service::api", tracing::Level::DEBUG));
+    }
+
+    #[test]
+    fn a_filter_can_name_a_job_without_its_parent_module() {
+        let filter = parse("warn,quorate::outbox=debug,quorate_service::timers=debug").expect("a valid filter");
+        let _default = registry().with(filter).set_default();
+        assert!(tracing::enabled!(target: "quorate_service::jobs::outbox", tracing::Level::DEBUG));
+        assert!(tracing::enabled!(target: "quorate_service::jobs::timers", tracing::Level::DEBUG));
+        assert!(!tracing::enabled!(target: "quorate_service::jobs::homes", tracing::Level::DEBUG));
     }
 }
