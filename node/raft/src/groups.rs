@@ -130,7 +130,7 @@ pub trait Groups: Send + Sync + 'static {
 
     /// Returns once other nodes refuse this one because it was removed from the cluster. It never reaches a leader again.
     async fn removed(&self) {
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 
     /// Remembers the leader of a group that another node has named.

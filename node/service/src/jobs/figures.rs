@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::{FeatureLevels, GroupId};
-use quorate_raft::groups::{Groups as _, for_each_shard};
+use quorate_raft::groups::for_each_shard;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::shard::Definitions;
 

@@ -15,6 +15,7 @@ use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::catalog::Node;
 use quorate_proto::peers::Setting;
 use quorate_proto::{GroupId, Refusal};
+use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::{self, RaftGroups, StoreInfo};
 use quorate_statemachine::catalog::read::nodes;
 use tokio::sync::watch;

@@ -32,7 +32,8 @@ pub(super) fn start_tasks(
 ) -> [AbortOnDropHandle<()>; 6] {
     let (metrics, archive) = (&ports.metrics, ports.archive.clone());
     metrics.register(Box::new(BacklogMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock) }));
-    metrics.register(Box::new(WorkMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock) }));
+    let limits = api.usage_limits().clone();
+    metrics.register(Box::new(WorkMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock), limits }));
     let leader = Arc::clone(groups);
     let leads = move |group| leader.leads(group);
     let (destination, outbox_metrics) = (ports.notifications.clone(), OutboxMetrics::default());

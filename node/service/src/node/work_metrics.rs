@@ -17,6 +17,7 @@ use quorate_statemachine::shard::backlog::{Backlog, Backlogs};
 use super::backlog_metrics::age_s;
 use super::metrics::saturate;
 use super::organization_metrics::OTHERS;
+use crate::api::AllUsageLimits;
 
 /// How many processes get series of their own.
 const PROCESSES_MAX: usize = 100;
@@ -28,6 +29,7 @@ type ByProcess = BTreeMap<(String, String), Backlog>;
 pub(super) struct WorkMetrics {
     pub(super) groups: Arc<RaftGroups>,
     pub(super) clock: Arc<Clock>,
+    pub(super) limits: AllUsageLimits,
 }
 
 impl fmt::Debug for WorkMetrics {
@@ -46,7 +48,7 @@ impl Collector for WorkMetrics {
                 tracing::debug!(?group, %error, "cannot count the waiting steps");
             }
         }
-        let named = &self.0.usage_limits().organizations;
+        let named = &self.limits.organizations;
         let series = with_bounded_labels(backlogs.by_process, |org| named.contains_key(org));
 
         let help = "Steps that agents can claim in the shards that this node leads, by process";

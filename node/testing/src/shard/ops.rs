@@ -98,6 +98,7 @@ pub struct Driver {
 }
 
 impl Driver {
+    #[expect(clippy::new_without_default, reason = "it installs the example processes")]
     pub fn new() -> Self {
         let mut world = World::new(&processes());
         world.context.run_data_bytes_max = 1500;

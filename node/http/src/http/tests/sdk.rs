@@ -64,8 +64,8 @@ impl Comparison {
         };
         let bodies = BodyReader::new(BODY_BYTES_MAX, Duration::from_secs(20));
         let ours = Mcp::new(
-            Arc::default(),
-            Handler::new(Arc::default()),
+            Arc::new(FakeTools::default()),
+            Handler::new(Arc::new(FakeTools::default())),
             Arc::default(),
             TaskTracker::new(),
             Arc::new(bodies),

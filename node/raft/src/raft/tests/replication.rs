@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::future::BoxFuture;
 
-use super::super::PeerCallError;
 use super::test_network::{TestNetwork, start_node, start_nodes, stop_node, three_engines, wait_for_leader};
 use super::*;
 

@@ -24,7 +24,7 @@ const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 struct Node {
     server: TestServer<RaftGroups>,
     ahead_ms: Arc<AtomicI64>,
-    retention: Retention<RaftGroups>,
+    retention: Retention,
     watch: Watch,
     /// Has just ended. Runs are kept for a day.
     ended: RunId,

@@ -63,7 +63,7 @@ fn a_refusal_is_final_only_when_the_copy_at_the_former_leader_has_ended() {
     assert_eq!(start(Some(async { false }.boxed())), Some(Code::Retry), "the connection broke");
     assert_eq!(start(Some(std::future::pending().boxed())), Some(Code::Retry), "the former leader is silent");
 
-    let (groups, former) = (Arc::clone(&server.groups), api(&server, Arc::clone(&server.groups)));
+    let (groups, former) = (Arc::clone(&server.groups), api(&server, Arc::clone(&server.groups) as _));
     let succeeds = async move {
         groups.propose(GroupId::Catalog, Command::Catalog(retire(false))).await.unwrap().unwrap();
         former.call(&caller("a1"), "start_run", START).await.unwrap().error_code.is_none()

@@ -11,7 +11,8 @@ use quorate_env::engine::memory::Memory;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, RunId};
 use quorate_raft::direct_calls::TestNetwork;
-use quorate_raft::raft::{Options, RaftGroups, request_kind};
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::{Options, PeerCallError, RaftGroups, Transport, request_kind};
 use quorate_testing::drafts::import_draft;
 
 use crate::api::{Api, Settings};

@@ -10,7 +10,6 @@ use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, RunId};
 use quorate_raft::groups::Groups;
-use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::Key;
 use quorate_testing::Folder;
 
@@ -37,7 +36,7 @@ pub(super) fn on_node<G: TestGroups>(server: &TestServer<G>, node: u64, rules: R
     Retention { api: Arc::clone(&server.api), node, rules, archive: None, metrics: RetentionMetrics::default() }
 }
 
-fn retention(server: &TestServer, days: u64, archive: Option<Archive>) -> Retention<MemoryGroups> {
+fn retention(server: &TestServer, days: u64, archive: Option<Archive>) -> Retention {
     Retention { archive: archive.map(|archive| Arc::new(archive) as _), ..on_node(server, 1, keep_for(days)) }
 }
 

@@ -144,7 +144,7 @@ impl World {
     }
 }
 
-impl Notices<'_, MemoryGroups> {
+impl Notices<'_> {
     /// Also waits for the outcomes of all messages.
     async fn poll_and_wait(&mut self) {
         self.poll().await.unwrap();

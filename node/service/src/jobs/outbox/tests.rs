@@ -87,7 +87,7 @@ const SHORT: Backoff = Backoff { initial: Duration::from_millis(5), max: Duratio
 const MINUTE: Backoff = Backoff { initial: Duration::from_mins(1), max: Duration::from_mins(1) };
 
 /// Runs the outbox until only `rows` notifications wait.
-async fn run_until(groups: &MemoryGroups, outbox: &mut Outbox<'_, MemoryGroups>, rows: usize) {
+async fn run_until(groups: &MemoryGroups, outbox: &mut Outbox<'_>, rows: usize) {
     let done = async {
         while waiting(groups) > rows {
             tokio::time::sleep(Duration::from_millis(5)).await;
