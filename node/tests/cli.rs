@@ -18,6 +18,8 @@ mod examples;
 mod limits;
 #[path = "cli/login.rs"]
 mod login;
+#[path = "cli/operated_by.rs"]
+mod operated_by;
 #[path = "cli/pages.rs"]
 mod pages;
 #[path = "cli/people.rs"]

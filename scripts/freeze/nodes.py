@@ -52,7 +52,7 @@ class Release:
         source = Path(__file__).with_name("clock.c")
         subprocess.run(["cc", "-shared", "-fPIC", "-o", clock, source], check=True, timeout=TIMEOUT_S)
         self.binary = str(binary.resolve())
-        self.environment = {"LD_PRELOAD": clock, "SECRET": SECRET}
+        self.environment = {"LD_PRELOAD": clock, "SECRET": SECRET, "QUORATE_OPERATED_BY": "demo"}
         self.set_day(0)
         # Format 1 has no backups, audit, checks, retention, notices, key rotation or added shards.
         self.is_format_1 = "backup" not in self.run("--help")

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_model::admin::NodeDiagnostics;
 use reqwest::Url;
 use serde_json::Value;
 use tracing_subscriber::fmt::MakeWriter;
@@ -16,15 +17,24 @@ const PUBLIC_URLS: [&str; 5] = ["public_url", "issuer", "audience", "jwks_url", 
 #[derive(Clone, Default)]
 pub struct Diagnostics {
     /// Without secrets.
-    pub settings: Value,
-    pub log: RecentLog,
-    /// The commit that this node was built from. The server sets it.
-    pub commit: &'static str,
+    settings: Value,
+    log: RecentLog,
 }
 
 impl Diagnostics {
     pub fn new(settings: &Value, log: RecentLog) -> Self {
-        Self { settings: without_secrets("", settings), log, ..Self::default() }
+        Self { settings: without_secrets("", settings), log }
+    }
+
+    /// `commit`: the commit that this node was built from.
+    pub fn report(&self, commit: &str) -> NodeDiagnostics {
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        NodeDiagnostics {
+            version,
+            commit: Some(commit.to_owned()),
+            settings: self.settings.clone(),
+            log: self.log.lines(),
+        }
     }
 }
 

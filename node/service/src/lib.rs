@@ -1,4 +1,4 @@
-//! A node without listeners: the tools, the background work of leaders, and [`node::Node`], which starts all of it.
+//! A node without listeners: the tools, the operations, the background work of leaders, and [`node::Node`], which starts all of it.
 
 // Files that the tests of the pages share name this crate.
 #[cfg(test)]
@@ -10,5 +10,6 @@ pub mod backup;
 pub mod evaluator;
 pub mod jobs;
 pub mod node;
+pub mod operations;
 pub mod organization;
 pub mod rehearsal;

@@ -24,6 +24,7 @@ use quorate_raft::groups::Unavailable;
 use quorate_service::api::{CheckSettings, Settings};
 use quorate_service::evaluator::{Endpoint, Evaluator, Limits, Scripted};
 use quorate_service::jobs::retention::Rules;
+use quorate_service::operations::OperatedBy;
 
 use super::{conformance, devcluster, devfile, examples, log, signal};
 use crate::config::{LogFormat, validate_service_url};
@@ -203,7 +204,8 @@ impl Dev {
             guard.hosts.push("*".to_owned());
         }
         let data = if cluster.is_some() { self.node_folder(number) } else { self.data.clone() };
-        let live = LiveSettings::new(&issuer.config(), None, guard, BTreeMap::new(), destination)?;
+        let operated_by = OperatedBy::Setting(ORGANIZATION.to_owned());
+        let live = LiveSettings::new(&issuer.config(), None, guard, operated_by, BTreeMap::new(), destination)?;
         Ok(Options {
             data,
             // Without a number, a cluster would add a shard for each node.
@@ -217,7 +219,6 @@ impl Dev {
             upload_store: None,
             retention: Rules::default(),
             archive: None,
-            operated_by: Some(ORGANIZATION.to_owned()),
             evaluator: Some(Evaluator::new(endpoint, limits)),
             backup: None,
             health_limits: HealthLimits::default(),

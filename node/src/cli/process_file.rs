@@ -7,10 +7,10 @@ use agentprocess::{Document, FILE_BYTES_MAX, Issue, ServerCapabilities};
 use anyhow::Context;
 use quorate_model::admin::{ErrorBody, ErrorDetails};
 use quorate_service::api::tools;
+use quorate_service::operations::PROFILES;
 use serde_json::json;
 
 use super::output::print_error_body;
-use crate::server::PROFILES;
 
 pub(super) struct ProcessFile {
     pub(super) bytes: Vec<u8>,

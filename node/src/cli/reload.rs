@@ -96,6 +96,9 @@ impl Reload {
     fn read(&mut self) -> Result<Vec<String>, Vec<ConfigError>> {
         let loaded = self.file.load();
         let mut config = loaded.config.ok_or(loaded.errors)?;
+        for ConfigError { path, message } in loaded.warnings {
+            tracing::warn!(setting = path, "{message}");
+        }
         config.public_url.clone_from(&self.public_url);
         let fault = |error: anyhow::Error| vec![ConfigError::new("settings", format!("{error:#}"))];
         let live = live_settings(&config, Some(&**self.live.borrow())).map_err(fault)?;
@@ -141,6 +144,13 @@ fn live_settings(config: &Config, previous: Option<&LiveSettings>) -> anyhow::Re
     // Browsers name the origin of the pages when they send its forms.
     let origins = config.allowed_origins.iter().cloned().chain([public.origin().ascii_serialization()]).collect();
     let guard = Guard { hosts, origins, proxies };
-    let live = LiveSettings::new(&config.auth, previous, guard, config.organizations.clone(), destination)?;
+    let live = LiveSettings::new(
+        &config.auth,
+        previous,
+        guard,
+        config.operated_by(),
+        config.organizations.clone(),
+        destination,
+    )?;
     Ok(LiveSettings { delivery: Arc::new(delivery), ..live })
 }

@@ -167,7 +167,6 @@ fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSetti
     let upload_store = upload_store.map(|store| store.map(|store| Arc::new(Uploads(store)) as _));
     let usage_limits = config.usage_limits();
     let upgrade_after_s = config.cluster.as_ref().map_or(UPGRADE_AFTER_S, |cluster| cluster.upgrade_after_s);
-    let operated_by = config.cluster.and_then(|cluster| cluster.operated_by);
     let mut settings = Settings::new(config.public_url);
     settings.usage_limits = usage_limits;
     settings.lease = seconds(config.lease_s);
@@ -195,7 +194,6 @@ fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSetti
         upload_store: upload_store.transpose().context("upload_store")?,
         retention: rules_of(&config.retention, &config.organizations),
         archive: config.retention.archive.as_deref().map(Archive::open).transpose().context("retention.archive")?,
-        operated_by,
         evaluator: evaluator.transpose()?,
         backup,
         health_limits: config.watch,

@@ -5,12 +5,14 @@ use serde_json::{Map, Value};
 use super::parse::is_within;
 
 /// These settings take effect without a restart.
-const LIVE: [&str; 8] = [
+const LIVE: [&str; 10] = [
     "auth",
     "log.filter",
     "allowed_hosts",
     "allowed_origins",
     "trusted_proxies",
+    "operated_by",
+    "cluster.operated_by",
     "organizations",
     "notifications",
     "notices",

@@ -35,8 +35,7 @@ pub struct ClusterConfig {
     pub replication_factor: u16,
     /// The node's failure domain, such as a data centre. Replicas of a shard are placed in different zones.
     pub zone: Option<String>,
-    /// The organization whose operators manage the nodes. Required if operators can belong to more than one
-    /// organization, because a new node can read the data of all organizations.
+    /// The same as `operated_by` at the top level.
     pub operated_by: Option<String>,
     /// Host and port of the other nodes. The list may include this node.
     #[serde(default)]

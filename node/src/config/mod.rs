@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_http::auth::config::AuthConfig;
 use quorate_service::api::{AllUsageLimits, UsageLimits};
+use quorate_service::operations::OperatedBy;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -75,6 +76,9 @@ pub struct Config {
     pub trusted_proxies: Vec<String>,
     /// This group is notified of overdue steps and decides escalations (OPERATOR, ESC-WHERE).
     pub operator_group: String,
+    /// The organization whose operators manage the server: its nodes, signing keys, backup and diagnostics, and the pause of
+    /// deletion. Default: the only organization. If there can be several, nobody manages the server without this setting.
+    pub operated_by: Option<String>,
     /// Optional settings by organization.
     pub organizations: BTreeMap<String, Organization>,
     /// For organizations without their own.
@@ -151,6 +155,7 @@ impl Default for Config {
             allowed_hosts: Vec::new(),
             trusted_proxies: Vec::new(),
             operator_group: "operators".to_owned(),
+            operated_by: None,
             organizations: BTreeMap::new(),
             limits: UsageLimits::default(),
             fair_sharing: FairSharing::default(),
@@ -181,6 +186,21 @@ pub struct LoadedConfig {
 }
 
 impl Config {
+    /// Who manages the server, as far as these settings know.
+    pub fn operated_by(&self) -> OperatedBy {
+        if let Some(organization) = self.operated_by.as_ref().or(self.cluster_operated_by()) {
+            return OperatedBy::Setting(organization.clone());
+        }
+        let Some(mut organizations) = self.auth.organizations() else { return OperatedBy::Nobody };
+        organizations.extend(self.organizations.keys().cloned());
+        let only = organizations.pop_first().filter(|_| organizations.is_empty());
+        only.map_or(OperatedBy::Nobody, OperatedBy::OnlyOrganization)
+    }
+
+    fn cluster_operated_by(&self) -> Option<&String> {
+        self.cluster.as_ref()?.operated_by.as_ref()
+    }
+
     pub fn usage_limits(&self) -> AllUsageLimits {
         let organizations = self.organizations.iter().map(|(name, organization)| (name.clone(), organization.limits));
         AllUsageLimits { default: self.limits, organizations: organizations.collect() }

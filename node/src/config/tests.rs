@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Config, ConfigError, LoadedConfig, LogFormat};
+use quorate_service::operations::OperatedBy;
+
+use super::{Config, ConfigError, LoadedConfig, LogFormat, Organization};
 
 const VALID: &str = r"
 data_dir: /var/lib/quorate
@@ -212,11 +214,55 @@ fn cluster_errors(settings: &str, more: &str) -> Vec<String> {
 }
 
 #[test]
-fn operators_of_several_organizations_require_operated_by() {
+fn several_organizations_need_operated_by_to_manage_the_server() {
+    let cluster = "cluster: { listen: \"127.0.0.1:7000\", bootstrap_expect: 3, join: [\"b:7000\"], insecure: true";
     let several = VALID.replace("{ value: acme }", "{ pointer: /org }");
-    assert_eq!(cluster_errors(VALID, ""), Vec::<String>::new(), "one organization");
-    assert_eq!(cluster_errors(&several, ""), ["cluster.operated_by"]);
-    assert_eq!(cluster_errors(&several, ", operated_by: acme"), Vec::<String>::new());
+    let setting = |name: &str| OperatedBy::Setting(name.to_owned());
+    for (settings, expected, warns) in [
+        (VALID.to_owned(), OperatedBy::OnlyOrganization("acme".to_owned()), false),
+        (format!("{VALID}\noperated_by: acmee"), setting("acmee"), true),
+        (several.clone(), OperatedBy::Nobody, true),
+        (format!("{several}\n{cluster} }}"), OperatedBy::Nobody, true),
+        (format!("{several}\noperated_by: acme"), setting("acme"), false),
+        (format!("{several}\n{cluster}, operated_by: acme }}"), setting("acme"), false),
+        (format!("{several}\noperated_by: acme\n{cluster}, operated_by: acme }}"), setting("acme"), false),
+    ] {
+        let loaded = load(&settings, &[]);
+        assert_eq!(loaded.config.map(|config| config.operated_by()), Some(expected), "{settings}: {:?}", loaded.errors);
+        assert_eq!(loaded.warnings.iter().any(|warning| warning.path == "operated_by"), warns, "{settings}");
+    }
+    assert_eq!(cluster_errors(&format!("{several}\noperated_by: other"), ", operated_by: acme"), ["operated_by"]);
+    assert_eq!(cluster_errors(&format!("{several}\noperated_by: ''"), ""), ["operated_by"]);
+}
+
+#[test]
+fn organizations_are_known_from_all_rules_and_from_their_settings() {
+    let operated_by = |rule: serde_json::Value| {
+        let mut config = load(VALID, &[]).config.unwrap();
+        let (organization, when) = (rule["organization"].clone(), rule["when"].clone());
+        let rule = serde_json::json!({
+            "name": "more", "kind": "agent", "id": { "pointer": "/sub" }, "organization": organization, "when": when,
+        });
+        config.auth.issuers[0].identities.push(serde_json::from_value(rule).unwrap());
+        config.operated_by()
+    };
+    let fixed = |name| serde_json::json!({ "organization": { "value": name }, "when": [] });
+    let claim = |when| serde_json::json!({ "organization": { "pointer": "/org", "prefix": "ac" }, "when": [when] });
+    let only_acme = || OperatedBy::OnlyOrganization("acme".to_owned());
+    for (rule, expected) in [
+        (fixed("acme"), only_acme()),
+        (fixed("other"), OperatedBy::Nobody),
+        (claim(serde_json::json!({ "pointer": "/org", "equals": "me" })), only_acme()),
+        (claim(serde_json::json!({ "pointer": "/org", "one_of": ["me"] })), only_acme()),
+        (claim(serde_json::json!({ "pointer": "/org", "one_of": ["me", "tive"] })), OperatedBy::Nobody),
+        (claim(serde_json::json!({ "pointer": "/org", "prefix": "me" })), OperatedBy::Nobody),
+        (claim(serde_json::json!({ "pointer": "/team", "equals": "me" })), OperatedBy::Nobody),
+    ] {
+        assert_eq!(operated_by(rule.clone()), expected, "{rule}");
+    }
+    let mut config = load(VALID, &[]).config.unwrap();
+    config.organizations.insert("other".to_owned(), Organization::default());
+    assert_eq!(config.operated_by(), OperatedBy::Nobody);
 }
 
 #[test]

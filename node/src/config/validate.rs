@@ -82,12 +82,8 @@ impl Config {
         }
         if let Some(cluster) = &self.cluster {
             cluster.validate(&mut errors);
-            if cluster.operated_by.is_none() && self.auth.operators_span_organizations() {
-                let message = "required, because operators can belong to more than one organization; set the \
-                               organization that manages the nodes";
-                errors.add("cluster.operated_by", message);
-            }
         }
+        self.validate_operated_by(&mut errors);
         self.validate_lists(&mut errors);
         validate_limits("limits", self.limits, &mut errors);
         self.validate_retention(&mut errors);
@@ -101,6 +97,15 @@ impl Config {
         }
         self.auth.validate(environment, &mut errors);
         errors.into_vec()
+    }
+
+    fn validate_operated_by(&self, errors: &mut Errors) {
+        let Some(organization) = &self.operated_by else { return };
+        if organization.is_empty() {
+            errors.add("operated_by", "must not be empty; set the organization whose operators manage this server");
+        } else if self.cluster_operated_by().is_some_and(|other| other != organization) {
+            errors.add("operated_by", "differs from cluster.operated_by, which means the same; remove one of the two");
+        }
     }
 
     fn validate_lists(&self, errors: &mut Errors) {

@@ -3,6 +3,7 @@
 use quorate_adapters::http_client::names_private_address;
 use quorate_env::delivery::parse_channel;
 use quorate_model::settings::invisible_name;
+use quorate_service::operations::OperatedBy;
 use reqwest::Url;
 use serde_json::Value;
 
@@ -59,6 +60,7 @@ impl Config {
             warnings.add("public_url", "ends in /mcp, but the server adds /mcp itself; remove it");
         }
         self.warn_about_operators(&mut warnings);
+        self.warn_about_operated_by(&mut warnings);
         self.warn_about_channels(&mut warnings);
         if let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.insecure) {
             let message =
@@ -102,6 +104,27 @@ impl Config {
                     }
                 }
             }
+        }
+    }
+
+    fn warn_about_operated_by(&self, warnings: &mut Errors) {
+        // Another warning says that nobody can sign in.
+        if self.auth.issuers.is_empty() {
+            return;
+        }
+        match self.operated_by() {
+            OperatedBy::Nobody => {
+                let message = "not set, and this server can have several organizations, so nobody may manage its nodes, signing \
+                               keys, backup, diagnostics and the pause of deletion; set the organization whose operators do";
+                warnings.add("operated_by", message);
+            }
+            OperatedBy::Setting(name) if self.auth.organizations().is_some_and(|all| !all.contains(&name)) => {
+                let message = format!(
+                    "no identity rule has the organization {name:?}, so nobody may manage this server; correct the name"
+                );
+                warnings.add("operated_by", message);
+            }
+            OperatedBy::Setting(_) | OperatedBy::OnlyOrganization(_) => {}
         }
     }
 

@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentprocess::time::{Span, Timestamp};
-use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE};
 use axum::Router;
 use axum::routing::get;
 use quorate_adapters::data_folder::DataFolder;
@@ -21,7 +20,6 @@ use quorate_adapters::object_storage;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_http::admin::{self, Admin};
-use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::health::public_health;
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
@@ -29,9 +27,10 @@ use quorate_http::http::serve::{self, ConnectionLimits};
 use quorate_http::http::{Public, public};
 use quorate_proto::Refusal;
 use quorate_raft::raft::RaftGroups;
-use quorate_service::api::{Api, HasMembers, tools};
+use quorate_service::api::HasMembers;
 use quorate_service::node::{Node, NodeOptions, Ports};
-use quorate_web::{DevPerson, Web, pages};
+use quorate_service::operations::HasSeenGroup;
+use quorate_web::{Web, pages};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -41,13 +40,6 @@ pub use options::{AdminListen, ClusterOptions, LiveSettings, Options};
 use startup::StartupRouter;
 
 use crate::version::COMMIT;
-
-/// Profiles that this version of Quorate supports at every feature level. `check-1` also needs an evaluator.
-pub(crate) const PROFILES: [&str; 2] = [PARALLEL_PROFILE, CHECK_PROFILE];
-
-fn profiles(has_evaluator: bool) -> Vec<&'static str> {
-    PROFILES.into_iter().filter(|profile| has_evaluator || *profile != CHECK_PROFILE).collect()
-}
 
 /// A running node.
 pub struct Server {
@@ -97,8 +89,6 @@ impl Server {
         let admin_limits = ConnectionLimits { name: "admin_connections", ..limits };
         let (admin_router, admin_tracker) = serve_listener(admin_listener, admin_limits, unavailable);
 
-        let profiles = profiles(options.evaluator.is_some());
-        let organizations = live.map(|live| Arc::clone(&live.organizations));
         let ports = Ports {
             clock: options.clock,
             volume: Arc::new(DataFolder::prepare(options.data)?),
@@ -113,10 +103,14 @@ impl Server {
             shards: options.shards,
             cluster: options.cluster.map(ClusterOptions::over_grpc).transpose()?,
             settings,
-            organizations: organizations.clone(),
+            organizations: live.map(|live| Arc::clone(&live.organizations)),
             settings_problems: live.map(|live| Arc::new(live.problems.clone())),
+            operated_by: live.map(|live| Arc::new(live.operated_by.clone())),
+            has_seen_group: has_seen_group(live.clone()),
             has_members: has_members(live),
-            retention: options.retention.clone(),
+            read_process: quorate_workflow::read_process,
+            diagnostics: Arc::new(move || options.diagnostics.report(COMMIT)),
+            retention: options.retention,
             evaluator: options.evaluator,
             backup: options.backup,
             health_limits: options.health_limits,
@@ -129,25 +123,26 @@ impl Server {
         names::remember(&authenticator.get(), &node.api);
 
         let administration = Arc::new(Admin {
-            backend: Arc::clone(&node.api) as _,
+            operations: Arc::clone(&node.operations),
             authenticator: authenticator.clone(),
-            organizations,
-            operated_by: options.operated_by,
-            retention: options.retention,
-            profiles,
-            tools: tools().iter().map(|tool| tool.name).collect(),
             metrics: Arc::clone(&metrics),
             readiness: Arc::clone(&node.readiness),
-            plan: Arc::clone(&node.plan),
-            diagnostics: Diagnostics { commit: COMMIT, ..options.diagnostics },
-            backup: node.backup.clone(),
-            cluster: Arc::clone(&node.status),
             guard: admin_guard,
             public_url: public_url.clone(),
             tracker: admin_tracker,
         });
         let rate_limit = Arc::new(RateLimit::new(options.fair_sharing));
-        let pages = people_pages(&node.api, &administration, options.dev_people, &rate_limit, limits.stall_timeout);
+        let pages = pages(Web {
+            api: Arc::clone(&node.api),
+            operations: Arc::clone(&node.operations),
+            authenticator: authenticator.clone(),
+            public_url: public_url.clone(),
+            dev_people: options.dev_people,
+            rate_limit: Arc::clone(&rate_limit),
+            metrics: Arc::clone(&metrics),
+            stall_timeout: limits.stall_timeout,
+            tracker: public_tracker.clone(),
+        });
         let routes = public(Public {
             tools: Arc::clone(&node.api) as _,
             authenticator,
@@ -216,23 +211,8 @@ impl Server {
     }
 }
 
-fn people_pages(
-    api: &Arc<Api>,
-    administration: &Arc<Admin>,
-    dev_people: Vec<DevPerson>,
-    rate_limit: &Arc<RateLimit>,
-    stall_timeout: Duration,
-) -> Router {
-    pages(Web {
-        tools: Arc::clone(api) as _,
-        admin: admin::api(administration),
-        authenticator: administration.authenticator.clone(),
-        public_url: administration.public_url.clone(),
-        dev_people,
-        rate_limit: Arc::clone(rate_limit),
-        metrics: Arc::clone(&administration.metrics),
-        stall_timeout,
-    })
+fn has_seen_group(live: Live<LiveSettings>) -> HasSeenGroup {
+    Arc::new(move |org, group| live.get().authenticator.has_seen(org, group))
 }
 
 /// A user group counts as empty only after this time: its members may not have signed in since this node started.

@@ -22,6 +22,7 @@ use quorate_proto::GroupId;
 use quorate_service::api::Settings;
 use quorate_service::jobs::notices::QUIET_TIME;
 use quorate_service::jobs::retention::Rules;
+use quorate_service::operations::OperatedBy;
 use quorate_statemachine::shard::reminders::NOTICES_PER_ITEM_MAX;
 use reqwest::Url;
 use serde_json::{Value, json};
@@ -121,7 +122,14 @@ impl Cluster {
             let from = ("quorate@example.com".parse().unwrap(), vec!["example.com".to_owned()]);
             let server = Url::parse(&format!("smtp://127.0.0.1:{mail_port}")).unwrap();
             let mail = Mail::new(&server, true, None, from, "pages.test".to_owned()).unwrap();
-            let live = LiveSettings::new(&issuer.config(), None, Guard::loopback(), BTreeMap::new(), Destination::Log);
+            let live = LiveSettings::new(
+                &issuer.config(),
+                None,
+                Guard::loopback(),
+                OperatedBy::Nobody,
+                BTreeMap::new(),
+                Destination::Log,
+            );
             let delivery = Arc::new(Delivery::new(Some(mail), std::iter::empty(), b"", true).unwrap());
             let mut settings = Settings::new(PAGES);
             OPERATOR_GROUP.clone_into(&mut settings.operators);
@@ -137,7 +145,6 @@ impl Cluster {
                 upload_store: None,
                 retention: Rules::default(),
                 archive: None,
-                operated_by: None,
                 evaluator: None,
                 backup: None,
                 health_limits: HealthLimits::default(),

@@ -26,6 +26,7 @@ use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::Evaluator;
 use quorate_service::jobs::retention::Rules;
 use quorate_service::node::MemberOptions;
+use quorate_service::operations::OperatedBy;
 use quorate_service::organization::Organization;
 use quorate_web::DevPerson;
 use tokio::net::TcpListener;
@@ -51,8 +52,6 @@ pub struct Options {
     pub retention: Rules,
     /// For the records of deleted runs.
     pub archive: Option<Archive>,
-    /// The organization whose operators manage the nodes. `None`: operators of any organization.
-    pub operated_by: Option<String>,
     /// For checks. `None`: the profile `check-1` is not supported.
     pub evaluator: Option<Evaluator>,
     /// `None`: no backup.
@@ -74,6 +73,7 @@ pub struct Options {
 pub struct LiveSettings {
     pub authenticator: Arc<Authenticator>,
     pub guard: Arc<Guard>,
+    pub operated_by: OperatedBy,
     /// Optional settings by organization.
     pub organizations: Arc<BTreeMap<String, Organization>>,
     /// For notifications.
@@ -90,6 +90,7 @@ impl LiveSettings {
         auth: &AuthConfig,
         previous: Option<&Self>,
         guard: Guard,
+        operated_by: OperatedBy,
         organizations: BTreeMap<String, Organization>,
         destination: Destination,
     ) -> anyhow::Result<Self> {
@@ -103,6 +104,7 @@ impl LiveSettings {
         Ok(Self {
             authenticator: Arc::new(authenticator),
             guard: Arc::new(guard),
+            operated_by,
             organizations: Arc::new(organizations),
             destination: Arc::new(destination),
             delivery: Arc::default(),

@@ -35,7 +35,7 @@ async fn serve_takes_its_settings_from_a_file() {
     let settings = json!({
         "data_dir": folder.0.join("data"), "listen": listen, "admin_listen": admin, "shards": 2, "lease_s": 77,
         "public_url": format!("http://{listen}"), "operator_group": "g_ops", "auth": issuer.settings,
-        "organizations": { "acme": { "groups": ["g_known"] } }, "allowed_hosts": ["quorate.example.com"],
+        "operated_by": "acme", "organizations": { "acme": { "groups": ["g_known"] } }, "allowed_hosts": ["quorate.example.com"],
     });
     let file = folder.file("quorate.yaml", &settings.to_string());
     let (status, out, err) = run(&["config", "check", "--config", file.to_str().unwrap()]);

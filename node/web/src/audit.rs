@@ -8,13 +8,13 @@ use std::sync::Arc;
 use agentprocess::time::Timestamp;
 use askama::Template;
 use axum::Router;
-use axum::body::Body;
 use axum::extract::{Query, State};
-use axum::http::{Method, Request, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{Absence, AuditItem, AuditItemPage};
+use quorate_http::admin::json_lines;
+use quorate_model::admin::{Absence, AuditItem, AuditPageQuery, AuditQuery};
 use quorate_service::api::Names;
 use serde::Deserialize;
 
@@ -69,12 +69,11 @@ struct Row {
 }
 
 impl Filter {
-    /// The times of the first and the last day, for the administration API.
-    fn range(&self, clock: &Clock) -> Vec<(&'static str, String)> {
-        let since = clock.midnight(&self.from, false);
-        let until = clock.midnight(&self.to, true).map(|end| Timestamp(end.0 - 1));
-        let range = [("since", since), ("until", until)];
-        range.into_iter().filter_map(|(name, time)| Some((name, time?.to_string()))).collect()
+    /// The times of the first and the last day.
+    fn range(&self, clock: &Clock) -> AuditQuery {
+        let since = clock.midnight(&self.from, false).map(|start| start.to_string());
+        let until = clock.midnight(&self.to, true).map(|end| Timestamp(end.0 - 1).to_string());
+        AuditQuery { since, until, after: None, prev: None }
     }
 
     fn address(&self, path: &str, after: &str) -> String {
@@ -97,12 +96,18 @@ async fn show(
     visitor: Visitor,
     Query(filter): Query<Filter>,
 ) -> Result<Response, PageError> {
-    let range = filter.range(&visitor.clock);
-    let fields = [("text", filter.q.trim()), ("about", &filter.about), ("after", &filter.after)];
-    let fields = fields.into_iter().chain(range.iter().map(|(name, time)| (*name, time.as_str())));
-    let path = with_query("/admin/v1/audit/entries", fields);
-    let page: AuditItemPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
-    let (names, clock) = (web.tools.names(&visitor.caller.org).await, &visitor.clock);
+    let AuditQuery { since, until, .. } = filter.range(&visitor.clock);
+    let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    let query = AuditPageQuery {
+        text: filled(filter.q.trim()),
+        about: filled(&filter.about),
+        since,
+        until,
+        after: filled(&filter.after),
+        limit: None,
+    };
+    let page = web.operations.audit_entries(&visitor.operator()?, query).await?;
+    let (names, clock) = (web.names(&visitor.caller.org).await, &visitor.clock);
     Ok(html(&Page {
         frame: visitor.frame("Audit", Section::Audit),
         older: page.next.as_deref().map(|next| filter.address("/audit", next)),
@@ -195,13 +200,7 @@ async fn export(
     visitor: Visitor,
     Query(filter): Query<Filter>,
 ) -> Result<Response, PageError> {
-    let range = filter.range(&visitor.clock);
-    let path = with_query("/admin/v1/audit", range.iter().map(|(name, time)| (*name, time.as_str())));
-    let response = web.admin_response(&visitor.caller, Request::get(&path), Body::empty()).await?;
-    if !response.status().is_success() {
-        // The page shows the same error to people.
-        return show(State(web), visitor, Query(filter)).await;
-    }
+    let lines = web.operations.audit_log(&visitor.operator()?, &filter.range(&visitor.clock)).await?;
     let name = "attachment; filename=\"quorate-audit.jsonl\"";
-    Ok(([(header::CONTENT_DISPOSITION, name)], response).into_response())
+    Ok(([(header::CONTENT_DISPOSITION, name)], json_lines(lines)).into_response())
 }

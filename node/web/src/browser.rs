@@ -4,24 +4,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use quorate_env::live::Live;
 use quorate_http::auth::Authenticator;
 use quorate_proto::Caller;
+use quorate_service::operations::Operations;
+use tokio_util::task::TaskTracker;
 
-use super::{Tools, Web};
+use super::Web;
 
 /// The pages of a server in memory.
-pub fn web(tools: Arc<dyn Tools>, admin: Router, authenticator: Live<Authenticator>) -> Web {
+pub fn web(operations: Arc<Operations>, authenticator: Live<Authenticator>) -> Web {
     Web {
-        tools,
-        admin,
+        api: Arc::clone(&operations.api),
+        operations,
         authenticator,
         public_url: "http://127.0.0.1:8080".to_owned(),
         dev_people: Vec::new(),
         rate_limit: Arc::default(),
         metrics: Arc::default(),
         stall_timeout: Duration::from_secs(5),
+        tracker: TaskTracker::new(),
     }
 }
 

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Router;
 use axum::extract::State;
-use axum::http::Method;
 use axum::response::Response;
 use axum::routing::get;
-use quorate_model::admin::{ClusterPlan, ClusterStatus, LimitStatus, OrganizationLimits, size_text};
+use quorate_model::admin::{LimitStatus, size_text};
+use quorate_service::operations::OperatedBy;
 
 use super::Web;
 use super::error::PageError;
@@ -36,6 +36,8 @@ struct Page {
     limits: [Limit; 2],
     /// `None` for operators of an organization that does not manage the nodes.
     overview: Option<Overview>,
+    /// Whether the setting `operated_by` names the organization that does.
+    has_operated_by: bool,
 }
 
 /// A row of the limits.
@@ -55,28 +57,26 @@ impl Limit {
 }
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor) -> Result<Response, PageError> {
-    let get = Method::GET;
-    // Also refuses everybody but operators.
-    let limits: OrganizationLimits = web.admin(&visitor.caller, get.clone(), "/admin/v1/limits", None).await?;
-    let status = web.admin::<ClusterStatus>(&visitor.caller, get.clone(), "/admin/v1/cluster", None).await;
-    let overview = match status {
-        Ok(status) => {
+    let limits = web.operations.limits(&visitor.operator()?).await?;
+    let overview = match web.operations.server_operator(&visitor.caller) {
+        Ok(operator) => {
+            let status = web.operations.cluster_status(&operator).await;
             // Without a leader of the catalog, there is no plan, and the status says so.
-            let plan = web.admin::<ClusterPlan>(&visitor.caller, get, "/admin/v1/cluster/plan", None).await.ok();
+            let plan = web.operations.cluster_plan(&operator).await.ok();
             Some(Overview::new(&status, plan.as_ref()))
         }
-        Err(PageError::Refused(details)) if details.code == "forbidden" => None,
-        Err(error) => return Err(error),
+        Err(_) => None,
     };
     Ok(html(&Page {
         frame: visitor.frame("Cluster", Section::Cluster),
-        at: visitor.clock.moment(web.tools.now()),
+        at: visitor.clock.moment(web.now()),
         organization: limits.organization,
         limits: [
             Limit::new("Open runs", limits.open_runs, with_commas),
             Limit::new("Stored data", limits.stored_bytes, size_text),
         ],
         overview,
+        has_operated_by: matches!(*web.operations.operated_by.get(), OperatedBy::Setting(_)),
     }))
 }
 

@@ -6,6 +6,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
+use quorate_service::operations::OperationError;
 
 use super::frame::{Frame, Section, html};
 
@@ -18,7 +19,7 @@ pub(super) enum PageError {
     SignedOut { path: String },
     /// The person was signed out before they sent a form.
     NotSent,
-    /// A tool or the administration API refused the call.
+    /// A tool or an operation refused the call.
     Refused(ErrorDetails),
     /// The log has the reason.
     Internal,
@@ -40,8 +41,14 @@ impl PageError {
 }
 
 impl From<Refusal> for PageError {
-    fn from(Refusal { code, message, issues }: Refusal) -> Self {
-        Self::Refused(ErrorDetails { code: code.as_str().to_owned(), message, issues })
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal.into())
+    }
+}
+
+impl From<OperationError> for PageError {
+    fn from(error: OperationError) -> Self {
+        Self::Refused(error.into())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The pages for people and operators, at `/` of the public listener.
 //!
-//! A page calls the tools and the administration API as programs do, and has no rules of its own. It works without
+//! A page calls the tools and the operations of the service, and has no rules of its own. It works without
 //! JavaScript. No node remembers who has signed in: the browser's cookie says it ([`session`]).
 
 mod assets;
@@ -40,7 +40,7 @@ use axum::middleware::{from_fn, map_request, map_response, map_response_with_sta
 use axum::response::Response;
 use quorate_http::http::transfer::require_pace;
 
-pub use backend::{DevPerson, Tools, Web};
+pub use backend::{DevPerson, Web};
 pub use processes::EXAMPLES;
 
 /// Only what this server sends may run or show.

@@ -55,12 +55,12 @@ async fn show(
     Query(Saved { saved }): Query<Saved>,
 ) -> Result<Response, PageError> {
     let caller = &visitor.caller;
-    let catalog = web.tools.catalog().await.map_err(|error| PageError::internal(&error.0))?;
+    let catalog = web.catalog().await.map_err(|error| PageError::internal(&error.0))?;
     let known = person(&catalog, &caller.org, &caller.id).map_err(|error| PageError::internal(&error.0))?;
     let choices = known.map(|known| known.choices).unwrap_or_default();
     Ok(html(&Me {
         frame: visitor.frame("You", Section::None),
-        name: web.tools.names(&caller.org).await.of(&caller.id),
+        name: web.names(&caller.org).await.of(&caller.id),
         address: caller.person.clone(),
         groups: caller.groups.iter().cloned().collect(),
         mail: match choices.mail {
@@ -92,6 +92,6 @@ async fn save(
     // The time zone of the browser, which the script of the pages keeps in a cookie.
     let zone = cookie(&headers, "zone").map(|zone| zone.replace("%2F", "/"));
     let zone = zone.filter(|zone| jiff::tz::TimeZone::get(zone).is_ok());
-    web.tools.remember_person(&visitor.caller, Some(NoticeChoices { mail, zone })).await?;
+    web.api.remember_person(&visitor.caller, Some(NoticeChoices { mail, zone })).await?;
     Ok(Redirect::to("/me?saved=yes").into_response())
 }

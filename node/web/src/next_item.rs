@@ -19,13 +19,13 @@ impl Web {
     /// The address of the caller's most urgent item except `decided`, which is the id of a work item. `None` if nothing waits, or if
     /// the server cannot tell now: then the person continues in the inbox.
     pub(super) async fn next_item(&self, caller: &Caller, decided: &str) -> Option<String> {
-        let inbox = self.tools.inbox(most_urgent(caller, 2)).await.ok()?;
+        let inbox = self.api.inbox(most_urgent(caller, 2)).await.ok()?;
         inbox.items.iter().find(|item| item.id.to_string() != decided).map(address)
     }
 
     /// `None` if the shards do not answer soon. Then the page does without.
     pub(super) async fn urgent_items(&self, caller: &Caller) -> Option<Inbox> {
-        let inbox = tokio::time::timeout(NAVIGATION_LIMIT, self.tools.inbox(most_urgent(caller, URGENT_MAX)));
+        let inbox = tokio::time::timeout(NAVIGATION_LIMIT, self.api.inbox(most_urgent(caller, URGENT_MAX)));
         inbox.await.ok()?.ok()
     }
 }

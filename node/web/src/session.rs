@@ -72,8 +72,8 @@ impl Web {
     ) -> Result<Vec<HeaderValue>, PageError> {
         let ttl = if issuer.is_some() { TTL } else { DEV_TTL };
         let groups = caller.groups.len();
-        let session = Session { caller, expires: self.tools.now().plus(ttl), issuer };
-        let text = self.tools.sign_session(&session).await?;
+        let session = Session { caller, expires: self.now().plus(ttl), issuer };
+        let text = self.api.sign_session(&session).await?;
         self.remember(&session.caller);
         if text.len() > PARTS_MAX * PART_BYTES {
             let message = format!(
@@ -88,9 +88,9 @@ impl Web {
     /// So that the person can be told of new work. Signing in does not wait for it.
     fn remember(&self, caller: &Caller) {
         if caller.kind == CallerKind::Human {
-            let (tools, caller) = (Arc::clone(&self.tools), caller.clone());
+            let (api, caller) = (Arc::clone(&self.api), caller.clone());
             tokio::spawn(async move {
-                if let Err(refusal) = tools.remember_person(&caller, None).await {
+                if let Err(refusal) = api.remember_person(&caller, None).await {
                     tracing::warn!(caller.id, reason = refusal.message, "cannot remember a person for notices");
                 }
             });
@@ -122,7 +122,7 @@ impl Web {
         if text.is_empty() {
             return Ok(None);
         }
-        let session = self.tools.session(&text).await?;
+        let session = self.api.session(&text).await?;
         let authenticator = self.authenticator.get();
         let issuers = authenticator.sign_in_issuers();
         Ok(session.filter(|session| {
@@ -132,7 +132,7 @@ impl Web {
 
     /// Whether the identity provider should confirm the person again.
     pub(super) fn is_old(&self, session: &Session) -> bool {
-        let Timestamp(end) = self.tools.now().plus(TIME_LEFT_MIN);
+        let Timestamp(end) = self.now().plus(TIME_LEFT_MIN);
         session.issuer.is_some() && session.expires.0 < end
     }
 }

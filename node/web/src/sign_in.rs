@@ -122,8 +122,8 @@ async fn show(
 async fn start(web: &Web, headers: &HeaderMap, issuer: &str, path: &str) -> Result<Response, PageError> {
     let started = web.authenticator.get().start_sign_in(issuer, &web.callback()).await;
     let (attempt, url) = started.map_err(|error| web.refused(&error))?;
-    let pending = Pending { attempt, path: path.to_owned(), expires: web.tools.now().plus(ATTEMPT_TTL) };
-    let text = web.tools.sign_attempt(&codec::encode(&pending)).await?;
+    let pending = Pending { attempt, path: path.to_owned(), expires: web.now().plus(ATTEMPT_TTL) };
+    let text = web.api.sign_attempt(&codec::encode(&pending)).await?;
     let [own, shared] = web.attempt_cookies(&pending.attempt.state);
     let mut cookies = vec![web.set_cookie(&own, &text, ATTEMPT_TTL.0 / 1000)];
     let dropped = old_attempts(headers, &shared).into_iter().map(|name| web.set_cookie(name, "", 0));
@@ -164,10 +164,10 @@ async fn finish(
     web.rate_limit.wait_for_address(address.map(|address| address.0.0)).await;
     let names = web.attempt_cookies(&answer.state);
     let pending = match names.iter().find_map(|name| cookie(&headers, name)) {
-        Some(text) => web.tools.attempt(text).await?.and_then(|bytes| codec::decode::<Pending>(&bytes).ok()),
+        Some(text) => web.api.attempt(text).await?.and_then(|bytes| codec::decode::<Pending>(&bytes).ok()),
         None => None,
     };
-    let is_current = |pending: &Pending| pending.attempt.state == answer.state && web.tools.now() < pending.expires;
+    let is_current = |pending: &Pending| pending.attempt.state == answer.state && web.now() < pending.expires;
     let Some(Pending { attempt, path, .. }) = pending.filter(is_current) else {
         let message = format!(
             "This sign-in is too old, or was started in another browser. Open {} and sign in again.",

@@ -8,9 +8,12 @@ use axum::http::request::Parts;
 use axum::http::{Method, header};
 use quorate_http::http::bearer::UNKNOWN_LENGTH;
 use quorate_http::http::rate_limit::Turn;
-use quorate_proto::{Caller, Inbox};
+use quorate_proto::{Caller, Inbox, Refusal};
+use quorate_service::operations::{Human, Operator};
+use serde_json::Value;
 
 use super::Web;
+use super::backend::FormChange;
 use super::error::PageError;
 use super::frame::{Frame, Section};
 use super::session::cookie;
@@ -45,7 +48,7 @@ impl FromRequestParts<Arc<Web>> for Visitor {
             PageError::refused("too_many_requests", "You sent too many requests at once. Wait a moment.")
         })?;
         caller.client.address = address.map(|address| address.to_string());
-        let clock = Clock::new(cookie(&parts.headers, "zone"), web.tools.now());
+        let clock = Clock::new(cookie(&parts.headers, "zone"), web.now());
         let is_inbox = parts.uri.path() == "/" || parts.uri.path().starts_with("/inbox/");
         let inbox = if is_inbox { None } else { web.urgent_items(&caller).await };
         Ok(Self { caller: Arc::new(caller), clock, inbox, _turn: turn })
@@ -65,6 +68,19 @@ fn body_bytes(parts: &Parts) -> u64 {
 }
 
 impl Visitor {
+    pub(super) fn human(&self) -> Result<Human, Refusal> {
+        Human::new(&self.caller)
+    }
+
+    pub(super) fn operator(&self) -> Result<Operator, Refusal> {
+        Operator::new(&self.caller)
+    }
+
+    /// See [`FormChange::new`].
+    pub(super) fn form_change<'a>(&'a self, request: &'a str, input: Value) -> FormChange<'a> {
+        FormChange::new(&self.caller, request, input)
+    }
+
     pub(super) fn name(&self) -> &str {
         self.caller.person.as_deref().unwrap_or(&self.caller.id)
     }

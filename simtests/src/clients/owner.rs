@@ -1,11 +1,17 @@
 //! The operator who publishes processes and looks after their runs.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use agentprocess::Document;
-use quorate_proto::catalog::{CatalogCommand, ChangeId, ImportDraft, KeyChange};
-use quorate_proto::{ClientInfo, Command, GroupId};
+use quorate_model::admin::{
+    EraseRunRequest, EscalateRequest, HoldRequest, ImportQuery, MapRequest, PauseDeletionRequest, PublishRequest,
+    RemindRequest,
+};
+use quorate_proto::catalog::{CatalogCommand, ChangeId};
+use quorate_proto::{ClientInfo, Code, Command, GroupId};
 use quorate_raft::groups::Groups as _;
+use quorate_service::operations::{OperationError, Operations, ServerOperator};
 use serde_json::json;
 
 use super::call::{Call, run_id};
@@ -25,25 +31,29 @@ pub async fn manage() -> Option<()> {
         }
     }
     let (node, run, name) = (dice().any(&world().nodes())?, recent_run()?, dice().of(&NAMES));
-    let (org, by, process, id) = (ORG.to_owned(), OPERATOR.to_owned(), name.to_owned(), run_id(&run)?);
     match dice().between(1, 18) {
         1..=3 => publish(name).await.ok(),
         4..=5 => {
             Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "not needed" })).send().await.map(drop)
         }
         6..=8 => {
-            let set = node.ask(|node| async move {
-                node.api
-                    .set_legal_hold(&caller(OPERATOR), change_id(), id, dice().percent(70), "audit".to_owned())
-                    .await
+            let (run, request, holds) =
+                (run_id(&run)?.to_string(), HoldRequest { reason: "audit".to_owned() }, dice().percent(70));
+            let change = operate(move |operations, operator, id| async move {
+                if holds {
+                    operations.hold_run(&operator, id, &run, request).await
+                } else {
+                    operations.release_run(&operator, id, &run, request).await
+                }
             });
-            set.await.ok()?.ok()
+            change.await.ok()
         }
-        9 => node
-            .ask(|node| async move { node.api.remind(&caller(OPERATOR), &[id], false).await.map(drop) })
-            .await
-            .ok()?
-            .ok(),
+        9 => {
+            let request = RemindRequest { runs: vec![run_id(&run)?.to_string()], dry_run: false };
+            operate(move |operations, operator, _| async move { operations.remind(&operator, request).await })
+                .await
+                .ok()
+        }
         10 => {
             let named = node.ask(|node| async move {
                 node.api.name_person(&caller("person-1"), Some("First Person".to_owned())).await
@@ -51,16 +61,26 @@ pub async fn manage() -> Option<()> {
             named.await.ok()?.ok()?;
             node.ask(|node| async move { node.api.remember_person(&caller("person-1"), None).await }).await.ok()?.ok()
         }
-        11 => {
-            change_catalog(CatalogCommand::ChangeKeys { org, by, change: KeyChange::Rotate { secret: dice().bytes() } })
+        11 => operate(move |operations, operator, id| async move { operations.rotate_key(&operator, id).await })
+            .await
+            .ok(),
+        12 if dice().percent(20) => {
+            operate(move |operations, operator, id| async move { operations.retire_process(&operator, id, name).await })
                 .await
                 .ok()
         }
-        12 => change_catalog(CatalogCommand::Retire { org, process, retired: dice().percent(20), by }).await.ok(),
+        12 => operate(
+            move |operations, operator, id| async move { operations.restore_process(&operator, id, name).await },
+        )
+        .await
+        .ok(),
         13 => {
-            let roles = [(ROLE.to_owned(), DECIDERS.to_owned())].into();
-            change_catalog(CatalogCommand::MapRoles { org, process, version: 1, roles, by }).await.ok()?;
-            node.ask(|node| async move { node.api.spread_roles(ORG, name, 1).await }).await.ok()?.ok()
+            let request = MapRequest { roles: [(ROLE.to_owned(), DECIDERS.to_owned())].into() };
+            operate(move |operations, operator, id| async move {
+                operations.map_roles(&operator, id, name, 1, request).await
+            })
+            .await
+            .ok()
         }
         17..=18 => escalate().await,
         _ => Call::write(OPERATOR, "send_event", json!({ "runId": run, "name": EVENT })).send().await.map(drop),
@@ -70,12 +90,12 @@ pub async fn manage() -> Option<()> {
 /// Gives a step of the agents to people, while they may claim it.
 async fn escalate() -> Option<()> {
     let items = Call::read("agent-1", "get_work", json!({ "limit": 3 })).send().await?["items"].as_array()?;
-    let (item, node) = (dice().any(items)?, dice().any(&world().nodes())?);
-    let (run, step) = (run_id(&item["runId"])?, item["stepId"].as_str()?.to_owned());
-    let escalated = node.ask(|node| async move {
-        node.api.escalate_step(&caller(OPERATOR), change_id(), run, step, "it fails".to_owned()).await
-    });
-    escalated.await.ok()?.ok()
+    let item = dice().any(items)?;
+    let run = run_id(&item["runId"])?.to_string();
+    let request = EscalateRequest { step: item["stepId"].as_str()?.to_owned(), reason: "it fails".to_owned() };
+    operate(move |operations, operator, id| async move { operations.escalate_step(&operator, id, &run, request).await })
+        .await
+        .ok()
 }
 
 /// Erases a run, pauses deletion, or resumes it with the true time.
@@ -84,15 +104,23 @@ pub async fn manage_deletion() -> Option<()> {
     node.api.check_deletion_level().ok()?;
     let (org, by, reason) = (ORG.to_owned(), OPERATOR.to_owned(), "asked for".to_owned());
     match dice().between(1, 10) {
-        1 => change_catalog(CatalogCommand::PauseDeletion { org, by, reason }).await.ok(),
+        1 => operate(move |operations, operator, id| async move {
+            operations.pause_deletion(&operator, id, PauseDeletionRequest { reason }).await
+        })
+        .await
+        .ok(),
+        // The operation would confirm the time of its node, which may be wrong.
         2..=6 => change_catalog(CatalogCommand::ResumeDeletion { org, by, now: world().now() }).await.ok(),
         _ => {
             let runs: Vec<_> = Run::all().iter().filter(|run| run.may_be_deleted()).map(|run| run.id).collect();
             let run = dice().any(&runs)?;
             world().history.with(|history| history.erased.insert(run));
-            let erased =
-                node.ask(|node| async move { node.api.erase_run(&caller(OPERATOR), change_id(), run, reason).await });
-            erased.await.ok()?.ok()
+            let request = EraseRunRequest { reason, dry_run: false };
+            operate(move |operations, operator, id| async move {
+                operations.erase_run(&operator, id, &run.to_string(), request).await
+            })
+            .await
+            .ok()
         }
     }
 }
@@ -107,32 +135,45 @@ pub async fn publish_source(name: &str, source: String) -> Result<(), String> {
     let document = &*Box::leak(Box::new(document));
     world().history.with(|history| history.documents.insert(document.hash.clone(), document));
     let roles = document.process.roles().into_iter().map(|role| (role.to_owned(), DECIDERS.to_owned())).collect();
-    let (org, by, hash) = (ORG.to_owned(), OPERATOR.to_owned(), document.hash.clone());
-    let draft = ImportDraft {
-        org: org.clone(),
-        source,
-        process: document.process.clone(),
-        body: document.body.clone(),
-        hash: hash.clone(),
-        by: by.clone(),
-    };
-    change_catalog(CatalogCommand::ImportDraft(Box::new(draft))).await?;
-    change_catalog(CatalogCommand::Publish {
-        org,
-        process: name.to_owned(),
-        roles,
-        escalations: None,
-        by,
-        hash: Some(hash),
+    let request = PublishRequest { roles, escalations: None, hash: Some(document.hash.clone()) };
+    let name = name.to_owned();
+    operate(move |operations, operator, id| async move {
+        operations.import_draft(&operator, id, &ImportQuery { folder: None }, source.as_bytes()).await
     })
-    .await
+    .await?;
+    operate(move |operations, operator, id| async move { operations.publish(&operator, id, &name, request).await })
+        .await
 }
 
 pub(super) fn change_id() -> ChangeId {
     ChangeId { request: dice().bytes(), body: [0; 16] }
 }
 
-/// Like the administration API with an `Idempotency-Key`: repeats the command at any node until it has an outcome.
+/// Like a client with an `Idempotency-Key`: repeats an operation at any node until it has an outcome.
+pub async fn operate<T, F>(
+    operation: impl FnOnce(Arc<Operations>, ServerOperator, ChangeId) -> F + Clone,
+) -> Result<(), String>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T, OperationError>> + Send + 'static,
+{
+    let (id, caller) = (change_id(), Arc::new(caller(OPERATOR)));
+    for _ in 0..200 {
+        if let Some(node) = dice().any(&world().nodes()) {
+            let operator = node.operations.server_operator(&caller).map_err(|refusal| refusal.message)?;
+            let operation = operation.clone();
+            match node.ask(|node| operation(node.operations, operator, id)).await {
+                Ok(Ok(_)) => return Ok(()),
+                Ok(Err(OperationError::Refused(refusal))) if refusal.code != Code::Retry => return Err(refusal.message),
+                Ok(Err(_)) | Err(_) => {}
+            }
+        }
+        sleep_ms(200).await;
+    }
+    Err("the operation has no outcome".to_owned())
+}
+
+/// For commands that no operation sends in this form. Repeats the command at any node until it has an outcome.
 pub async fn change_catalog(command: CatalogCommand) -> Result<(), String> {
     let command = Command::Catalog(CatalogCommand::Once {
         id: change_id(),

@@ -1,14 +1,17 @@
 //! People who repair open runs: they reassign work, name deputies, retire versions, and ask to stop runs.
 
+use std::sync::Arc;
+
 use agentprocess::time::Span;
-use quorate_proto::catalog::CatalogCommand;
+use quorate_model::admin::{ReassignRequest, RemoveDeputyRequest, SetDeputyRequest, StopReason};
 use quorate_proto::shard::Action;
-use quorate_proto::{Absence, Assigned, Reassign, RunId, WorkItemId};
+use quorate_proto::{Assigned, Reassign, RunId, WorkItemId};
+use quorate_service::operations::Human;
 
 use super::call::run_id;
-use super::owner::{change_catalog, change_id};
+use super::owner::{change_id, operate};
 use super::processes::NAMES;
-use super::{DECIDERS, OPERATOR, ORG, caller, recent_run};
+use super::{DECIDERS, OPERATOR, caller, recent_run};
 use crate::dice::dice;
 use crate::report;
 use crate::world::{sleep_ms, world};
@@ -26,6 +29,20 @@ fn any_assignee() -> Assigned {
 /// Races with the decision of somebody who has just read the item. Some try it without the right.
 pub async fn reassign(item: WorkItemId) -> Option<()> {
     sleep_ms(dice().between(1, 500)).await;
+    if dice().percent(30) {
+        let request = ReassignRequest {
+            items: vec![item.to_string()],
+            to: any_assignee().into(),
+            reason: "absent".to_owned(),
+            dry_run: false,
+        };
+        return operate(
+            move |operations, operator, id| async move { operations.reassign(&operator, id, request).await },
+        )
+        .await
+        .ok();
+    }
+    // The operation checks the item first. Without that check, more changes reach the shard after the item has changed.
     let by = if dice().percent(70) { OPERATOR } else { dice().of(&PEOPLE) };
     let change = Reassign { item, to: any_assignee(), reason: "absent".to_owned(), announced: dice().of(&[0, 1, 2]) };
     send(by, item.run, Action::Reassign(Box::new(change))).await
@@ -33,20 +50,48 @@ pub async fn reassign(item: WorkItemId) -> Option<()> {
 
 pub async fn repair() -> Option<()> {
     dice().any(&world().nodes())?.api.check_repair_level().ok()?;
-    let (org, by, reason) = (ORG.to_owned(), OPERATOR.to_owned(), "not needed".to_owned());
+    let reason = "not needed".to_owned();
     let run = run_id(&recent_run()?)?;
     match dice().between(1, 8) {
-        1..=2 => send("person-1", run, Action::RequestStop { run, reason }).await,
-        3..=4 => send(OPERATOR, run, Action::DeclineStop { run, reason }).await,
+        1..=2 => {
+            let (starter, request) = (Human::new(&Arc::new(caller("person-1"))).ok()?, StopReason { reason });
+            operate(move |operations, _, id| async move {
+                operations.request_stop(&starter, id, &run.to_string(), request).await
+            })
+            .await
+            .ok()
+        }
+        3..=4 => operate(move |operations, operator, id| async move {
+            operations.decline_stop(&operator, id, &run.to_string(), StopReason { reason }).await
+        })
+        .await
+        .ok(),
         5 => {
-            let (process, retired) = (dice().of(&NAMES).to_owned(), dice().percent(70));
-            change_catalog(CatalogCommand::RetireVersion { org, process, version: 1, retired, by }).await.ok()
+            let (process, retires) = (dice().of(&NAMES), dice().percent(70));
+            let change = operate(move |operations, operator, id| async move {
+                if retires {
+                    operations.retire_version(&operator, id, process, 1).await
+                } else {
+                    operations.restore_version(&operator, id, process, 1).await
+                }
+            });
+            change.await.ok()
+        }
+        _ if dice().percent(80) => {
+            let (now, person) = (world().now(), Some(any_person().name().to_owned()));
+            let (since, until) = (Some(now.to_string()), Some(now.plus(Span(20_000)).to_string()));
+            let request = SetDeputyRequest { person, deputy: any_assignee().into(), since, until };
+            operate(move |operations, operator, id| async move { operations.set_deputy(&operator, id, request).await })
+                .await
+                .ok()
         }
         _ => {
-            let since = world().now();
-            let absence = Absence { deputy: any_assignee(), since, until: Some(since.plus(Span(20_000))) };
-            let absence = dice().percent(80).then_some(absence);
-            change_catalog(CatalogCommand::SetDeputy { org, by, person: any_person(), absence }).await.ok()
+            let request = RemoveDeputyRequest { person: Some(any_person().name().to_owned()) };
+            operate(
+                move |operations, operator, id| async move { operations.remove_deputy(&operator, id, request).await },
+            )
+            .await
+            .ok()
         }
     }
 }

@@ -4,16 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_cluster::cluster::topology::Topology;
+use quorate_model::admin::{AddShardsRequest, JoinTokenRequest};
 use quorate_proto::FeatureLevels;
-use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_raft::groups::Groups as _;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::backups::STORE;
 use super::{Fault, Kind};
-use crate::clients::owner::change_catalog;
-use crate::clients::{OPERATOR, ORG};
+use crate::clients::owner::operate;
 use crate::invariants::{backup, liveness, status};
 use crate::machine::Machine;
 use crate::ports::disk::Disk;
@@ -26,10 +25,6 @@ pub(super) static REPLACING: Mutex<()> = Mutex::const_new(());
 pub(super) async fn wait_for_redundancy() -> Option<()> {
     (world().setup.replication_factor >= 3 && world().machines.get().len() >= 3).then_some(())?;
     within(Duration::from_secs(5), liveness::is_healthy).await.ok()
-}
-
-async fn change_nodes(command: NodeCommand) -> Option<()> {
-    change_catalog(CatalogCommand::NodeByOperator { org: ORG.to_owned(), by: OPERATOR.to_owned(), command }).await.ok()
 }
 
 fn has_spare_node() -> bool {
@@ -70,23 +65,34 @@ impl Fault {
         let machine = Machine::boot(Disk::default());
         world().machines.with(|machines| machines.push(machine));
         self.maybe_kill(machine).await;
-        change_nodes(NodeCommand::CreateJoinToken { expires_at: world().now() }).await
+        operate(move |operations, operator, id| async move {
+            operations.create_join_token(&operator, id, JoinTokenRequest { ttl: None }).await
+        })
+        .await
+        .ok()
     }
 
     pub(super) async fn drain(&mut self, target: &'static Machine) -> Option<()> {
         let groups = target.node().filter(|_| world().setup.founders > 0)?.groups;
-        let (node, catalog) = (groups.node(), groups.all_stats().swap_remove(0).voters);
-        change_nodes(NodeCommand::Drain { node, by: OPERATOR.to_owned(), catalog }).await?;
+        let node = groups.node();
+        operate(move |operations, operator, id| async move { operations.drain_node(&operator, id, node).await })
+            .await
+            .ok()?;
         self.maybe_kill(target).await;
         sleep(self.lasts).await;
-        change_nodes(NodeCommand::Resume { node }).await
+        operate(move |operations, operator, id| async move { operations.resume_node(&operator, id, node).await })
+            .await
+            .ok()
     }
 
     /// The node hands over its replicas, and joins again as a new one.
     pub(super) async fn remove(&mut self, target: &'static Machine) -> Option<()> {
         let _replacing = REPLACING.try_lock().ok().filter(|_| has_spare_node())?;
         within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
-        change_nodes(NodeCommand::Remove { node: target.node()?.groups.node() }).await?;
+        let node = target.node()?.groups.node();
+        operate(move |operations, operator, id| async move { operations.remove_node(&operator, id, node).await })
+            .await
+            .ok()?;
         self.maybe_kill(target).await;
         Some(())
     }
@@ -112,11 +118,10 @@ impl Fault {
             .filter(|topology| topology.nodes.is_empty() == (world().setup.founders == 0))?;
         let from = topology.shards.unwrap_or(groups.shards().total);
         (from < 6).then_some(())?;
-        change_nodes(NodeCommand::AddShards {
-            from,
-            placement: topology.place_new_shards(from..from + self.dice.of(&[1, 2])),
-        })
-        .await?;
+        let request = AddShardsRequest { add: self.dice.of(&[1, 2]) };
+        operate(move |operations, operator, id| async move { operations.add_shards(&operator, id, request).await })
+            .await
+            .ok()?;
         self.maybe_kill(target).await;
         Some(())
     }

@@ -57,7 +57,7 @@ async fn back_up(wait: Duration) -> Result<(Storage, Timestamp), String> {
     let requested_at = world().now();
     let stored = within(wait, async || {
         let node = dice().any(&world().nodes()).ok_or("no node runs")?;
-        let backup = node.backup.clone().ok_or("there is no backup")?;
+        let backup = node.operations.backup.clone().ok_or("there is no backup")?;
         let status = node.ask(|_| async move {
             backup.request().await;
             sleep_ms(500).await;

@@ -64,8 +64,8 @@ pub async fn is_healthy() -> Result<(), String> {
         machine.node().ok_or_else(|| format!("m{} does not run: {}", machine.number, *machine.waiting_for.borrow()))
     });
     let nodes: Vec<_> = nodes.collect::<Result<_, _>>()?;
-    let plan = nodes[0].ask(|node| (node.plan)()).await?.map_err(|error| error.0)?;
-    let mut status = nodes[0].ask(|node| (node.status)()).await?;
+    let plan = nodes[0].ask(|node| (node.operations.plan)()).await?.map_err(|error| error.0)?;
+    let mut status = nodes[0].ask(|node| (node.operations.status)()).await?;
     // These wait for an operator, and only keep data longer.
     status.problems.retain(|why| !why.starts_with("Deletion is paused") && !why.contains("quorate retention preview"));
     // After a fault, such a disk counts as slow until it is twice as fast as the limit.

@@ -28,7 +28,7 @@ pub fn check_none_starts_beside_backup() {
 }
 
 pub async fn check_clone_is_ignored(node: &RunningNode, clone: &Machine) {
-    let Ok(status) = node.ask(|node| (node.status)()).await else { return };
+    let Ok(status) = node.ask(|node| (node.operations.status)()).await else { return };
     require!(
         status.nodes.iter().all(|peer| peer.address != Some(address(clone.number))),
         "m{} talks to the clone m{}",

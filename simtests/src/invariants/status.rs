@@ -9,7 +9,7 @@ use crate::world::{elapsed, sleep_ms, world};
 /// While the node with this number is down.
 pub async fn check_dead_node(dead: Option<u64>) {
     let Some(other) = dice().any(&world().nodes()) else { return };
-    let Ok(status) = other.ask(|node| (node.status)()).await else { return };
+    let Ok(status) = other.ask(|node| (node.operations.status)()).await else { return };
     if let Some(node) = status.nodes.iter().find(|node| Some(node.node) == dead) {
         require!(
             node.state == "unreachable" && !status.problems.is_empty(),
@@ -65,7 +65,7 @@ pub async fn check_damage_is_repaired(machine: &Machine) {
 pub async fn check_other_settings(machine: &Machine) {
     for _ in 0..3 {
         let (Some(node), others) = (machine.node(), world().nodes()) else { return };
-        let Ok(status) = node.ask(|node| (node.status)()).await else { return };
+        let Ok(status) = node.ask(|node| (node.operations.status)()).await else { return };
         let is_reached = |other: &RunningNode| {
             status.nodes.iter().any(|found| found.node == other.groups.node() && found.state != "unreachable")
         };

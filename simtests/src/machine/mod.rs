@@ -8,7 +8,8 @@ use std::time::Duration;
 use madsim::runtime::{Handle, NodeHandle};
 use quorate_raft::raft::RaftGroups;
 use quorate_service::api::Api;
-use quorate_service::node::{Cluster, ClusterBackup, Node, Plan, Readiness, prepare_to_rejoin};
+use quorate_service::node::{Node, Readiness, prepare_to_rejoin};
+use quorate_service::operations::Operations;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
@@ -49,9 +50,7 @@ pub struct RunningNode {
     pub api: Arc<Api>,
     pub groups: Arc<RaftGroups>,
     pub readiness: Readiness,
-    pub status: Cluster,
-    pub plan: Plan,
-    pub backup: Option<Arc<dyn ClusterBackup>>,
+    pub operations: Arc<Operations>,
     pub metrics: Arc<Metrics>,
     process: NodeHandle,
 }
@@ -166,9 +165,7 @@ impl Machine {
             api: Arc::clone(&node.api),
             groups: Arc::clone(&node.groups),
             readiness: Arc::clone(&node.readiness),
-            status: Arc::clone(&node.status),
-            plan: Arc::clone(&node.plan),
-            backup: node.backup.clone(),
+            operations: Arc::clone(&node.operations),
             metrics,
             process,
         }));

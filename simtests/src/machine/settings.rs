@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentprocess::Document;
 use agentprocess::time::{Span, Timestamp};
 use madsim::runtime::NodeHandle;
 use quorate_cluster::cluster::bootstrap::BootstrapSettings;
@@ -15,6 +16,7 @@ use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::{Evaluator, Limits};
 use quorate_service::jobs::retention::{OrganizationRules, Rules};
 use quorate_service::node::{MemberOptions, NodeOptions, Ports};
+use quorate_service::operations::OperatedBy;
 use quorate_service::organization::Organization;
 
 use super::Machine;
@@ -50,6 +52,10 @@ impl Machine {
             settings_problems: Live::fixed(Vec::new()),
             // So each escalation causes a notification.
             has_members: Box::new(|_, _| false),
+            has_seen_group: Arc::new(|_, _| true),
+            operated_by: Live::fixed(OperatedBy::OnlyOrganization(ORG.to_owned())),
+            read_process: |folder, file| Document::read_with_workflows(folder, file, |_| Ok(())),
+            diagnostics: Arc::new(|| unreachable!("no simulated operator asks for diagnostics")),
             retention: self.retention_rules(),
             evaluator: Some(Evaluator::new(
                 Box::new(Outside),

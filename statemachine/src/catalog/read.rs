@@ -174,6 +174,12 @@ pub fn heads(store: &dyn Read, org: &str, after: Option<&str>, limit: usize) -> 
     rows.into_iter().map(|(key, value)| Ok((name(&key)?, codec::decode(&value)?))).collect()
 }
 
+/// Whether an organization other than `org` has published a process.
+pub fn has_other_organization(store: &dyn Read, org: &str) -> Result<bool, Fatal> {
+    let (all, own) = (keys::all(b'h'), keys::processes(b'h', org, None));
+    Ok(!store.scan(all.start..own.start, false, 1)?.is_empty() || !store.scan(own.end..all.end, false, 1)?.is_empty())
+}
+
 pub fn draft(store: &dyn Read, org: &str, process: &str) -> Result<Option<DraftRow>, Fatal> {
     row(store, &Key::Draft(org, process))
 }

@@ -102,7 +102,11 @@ impl QuorateCluster {
                 command.extend(network.exec_wrapper(node).map(Into::into));
             }
             command.extend([binary.into(), "serve".into(), "--config".into(), settings_file.clone().into()]);
-            let process = ServerProcess::new(command, data.join(format!("node-{node}.log")));
+            let mut process = ServerProcess::new(command, data.join(format!("node-{node}.log")));
+            if size == 1 {
+                // Earlier releases ignore an unknown variable, but refuse an unknown setting in the file.
+                process.add_variable("QUORATE_OPERATED_BY", "demo");
+            }
             let (mcp_url, admin_url) = (format!("{public_url}/mcp"), format!("http://{admin_listen}"));
             nodes.push(Node { process, mcp_url, admin_url, address, data_folder, settings_file });
         }

@@ -20,6 +20,8 @@ pub struct ServerProcess {
     command: Vec<OsString>,
     /// `None`: it inherits the variables of this process.
     environment: Option<Vec<(OsString, OsString)>>,
+    /// It has these variables in any case.
+    variables: Vec<(String, String)>,
     /// Standard output and standard error are appended to this file.
     log: PathBuf,
     child: Option<Child>,
@@ -31,7 +33,7 @@ impl ServerProcess {
     /// Does not start it yet. `command` is the program and its arguments.
     pub fn new<S: Into<OsString>>(command: impl IntoIterator<Item = S>, log: impl Into<PathBuf>) -> Self {
         let command = command.into_iter().map(Into::into).collect();
-        Self { command, environment: None, log: log.into(), child: None, exit_status: None }
+        Self { command, environment: None, variables: Vec::new(), log: log.into(), child: None, exit_status: None }
     }
 
     /// From the next start on, it has only these environment variables.
@@ -39,11 +41,17 @@ impl ServerProcess {
         self.environment = Some(variables.into_iter().map(|(name, value)| (name.into(), value.into())).collect());
     }
 
+    /// From the next start on, it also has this environment variable.
+    pub fn add_variable(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.to_owned()));
+    }
+
     /// Moves the running process out, for example into another task. `self` can be started again.
     #[must_use]
     pub fn take(&mut self) -> Self {
         let (command, environment, log) = (self.command.clone(), self.environment.clone(), self.log.clone());
-        std::mem::replace(self, Self { command, environment, log, child: None, exit_status: None })
+        let variables = self.variables.clone();
+        std::mem::replace(self, Self { command, environment, variables, log, child: None, exit_status: None })
     }
 
     /// The next start runs this binary, for example that of another release. It is the word before `serve`.
@@ -67,6 +75,7 @@ impl ServerProcess {
         if let Some(variables) = &self.environment {
             command.env_clear().envs(variables.iter().cloned());
         }
+        command.envs(self.variables.iter().cloned());
         drop(self.take());
         self.child = Some(command.spawn()?);
         Ok(())

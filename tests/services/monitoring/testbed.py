@@ -176,7 +176,7 @@ class Cluster:
         self.binary, self.folder, self.job = binary, folder, job
         self.nodes = [Node(binary, folder / f"node-{index}") for index in range(size)]
         token = [str(binary), "token", "--data", str(folder)]
-        self.set(auth=json.loads(subprocess.check_output([*token, "--auth"]))["auth"])
+        self.set(auth=json.loads(subprocess.check_output([*token, "--auth"]))["auth"], operated_by="demo")
         self.agent = subprocess.check_output([*token, "--agent", "agent-1"], text=True).strip()
         self.operator = subprocess.check_output([*token, "--human", "ops@example.com", "--operator"], text=True).strip()
         if size > 1:

@@ -2,28 +2,19 @@
 
 use std::sync::Arc;
 
-use agentprocess::json::{self, Object, Value};
 use axum::Json;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, ErrorBody, PageQuery, read_time};
-use quorate_proto::{Code, RunId};
-use quorate_service::api::{AuditRange, AuditSearch, AuditSubject};
+use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, ErrorBody};
 use quorate_service::audit::LineStream;
-use quorate_statemachine::catalog::read::AuditRow;
-use quorate_statemachine::shard::audit::set_client;
-use quorate_statemachine::shard::refuse::run_not_found;
-use quorate_statemachine::store::Fatal;
+use quorate_service::operations::Operator;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Operator, PathParams, QueryParams};
-use super::record::item;
+use super::extract::{Allowed, PathParams, QueryParams};
 use crate::http::serve::ConnectionLimits;
 use crate::http::transfer;
-
-const JSON_LINES: &str = "application/x-ndjson";
 
 /// Exports the record of a run as JSON Lines: its process, all changes, the submitted files, and a signature. `quorate audit
 /// verify` checks it without the server.
@@ -36,11 +27,10 @@ const JSON_LINES: &str = "application/x-ndjson";
 )]
 pub(super) async fn record(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(run): PathParams<String>,
 ) -> Result<Response, AdminError> {
-    let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    Ok(respond(Arc::clone(&admin.backend).run_record(caller.org.clone(), run).await?))
+    Ok(json_lines(admin.operations.run_record(&caller, &run).await?))
 }
 
 /// Exports what people and operators did as JSON Lines, oldest first: started runs, decisions, cancelled runs, events, and changes of
@@ -51,11 +41,10 @@ pub(super) async fn record(
 )]
 pub(super) async fn log(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     QueryParams(query): QueryParams<AuditQuery>,
 ) -> Result<Response, AdminError> {
-    let range = range(&query)?;
-    Ok(respond(Arc::clone(&admin.backend).audit_log(caller.org.clone(), range, show).await?))
+    Ok(json_lines(admin.operations.audit_log(&caller, &query).await?))
 }
 
 /// Lists what people and operators did, newest first.
@@ -65,81 +54,23 @@ pub(super) async fn log(
 )]
 pub(super) async fn entries(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     QueryParams(query): QueryParams<AuditPageQuery>,
 ) -> Result<Json<AuditItemPage>, AdminError> {
-    let limit = PageQuery { after: None, limit: query.limit }.limit()?;
-    let range = range(&AuditQuery { since: query.since, until: query.until, after: None, prev: None })?;
-    let about = match query.about.as_deref() {
-        None => None,
-        Some("runs") => Some(AuditSubject::Runs),
-        Some("changes") => Some(AuditSubject::Changes),
-        Some(_) => return Err(AdminError::new(Code::Invalid, "about: must be runs or changes")),
-    };
-    let search = AuditSearch { since: range.since, until: range.until, about, text: query.text.unwrap_or_default() };
-    let page = admin.backend.audit_page(&caller.org, &search, query.after.as_deref(), (limit, show)).await?;
-    let items = page.entries.iter().map(|entry| serde_json::from_str(&entry.to_string()));
-    let items =
-        items.collect::<Result<_, _>>().map_err(|error| Fatal(format!("an entry of the audit log: {error}")))?;
-    Ok(Json(AuditItemPage { items, next: page.next, searched_to: page.read_to.map(|time| time.to_string()) }))
+    Ok(Json(admin.operations.audit_entries(&caller, query).await?))
 }
 
 /// Lists the public keys that sign records and audit logs.
 #[utoipa::path(get, path = "/admin/v1/audit/keys", tag = "audit", responses((status = 200, body = AuditKeys)))]
 pub(super) async fn keys(
     State(admin): State<Arc<Admin>>,
-    Operator(_): Operator,
+    Allowed(caller): Allowed<Operator>,
 ) -> Result<Json<AuditKeys>, AdminError> {
-    Ok(Json(AuditKeys { keys: admin.backend.audit_keys().await? }))
+    Ok(Json(admin.operations.audit_keys(&caller).await?))
 }
 
-fn respond(lines: LineStream) -> Response {
-    ([(CONTENT_TYPE, JSON_LINES)], transfer::body_of_unknown_length(lines, ConnectionLimits::default().stall_timeout))
-        .into_response()
-}
-
-fn range(query: &AuditQuery) -> Result<AuditRange, AdminError> {
-    let mut issues = Vec::new();
-    let mut time = |name: &str, text: &Option<String>| {
-        let parsed = text.as_deref().map(|text| read_time(text).ok_or(name));
-        parsed.transpose().unwrap_or_else(|name| {
-            issues.push(format!("{name}: must be a date or a time, such as 2026-01-31T12:00:00Z"));
-            None
-        })
-    };
-    let (since, until) = (time("since", &query.since), time("until", &query.until));
-    let after = match (&query.after, query.prev.as_deref().map(read_hash)) {
-        (None, None) => None,
-        (Some(next), Some(Some(hash))) => Some((next.clone(), hash)),
-        (Some(_) | None, _) => {
-            issues.push("after, prev: must be next and the SHA-256 hash of the last signature line".to_owned());
-            None
-        }
-    };
-    if issues.is_empty() {
-        return Ok(AuditRange { since, until, after });
-    }
-    Err(AdminError::invalid("The query is invalid.", issues))
-}
-
-fn read_hash(text: &str) -> Option<[u8; 32]> {
-    let digits = text.as_bytes().chunks(2).map(|digits| {
-        let digits = std::str::from_utf8(digits).ok().filter(|digits| digits.len() == 2)?;
-        u8::from_str_radix(digits, 16).ok()
-    });
-    digits.collect::<Option<Vec<u8>>>()?.try_into().ok()
-}
-
-/// An operator's change of the catalog, as the audit log shows it.
-fn show(row: AuditRow) -> Object {
-    let client = row.client.clone();
-    let text = serde_json::to_vec(&item(row)).unwrap_or_default();
-    let mut shown = Object::new();
-    if let Ok(Value::Object(fields)) = json::parse(&text, 8) {
-        for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
-            shown.set(name, value);
-        }
-    }
-    set_client(&mut shown, &client);
-    shown
+/// A response with the lines of an export.
+pub fn json_lines(lines: LineStream) -> Response {
+    let body = transfer::body_of_unknown_length(lines, ConnectionLimits::default().stall_timeout);
+    ([(CONTENT_TYPE, "application/x-ndjson")], body).into_response()
 }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{BackupRequested, BackupStatus, ErrorBody};
-use quorate_proto::Code;
+use quorate_service::operations::ServerOperator;
 
+use super::Admin;
 use super::error::AdminError;
-use super::extract::{EmptyChange, NodeOperator};
-use super::{Admin, ClusterBackup};
+use super::extract::{Allowed, EmptyChange};
 
 /// Shows how far the cluster is backed up. Any node can answer.
 #[utoipa::path(
@@ -21,10 +21,9 @@ use super::{Admin, ClusterBackup};
 )]
 pub(super) async fn status(
     State(admin): State<Arc<Admin>>,
-    NodeOperator(_): NodeOperator,
+    Allowed(caller): Allowed<ServerOperator>,
 ) -> Result<Json<BackupStatus>, AdminError> {
-    let status = admin.backup()?.status().await;
-    status.map(Json).map_err(|error| AdminError::new(Code::Retry, format!("The backup cannot be read: {error}")))
+    Ok(Json(admin.operations.backup_status(&caller).await?))
 }
 
 /// Asks all nodes to back up their groups now, without waiting for `backup.interval_s`.
@@ -38,15 +37,8 @@ pub(super) async fn status(
 )]
 pub(super) async fn request(
     State(admin): State<Arc<Admin>>,
-    NodeOperator(_): NodeOperator,
+    Allowed(caller): Allowed<ServerOperator>,
     EmptyChange(_): EmptyChange,
 ) -> Result<Json<BackupRequested>, AdminError> {
-    Ok(Json(BackupRequested { at: admin.backup()?.request().await }))
-}
-
-impl Admin {
-    fn backup(&self) -> Result<&dyn ClusterBackup, AdminError> {
-        let message = "This cluster has no backup. To add one, set backup.url on all nodes.";
-        self.backup.as_deref().ok_or_else(|| AdminError::new(Code::NotFound, message))
-    }
+    Ok(Json(admin.operations.request_backup(&caller).await?))
 }

@@ -2,24 +2,14 @@
 
 use std::sync::Arc;
 
-use agentprocess::workflow::Workflows;
-use agentprocess::{Document, Issue, ServerCapabilities, WORKFLOW_PROFILE};
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery, RoleToBind};
-use quorate_proto::catalog::{CatalogCommand, ImportDraft};
-use quorate_proto::{Code, FeatureLevels};
-use quorate_statemachine::catalog::names::label;
-use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
-use quorate_statemachine::store::{Fatal, Read};
-use quorate_workflow::read_process;
+use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery};
+use quorate_service::operations::Operator;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{FileChange, Operator, PathParams, QueryParams};
-
-/// A longer diff is cut off.
-const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
+use super::extract::{Allowed, FileChange, PathParams, QueryParams};
 
 /// Imports a PROCESS.md as a draft. Replaces an earlier draft of the process.
 #[utoipa::path(
@@ -33,32 +23,11 @@ const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
 )]
 pub(super) async fn import(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     QueryParams(query): QueryParams<ImportQuery>,
     FileChange(id, file): FileChange,
 ) -> Result<Json<Draft>, AdminError> {
-    // Also checks the name of the folder (V-32).
-    let (document, _) = read_process(query.folder.as_deref(), &file).map_err(|issues| {
-        AdminError::invalid("The process is invalid. Fix all issues and import it again.", to_strings(&issues))
-    })?;
-    let (name, hash) = (document.process.name.clone(), document.hash.clone());
-    let draft = ImportDraft {
-        org: caller.org.clone(),
-        // The document parser has checked that it is UTF-8.
-        source: String::from_utf8_lossy(&file).into_owned(),
-        process: document.process,
-        body: document.body,
-        hash: document.hash,
-        by: caller.id.clone(),
-    };
-    admin.backend.change_catalog(&caller, id, CatalogCommand::ImportDraft(Box::new(draft))).await?;
-    let current = admin.draft(&caller.org, &name).await?;
-    if current.hash != hash {
-        let message =
-            format!("{} imported another draft of {name} at the same time. Import yours again.", current.importer());
-        return Err(AdminError::new(Code::Conflict, message));
-    }
-    Ok(Json(current))
+    Ok(Json(admin.operations.import_draft(&caller, id, &query, &file).await?))
 }
 
 /// Lists the drafts, sorted by process name.
@@ -68,22 +37,10 @@ pub(super) async fn import(
 )]
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<DraftPage>, AdminError> {
-    let limit = page.limit()?;
-    let catalog = admin.backend.catalog().await?;
-    let rows = read::drafts(&catalog, &caller.org, page.after.as_deref(), limit + 1)?;
-    let next = (rows.len() > limit).then(|| rows[limit - 1].draft.process.name.clone());
-    let mut items = Vec::new();
-    for row in rows.into_iter().take(limit) {
-        let latest = latest_version(&catalog, &caller.org, &row.draft.process.name)?;
-        // Without diffs: they would need the source of each latest version.
-        let imported_by_name = label(&catalog, &caller.org, &row.draft.by)?;
-        let draft = admin.report(row, latest.as_ref(), None, read::feature_level(&catalog)?);
-        items.push(Draft { imported_by_name, ..draft });
-    }
-    Ok(Json(DraftPage { items, next }))
+    Ok(Json(admin.operations.list_drafts(&caller, &page).await?))
 }
 
 /// Shows a draft.
@@ -93,98 +50,8 @@ pub(super) async fn list(
 )]
 pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(process): PathParams<String>,
 ) -> Result<Json<Draft>, AdminError> {
-    admin.draft(&caller.org, &process).await.map(Json)
-}
-
-pub(super) fn no_draft(process: &str) -> AdminError {
-    AdminError::new(Code::NotFound, format!("There is no draft of {process}. Import its PROCESS.md first."))
-}
-
-/// `None` if the process was never published.
-pub(super) fn latest_version(catalog: &dyn Read, org: &str, process: &str) -> Result<Option<VersionRow>, Fatal> {
-    match read::head(catalog, org, process)? {
-        Some(head) => read::version(catalog, org, process, head.latest),
-        None => Ok(None),
-    }
-}
-
-fn to_strings(issues: &[Issue]) -> Vec<String> {
-    issues.iter().map(ToString::to_string).collect()
-}
-
-impl Admin {
-    /// A draft as its operator sees it.
-    pub(super) async fn draft(&self, org: &str, process: &str) -> Result<Draft, AdminError> {
-        let catalog = self.backend.catalog().await?;
-        let row = read::draft(&catalog, org, process)?.ok_or_else(|| no_draft(process))?;
-        let latest = latest_version(&catalog, org, process)?;
-        let source = match &latest {
-            Some(latest) => read::source(&catalog, org, process, latest.number)?,
-            None => None,
-        };
-        let imported_by_name = label(&catalog, org, &row.draft.by)?;
-        Ok(Draft {
-            imported_by_name,
-            ..self.report(row, latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?)
-        })
-    }
-
-    /// Requirements of the file that this server does not support at this feature level.
-    pub(super) fn not_offered(&self, file: &Result<(Document, Workflows), Vec<Issue>>, level: u32) -> Vec<String> {
-        let (document, workflows) = match file {
-            Ok(file) => file,
-            Err(issues) => return to_strings(issues),
-        };
-        let server = ServerCapabilities { profiles: &self.profiles, tools: &self.tools };
-        let mut issues = to_strings(&document.unsupported_features(&server));
-        let needed = FeatureLevels::WORKFLOWS;
-        if level < needed {
-            issues.extend(workflows.keys().filter_map(|id| document.process.step_index(id)).map(|index| {
-                format!(
-                    "steps[{index}].workflow: needs profile {WORKFLOW_PROFILE}, which this server offers from feature level \
-                     {needed} on; quorate cluster status says when that begins"
-                )
-            }));
-        }
-        issues
-    }
-
-    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>, level: u32) -> Draft {
-        let DraftRow { draft, imported_at } = row;
-        let process = &draft.process;
-        let group = |role: &str| latest.and_then(|version| version.roles.get(role).cloned());
-        let roles = process.roles().into_iter().map(|role| RoleToBind { role: role.to_owned(), group: group(role) });
-        let file = read_process(None, draft.source.as_bytes());
-        let warnings = file.as_ref().map(|(document, _)| to_strings(&document.warnings)).unwrap_or_default();
-        let workflow = file.as_ref().is_ok_and(|(_, workflows)| !workflows.is_empty()).then_some(WORKFLOW_PROFILE);
-        Draft {
-            process: process.name.clone(),
-            description: process.description.clone(),
-            roles: roles.collect(),
-            systems: process.systems.clone(),
-            profiles: process.required_profiles().into_iter().chain(workflow).map(str::to_owned).collect(),
-            not_offered: self.not_offered(&file, level),
-            warnings,
-            latest_version: latest.map(|version| version.number),
-            identical: latest.is_some_and(|version| version.hash == draft.hash),
-            difference: source.filter(|source| *source != draft.source).map(|source| difference(source, &draft.source)),
-            imported_at: imported_at.to_string(),
-            imported_by: draft.by,
-            imported_by_name: None,
-            hash: draft.hash,
-        }
-    }
-}
-
-fn difference(old: &str, new: &str) -> String {
-    let diff = similar::TextDiff::from_lines(old, new);
-    let mut text = diff.unified_diff().context_radius(2).header("published", "draft").to_string();
-    if text.len() > DIFFERENCE_BYTES_MAX {
-        text.truncate(text.floor_char_boundary(DIFFERENCE_BYTES_MAX));
-        text.push_str("\n… (cut off here)\n");
-    }
-    text
+    Ok(Json(admin.operations.show_draft(&caller, &process).await?))
 }

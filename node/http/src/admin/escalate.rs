@@ -5,13 +5,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, EscalateRequest, EscalatedStep};
-use quorate_proto::RunId;
-use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_service::operations::Operator;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{JsonChange, Operator, PathParams};
-use super::runs::check_reason;
+use super::extract::{Allowed, JsonChange, PathParams};
 
 /// Gives an agent step to the escalation group of its process. The step must be ready, or its lease must have ended again and again.
 #[utoipa::path(
@@ -26,12 +24,9 @@ use super::runs::check_reason;
 )]
 pub(super) async fn escalate(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(run): PathParams<String>,
-    JsonChange(id, EscalateRequest { step, reason }): JsonChange<EscalateRequest>,
+    JsonChange(id, request): JsonChange<EscalateRequest>,
 ) -> Result<Json<EscalatedStep>, AdminError> {
-    check_reason(&reason)?;
-    let id_of_run: RunId = run.parse().map_err(|_| run_not_found())?;
-    admin.backend.escalate_step(&caller, id, id_of_run, step.clone(), reason).await?;
-    Ok(Json(EscalatedStep { run, step }))
+    Ok(Json(admin.operations.escalate_step(&caller, id, &run, request).await?))
 }

@@ -10,8 +10,9 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use futures_util::StreamExt;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::{Caller, CallerKind, Code};
+use quorate_proto::{Caller, Code};
 use quorate_service::api::random_bytes;
+use quorate_service::operations::{Human, OperationError, Operator, ServerOperator};
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
@@ -27,47 +28,36 @@ const DISCARDED_BYTES_MAX: usize = 64 << 20;
 const BODY_BYTES_MAX: usize = 2 << 20;
 const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A human operator (PUB-WHO). Other callers are refused.
-pub struct Operator(pub Arc<Caller>);
+/// A caller who has the rights of `T`. Put it before the other extractors, so that other callers are refused whatever they send,
+/// and their body is not read.
+pub(super) struct Allowed<T>(pub(super) T);
 
-impl<S: Send + Sync> FromRequestParts<S> for Operator {
+impl FromRequestParts<Arc<Admin>> for Allowed<Human> {
     type Rejection = AdminError;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, AdminError> {
-        let caller = parts.extensions.get::<Arc<Caller>>().cloned();
-        match caller {
-            Some(caller) if caller.kind == CallerKind::Human && caller.operator => Ok(Self(caller)),
-            Some(_) | None => Err(AdminError::new(Code::Forbidden, "Only human operators may do this.")),
-        }
+    async fn from_request_parts(parts: &mut Parts, _: &Arc<Admin>) -> Result<Self, AdminError> {
+        Ok(Self(Human::new(caller(parts)?)?))
     }
 }
 
-/// Any person, for what people do about their own work. Agents are refused.
-pub(super) struct Human(pub(super) Arc<Caller>);
-
-impl<S: Send + Sync> FromRequestParts<S> for Human {
+impl FromRequestParts<Arc<Admin>> for Allowed<Operator> {
     type Rejection = AdminError;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, AdminError> {
-        let caller = parts.extensions.get::<Arc<Caller>>().filter(|caller| caller.kind == CallerKind::Human);
-        caller.cloned().map(Self).ok_or_else(|| AdminError::new(Code::Forbidden, "Only people may do this."))
+    async fn from_request_parts(parts: &mut Parts, _: &Arc<Admin>) -> Result<Self, AdminError> {
+        Ok(Self(Operator::new(caller(parts)?)?))
     }
 }
 
-/// An operator of the organization that manages the nodes. All organizations share the nodes.
-pub(super) struct NodeOperator(pub(super) Arc<Caller>);
-
-impl FromRequestParts<Arc<Admin>> for NodeOperator {
+impl FromRequestParts<Arc<Admin>> for Allowed<ServerOperator> {
     type Rejection = AdminError;
 
     async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
-        let Operator(caller) = Operator::from_request_parts(parts, admin).await?;
-        if admin.operated_by.as_ref().is_none_or(|organization| *organization == caller.org) {
-            return Ok(Self(caller));
-        }
-        let message = "Only operators of the organization in the setting cluster.operated_by may manage the nodes.";
-        Err(AdminError::new(Code::Forbidden, message))
+        Ok(Self(admin.operations.server_operator(caller(parts)?)?))
     }
+}
+
+fn caller(parts: &Parts) -> Result<&Arc<Caller>, AdminError> {
+    parts.extensions.get().ok_or_else(|| AdminError::new(Code::Forbidden, "The request is not authenticated."))
 }
 
 pub(crate) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
@@ -76,7 +66,7 @@ const KEY_BYTES_MAX: usize = 255;
 fn change_id(parts: &Parts, body: &[u8]) -> Result<ChangeId, AdminError> {
     let mut values = parts.headers.get_all(IDEMPOTENCY_KEY).iter();
     let (Some(value), Some(caller)) = (values.next(), parts.extensions.get::<Arc<Caller>>()) else {
-        return Ok(ChangeId { request: random_bytes()?, body: hash(body) });
+        return Ok(ChangeId { request: random_bytes().map_err(OperationError::from)?, body: hash(body) });
     };
     let key = value.to_str().ok().filter(|key| key.len() <= KEY_BYTES_MAX && values.next().is_none());
     // The draft standard puts the key in quotes, but many clients do not.
@@ -96,7 +86,7 @@ fn hash(bytes: &[u8]) -> [u8; 16] {
 }
 
 /// A change without a body.
-pub struct EmptyChange(pub ChangeId);
+pub(super) struct EmptyChange(pub ChangeId);
 
 impl<S: Send + Sync> FromRequestParts<S> for EmptyChange {
     type Rejection = AdminError;
@@ -106,7 +96,7 @@ impl<S: Send + Sync> FromRequestParts<S> for EmptyChange {
     }
 }
 
-pub struct QueryParams<T>(pub T);
+pub(super) struct QueryParams<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for QueryParams<T> {
     type Rejection = AdminError;
@@ -117,7 +107,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for QueryParams<T>
     }
 }
 
-pub struct PathParams<T>(pub T);
+pub(super) struct PathParams<T>(pub T);
 
 impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for PathParams<T> {
     type Rejection = AdminError;
@@ -131,7 +121,7 @@ impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for PathPar
 const DEPTH_MAX: usize = 16;
 
 /// A change with a JSON body. An empty body means `{}`. Duplicate keys are an error, for example two groups for one role.
-pub struct JsonChange<T>(pub ChangeId, pub T);
+pub(super) struct JsonChange<T>(pub ChangeId, pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonChange<T> {
     type Rejection = AdminError;
@@ -152,7 +142,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonChange<T> {
 }
 
 /// A change with a file as its body. If the file is too large, only its start.
-pub struct FileChange(pub ChangeId, pub Vec<u8>);
+pub(super) struct FileChange(pub ChangeId, pub Vec<u8>);
 
 impl<S: Send + Sync> FromRequest<S> for FileChange {
     type Rejection = AdminError;

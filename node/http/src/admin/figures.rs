@@ -7,11 +7,11 @@ use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{ErrorBody, FigureRunsQuery, FiguresQuery, ProcessFigures, RunPage};
+use quorate_service::operations::Operator;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Operator, PathParams, QueryParams};
-use super::search::run_page;
+use super::extract::{Allowed, PathParams, QueryParams};
 
 /// Shows the runs, outcomes, times, rates and advisory checks of a version in a period.
 #[utoipa::path(
@@ -25,11 +25,11 @@ use super::search::run_page;
 )]
 pub(super) async fn show_figures(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(process): PathParams<String>,
     QueryParams(query): QueryParams<FiguresQuery>,
 ) -> Result<Json<ProcessFigures>, AdminError> {
-    Ok(Json(admin.backend.runs().figures(&caller.org, &process, &query).await?))
+    Ok(Json(admin.operations.figures(&caller, &process, &query).await?))
 }
 
 /// Exports the figures as CSV, one value in each line.
@@ -44,11 +44,11 @@ pub(super) async fn show_figures(
 )]
 pub(super) async fn export_figures(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(process): PathParams<String>,
     QueryParams(query): QueryParams<FiguresQuery>,
 ) -> Result<Response, AdminError> {
-    let figures = admin.backend.runs().figures(&caller.org, &process, &query).await?;
+    let figures = admin.operations.figures(&caller, &process, &query).await?;
     Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], quorate_model::figures::csv(&figures)).into_response())
 }
 
@@ -65,11 +65,9 @@ pub(super) async fn export_figures(
 )]
 pub(super) async fn figure_runs(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(process): PathParams<String>,
     QueryParams(query): QueryParams<FigureRunsQuery>,
 ) -> Result<Json<RunPage>, AdminError> {
-    let found = admin.backend.runs().figure_runs(&caller.org, &process, &query).await?;
-    let names = admin.backend.names(&caller.org).await;
-    Ok(Json(run_page(&found.items, found.next, &names)?))
+    Ok(Json(admin.operations.figure_runs(&caller, &process, &query).await?))
 }

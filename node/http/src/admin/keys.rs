@@ -4,53 +4,30 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{ErrorBody, SigningKey, SigningKeyState, SigningKeys};
-use quorate_proto::catalog::{CatalogCommand, CatalogReply, KeyChange};
-use quorate_service::api::random_bytes;
-use quorate_statemachine::catalog::read;
-use quorate_statemachine::store::Fatal;
+use quorate_model::admin::{ErrorBody, SigningKey, SigningKeys};
+use quorate_service::operations::ServerOperator;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{EmptyChange, NodeOperator, PathParams};
+use super::extract::{Allowed, EmptyChange, PathParams};
 
 /// Lists the signing keys, without their secrets.
 #[utoipa::path(get, path = "/admin/v1/keys", tag = "keys", responses((status = 200, body = SigningKeys)))]
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    NodeOperator(_): NodeOperator,
+    Allowed(caller): Allowed<ServerOperator>,
 ) -> Result<Json<SigningKeys>, AdminError> {
-    let catalog = admin.backend.catalog().await?;
-    let numbers: Vec<_> = read::keys(&catalog)?.into_iter().map(|(key, _)| key).collect();
-    let state = |key| if numbers.last() == Some(&key) { SigningKeyState::Signs } else { SigningKeyState::Verifies };
-    let valid =
-        numbers.iter().map(|key| SigningKey { key: *key, state: state(*key), withdrawn_at: None, withdrawn_by: None });
-    let withdrawn = read::withdrawn_keys(&catalog)?.into_iter().map(|(key, row)| SigningKey {
-        key,
-        state: SigningKeyState::Withdrawn,
-        withdrawn_at: Some(row.at.to_string()),
-        withdrawn_by: Some(row.by),
-    });
-    let mut keys: Vec<_> = valid.chain(withdrawn).collect();
-    keys.sort_by_key(|key| key.key);
-    Ok(Json(SigningKeys { keys }))
+    Ok(Json(admin.operations.list_keys(&caller).await?))
 }
 
 /// Adds a key, which signs from now on. The others still verify.
 #[utoipa::path(post, path = "/admin/v1/keys", tag = "keys", responses((status = 200, body = SigningKey)))]
 pub(super) async fn rotate(
     State(admin): State<Arc<Admin>>,
-    NodeOperator(caller): NodeOperator,
+    Allowed(caller): Allowed<ServerOperator>,
     EmptyChange(id): EmptyChange,
 ) -> Result<Json<SigningKey>, AdminError> {
-    let (org, by) = (caller.org.clone(), caller.id.clone());
-    let change = KeyChange::Rotate { secret: random_bytes()? };
-    let reply = admin.backend.change_catalog(&caller, id, CatalogCommand::ChangeKeys { org, by, change }).await?;
-    let CatalogReply::KeyAdded { key } = reply else {
-        return Err(Fatal(format!("unexpected reply to a new key: {reply:?}")).into());
-    };
-    tracing::warn!(key, by = caller.id, org = caller.org, "added a signing key");
-    Ok(Json(SigningKey { key, state: SigningKeyState::Signs, withdrawn_at: None, withdrawn_by: None }))
+    Ok(Json(admin.operations.rotate_key(&caller, id).await?))
 }
 
 /// Withdraws a key. All tokens and URLs that it has signed are refused from now on.
@@ -64,13 +41,9 @@ pub(super) async fn rotate(
 )]
 pub(super) async fn withdraw(
     State(admin): State<Arc<Admin>>,
-    NodeOperator(caller): NodeOperator,
+    Allowed(caller): Allowed<ServerOperator>,
     EmptyChange(id): EmptyChange,
     PathParams(key): PathParams<u32>,
 ) -> Result<Json<SigningKeys>, AdminError> {
-    let (org, by) = (caller.org.clone(), caller.id.clone());
-    let command = CatalogCommand::ChangeKeys { org, by, change: KeyChange::Withdraw { key } };
-    admin.backend.change_catalog(&caller, id, command).await?;
-    tracing::warn!(key, by = caller.id, org = caller.org, "withdrew a signing key");
-    list(State(admin), NodeOperator(caller)).await
+    Ok(Json(admin.operations.withdraw_key(&caller, id, key).await?))
 }

@@ -1,10 +1,9 @@
 //! Administration API for human operators, under `/admin/v1/` (PUB-WHO): drafts, processes, roles and the cluster.
 //!
-//! The `OpenAPI` document is generated from the routes. Requests apply to the caller's organization.
+//! The handlers only translate between HTTP and [`Operations`], which have the rules. The `OpenAPI` document is generated from
+//! the routes.
 
-mod assignees;
 mod audit;
-mod backend;
 mod backup;
 mod cancel;
 mod clock;
@@ -33,7 +32,6 @@ pub(crate) mod tests;
 mod versions;
 mod work;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Router;
@@ -43,49 +41,28 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use quorate_env::live::Live;
-use quorate_service::jobs::retention::Rules;
-use quorate_service::organization::Organization;
+use quorate_service::operations::Operations;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::auth::Authenticator;
-use crate::diagnostics::Diagnostics;
 use crate::http::bearer::{self, BearerAuth};
 use crate::http::guard::{self, Guard};
 use crate::http::health::{Readiness, health};
 use crate::http::observe::{self, Metrics};
 use crate::http::rate_limit::RateLimit;
 
-pub use backend::Backend;
-pub use error::AdminError;
-pub use quorate_model::admin::*;
-pub use quorate_service::node::{Cluster, ClusterBackup, Plan};
+pub use audit::json_lines;
 pub use rehearsal::queue_rehearsal;
-pub use search::typed;
 
 /// Options of the administration API, and the state of its handlers.
 pub struct Admin {
-    pub backend: Arc<dyn Backend>,
+    pub operations: Arc<Operations>,
     pub authenticator: Live<Authenticator>,
-    /// Optional settings by organization.
-    pub organizations: Live<BTreeMap<String, Organization>>,
-    /// The organization whose operators manage the nodes. `None`: operators of any organization.
-    pub operated_by: Option<String>,
-    /// The retention rules in the settings of this node.
-    pub retention: Rules,
-    /// Profiles that this server supports, as listed by `describe`.
-    pub profiles: Vec<&'static str>,
-    /// Tools that this server supports, as listed by `describe`.
-    pub tools: Vec<&'static str>,
     pub metrics: Arc<Metrics>,
     pub readiness: Readiness,
-    pub cluster: Cluster,
-    pub plan: Plan,
-    pub diagnostics: Diagnostics,
-    /// `None`: the cluster has no backup.
-    pub backup: Option<Arc<dyn ClusterBackup>>,
     pub guard: Live<Guard>,
     /// URL of the public listener, for the metadata of RFC 9728.
     pub public_url: String,
@@ -159,12 +136,6 @@ async fn run_to_completion(State(tracker): State<TaskTracker>, request: Request,
     })
 }
 
-/// `/admin/v1/…` for the pages, without authentication: each request needs an `Arc<Caller>` in its extensions.
-pub fn api(admin: &Arc<Admin>) -> Router {
-    let (routes, _) = routes_with_docs().split_for_parts();
-    routes.layer(from_fn_with_state(admin.tracker.clone(), run_to_completion)).with_state(Arc::clone(admin))
-}
-
 /// All routes of the administration listener: `/admin/v1/…`, `/livez`, `/readyz`, `/metrics`.
 pub fn admin(admin: &Arc<Admin>) -> Router {
     let auth = BearerAuth {
@@ -173,14 +144,16 @@ pub fn admin(admin: &Arc<Admin>) -> Router {
         rate_limit: Arc::new(RateLimit::default()),
         public_url: admin.public_url.clone(),
     };
-    let (_, document) = routes_with_docs().split_for_parts();
+    let (routes, document) = routes_with_docs().split_for_parts();
+    let routes =
+        routes.layer(from_fn_with_state(admin.tracker.clone(), run_to_completion)).with_state(Arc::clone(admin));
     let document = axum::Json(document::finish(document));
     // Probes and scrapers use a node's current address as Host. `/livez`, `/readyz` and `/metrics` have no data of
     // runs, so DNS rebinding reveals nothing secret here.
     let any_host = from_fn_with_state(admin.guard.map(|guard| Arc::new(guard.for_any_host())), guard::check);
     let health = health(Arc::clone(&admin.metrics), Arc::clone(&admin.readiness)).layer(any_host);
     Router::new()
-        .merge(api(admin).layer(from_fn_with_state(Arc::new(auth), bearer::check)))
+        .merge(routes.layer(from_fn_with_state(Arc::new(auth), bearer::check)))
         .route("/admin/v1/openapi.json", get(move || std::future::ready(document.clone())))
         .layer(from_fn_with_state(admin.guard.clone(), guard::check))
         .merge(health)

@@ -1,22 +1,15 @@
 //! Publishes drafts (§7), and binds the roles of versions to groups (ROLE-VERSIONS).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, MapRequest, PublishRequest, Published, Version};
-use quorate_proto::Caller;
-use quorate_proto::catalog::{CatalogCommand, CatalogReply};
-use quorate_raft::groups::GroupState;
-use quorate_statemachine::catalog::roles::issues as role_issues;
-use quorate_statemachine::catalog::{executed, read, refuse_changed_draft};
-use quorate_statemachine::store::Fatal;
+use quorate_service::operations::Operator;
 
 use super::Admin;
-use super::drafts::{latest_version, no_draft};
 use super::error::AdminError;
-use super::extract::{JsonChange, Operator, PathParams};
+use super::extract::{Allowed, JsonChange, PathParams};
 
 /// Publishes the draft of a process as a new version. Changes nothing if the latest version has the same content.
 #[utoipa::path(
@@ -31,26 +24,11 @@ use super::extract::{JsonChange, Operator, PathParams};
 )]
 pub(super) async fn publish(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(process): PathParams<String>,
     JsonChange(id, request): JsonChange<PublishRequest>,
 ) -> Result<Json<Published>, AdminError> {
-    let catalog = admin.backend.catalog().await?;
-    let reply = if let Some(result) = executed(&catalog, id)? {
-        // Somebody may have imported another draft since.
-        result?
-    } else {
-        let command = admin.publish_command(&catalog, &caller, &process, request)?;
-        admin.backend.change_catalog(&caller, id, command).await?
-    };
-    let CatalogReply::Published { version, created } = reply else {
-        return Err(Fatal("unexpected reply to a publish command".to_owned()).into());
-    };
-    let version = admin.version(&caller.org, &process, version).await?;
-    let groups = version.roles.values().chain(&version.escalations);
-    // Only a new version gets the role bindings of this request.
-    let warnings = if created { admin.unseen_groups(&caller.org, groups) } else { Vec::new() };
-    Ok(Json(Published { created, version, warnings }))
+    Ok(Json(admin.operations.publish(&caller, id, &process, request).await?))
 }
 
 /// Binds roles of a version to other groups. Existing work items keep their groups.
@@ -61,92 +39,9 @@ pub(super) async fn publish(
 )]
 pub(super) async fn map(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams((process, version)): PathParams<(String, u32)>,
     JsonChange(id, request): JsonChange<MapRequest>,
 ) -> Result<Json<Version>, AdminError> {
-    let issues = admin.undeclared_groups(&caller.org, &request.roles);
-    if !issues.is_empty() {
-        return Err(AdminError::invalid("The roles were not changed. Fix all issues and try again.", issues));
-    }
-    let map = CatalogCommand::MapRoles {
-        org: caller.org.clone(),
-        process: process.clone(),
-        version,
-        roles: request.roles,
-        by: caller.id.clone(),
-    };
-    admin.backend.change_catalog(&caller, id, map).await?;
-    // If this fails, the client can repeat the request to complete it.
-    admin.backend.spread_roles(&caller.org, &process, version).await?;
-    admin.version(&caller.org, &process, version).await.map(Json)
-}
-
-impl Admin {
-    /// Checks the draft and the request.
-    fn publish_command(
-        &self,
-        catalog: &GroupState,
-        caller: &Caller,
-        process: &str,
-        request: PublishRequest,
-    ) -> Result<CatalogCommand, AdminError> {
-        let draft = read::draft(catalog, &caller.org, process)?.ok_or_else(|| no_draft(process))?.draft;
-        // First of all checks, since issues of a draft that someone else imported would be misleading.
-        if let Some(changed) = refuse_changed_draft(&draft, request.hash.as_deref()) {
-            return Err(changed.into());
-        }
-        // Other roles keep their group from the latest version (ROLE-VERSIONS).
-        let latest = latest_version(catalog, &caller.org, process)?;
-        let mut roles = latest.map(|latest| latest.roles).unwrap_or_default();
-        roles.retain(|role, _| draft.process.roles().contains(&role.as_str()));
-        roles.extend(request.roles);
-        let organizations = self.organizations.get();
-        let settings = organizations.get(&caller.org);
-        let escalations = request.escalations.or_else(|| settings.and_then(|s| s.escalation_group.clone()));
-        let mut issues = role_issues(&draft.process, &roles);
-        issues.extend(self.undeclared_groups(&caller.org, &roles));
-        let file = quorate_workflow::read_process(None, draft.source.as_bytes());
-        issues.extend(self.not_offered(&file, read::feature_level(catalog)?));
-        if !issues.is_empty() {
-            return Err(AdminError::invalid(
-                format!("{process} was not published. Fix all issues and try again."),
-                issues,
-            ));
-        }
-        Ok(CatalogCommand::Publish {
-            org: caller.org.clone(),
-            process: process.to_owned(),
-            roles,
-            escalations,
-            by: caller.id.clone(),
-            // Fails if another draft was imported since the checks above.
-            hash: Some(draft.hash),
-        })
-    }
-
-    /// Issues for groups that are not in the organization's settings (ROLE-UNMAPPED).
-    fn undeclared_groups(&self, org: &str, roles: &BTreeMap<String, String>) -> Vec<String> {
-        let organizations = self.organizations.get();
-        let Some(declared) = organizations.get(org).and_then(|o| o.groups.as_ref()) else { return Vec::new() };
-        let unknown = roles.iter().filter(|(_, group)| !declared.contains(*group));
-        unknown
-            .map(|(role, group)| {
-                format!("roles.{role}: the settings of {org} have no group {group}; use one of its groups")
-            })
-            .collect()
-    }
-
-    /// Warnings for groups without known members, unless the settings list the organization's groups (ROLE-UNMAPPED).
-    fn unseen_groups<'a>(&self, org: &str, groups: impl Iterator<Item = &'a String>) -> Vec<String> {
-        if self.organizations.get().get(org).is_some_and(|o| o.groups.is_some()) {
-            return Vec::new();
-        }
-        let authenticator = self.authenticator.get();
-        let groups: BTreeSet<&String> = groups.filter(|group| !authenticator.has_seen(org, group)).collect();
-        groups
-            .into_iter()
-            .map(|group| format!("no member of group {group} has signed in at this node yet; is the name correct?"))
-            .collect()
-    }
+    Ok(Json(admin.operations.map_roles(&caller, id, &process, version, request).await?))
 }

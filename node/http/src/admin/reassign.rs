@@ -1,67 +1,15 @@
 //! Reassigns work items, one or many at once (ITEM-REASSIGN).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use futures_util::StreamExt as _;
-use quorate_model::admin::{
-    AssignedTo, ErrorBody, FoundRun, ReassignRequest, ReassignedItem, Reassignment, Subject, WORK_ITEMS_MAX,
-};
-use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
-use quorate_proto::{Assigned, Caller, Code, Reassign, Refusal, WorkItemId};
-use quorate_raft::groups::GroupState;
-use quorate_service::api::envelope::retry;
-use quorate_statemachine::catalog::names::label;
-use quorate_statemachine::catalog::{deputies, read};
-use quorate_statemachine::shard::refuse::{item_not_open, not_own_item};
-use quorate_statemachine::store::Fatal;
-use tokio::time::{Instant, timeout_at};
+use quorate_model::admin::{ErrorBody, ReassignRequest, Reassignment};
+use quorate_service::operations::Human;
 
 use super::Admin;
-use super::assignees::{invalid, people};
 use super::error::AdminError;
-use super::extract::{Human, JsonChange};
-use super::runs::check_reason;
-use super::search::typed;
-
-/// Items to read or to change at the same time.
-const CONCURRENCY: usize = 32;
-/// Shorter than the time that commands wait for an answer.
-const TIME_LIMIT: Duration = Duration::from_secs(45);
-
-/// An open work item before the change.
-struct Found {
-    id: WorkItemId,
-    process: String,
-    version: u32,
-    step: String,
-    subject: Option<Subject>,
-    from: AssignedTo,
-    is_test: bool,
-}
-
-/// An item of the request.
-struct Entry {
-    name: String,
-    found: Option<Found>,
-    result: Result<(), Refusal>,
-    /// Whether the item still needs its write.
-    is_due: bool,
-}
-
-/// What all items of a request have in common.
-struct Bulk<'a> {
-    admin: &'a Admin,
-    caller: &'a Caller,
-    id: ChangeId,
-    to: &'a Assigned,
-    reason: &'a str,
-    deadline: Instant,
-}
+use super::extract::{Allowed, JsonChange};
 
 /// Gives work items to another person or group, who gets one message about all of them. Each item has its own result: some may have been
 /// decided meanwhile. People who are not operators can reassign the items that are assigned to them alone.
@@ -75,158 +23,8 @@ struct Bulk<'a> {
 )]
 pub(super) async fn reassign(
     State(admin): State<Arc<Admin>>,
-    Human(caller): Human,
+    Allowed(caller): Allowed<Human>,
     JsonChange(id, request): JsonChange<ReassignRequest>,
 ) -> Result<Json<Reassignment>, AdminError> {
-    admin.backend.runs().check_repair_level()?;
-    let ReassignRequest { mut items, to, reason, dry_run } = request;
-    if items.is_empty() || items.len() > WORK_ITEMS_MAX {
-        return Err(invalid(format!("items: 1 to {WORK_ITEMS_MAX} ids are required")));
-    }
-    if !dry_run {
-        check_reason(&reason)?;
-    }
-    let mut seen = BTreeSet::new();
-    items.retain(|item| seen.insert(item.clone()));
-    let (to, unknown) = admin.assignee(&admin.backend.catalog().await?, &caller, "to", &to)?;
-    let bulk =
-        Bulk { admin: &admin, caller: &caller, id, to: &to, reason: &reason, deadline: Instant::now() + TIME_LIMIT };
-    let entries = futures_util::stream::iter(items).map(|name| bulk.plan(name));
-    let mut entries: Vec<Entry> = entries.buffered(CONCURRENCY).collect().await;
-    let catalog = admin.backend.catalog().await?;
-    let warnings = unknown.into_iter().chain(later_steps(&catalog, &caller.org, &entries)?).collect();
-    let people = people(entries.iter().filter_map(Entry::former_person).chain([to.name()]), |who| {
-        label(&catalog, &caller.org, who).ok().flatten()
-    });
-    if !dry_run {
-        bulk.announce(&mut entries).await?;
-        entries =
-            futures_util::stream::iter(entries).map(|entry| bulk.finish(entry)).buffered(CONCURRENCY).collect().await;
-    }
-    let items = entries.into_iter().map(show).collect();
-    Ok(Json(Reassignment { items, to: to.clone().into(), dry_run, warnings, people }))
-}
-
-impl Bulk<'_> {
-    /// Says what would happen to an item. The shard decides again when it applies the change.
-    async fn plan(&self, name: String) -> Entry {
-        let found = timeout_at(self.deadline, self.find(&name)).await.unwrap_or_else(|_| Err(too_slow()));
-        let found = match found {
-            Ok(found) => found,
-            Err(refusal) => return Entry { name, found: None, result: Err(refusal), is_due: false },
-        };
-        let is_assigned = |assigned: &Assigned| match assigned {
-            Assigned::Group(group) => found.from.group.as_ref() == Some(group),
-            Assigned::Person(address) => found.from.person.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(address)),
-            Assigned::Identity(id) => found.from.person.as_ref() == Some(id),
-        };
-        let is_own = is_assigned(&Assigned::Identity(self.caller.id.clone()))
-            || self.caller.person.clone().is_some_and(|address| is_assigned(&Assigned::Person(address)));
-        let (result, is_due) = match (is_assigned(self.to), self.caller.operator || is_own) {
-            (true, _) => (Ok(()), false),
-            (false, true) => (Ok(()), true),
-            (false, false) => (Err(not_own_item()), false),
-        };
-        Entry { name, found: Some(found), result, is_due }
-    }
-
-    async fn find(&self, name: &str) -> Result<Found, Refusal> {
-        let unknown = |_| Refusal::new(Code::NotFound, "This is not the id of a work item, which starts with w_.");
-        let id: WorkItemId = name.parse().map_err(unknown)?;
-        let run: FoundRun = typed(&self.admin.backend.runs().find_run(&self.caller.org, id.run).await?)?;
-        let step =
-            run.open.into_iter().find(|step| step.work_item.as_deref() == Some(name)).ok_or_else(item_not_open)?;
-        let (from, is_test) = (step.assigned_to.ok_or_else(item_not_open)?, run.mode == "test");
-        Ok(Found { id, process: run.process, version: run.version, step: step.id, subject: run.subject, from, is_test })
-    }
-
-    /// Reassigns the first item together with the notice about all. So the new assignee is told, even if the node fails afterwards.
-    ///
-    /// Also tries items that have the new assignee already: if a copy of this request has moved one, it has told the assignee, too.
-    async fn announce(&self, entries: &mut [Entry]) -> Result<(), Refusal> {
-        for index in 0..entries.len() {
-            let count = entries.iter().filter(|entry| entry.is_due && entry.live_item().is_some()).count();
-            let entry = &mut entries[index];
-            let Some(item) = entry.live_item().filter(|_| count > 0) else { continue };
-            let result = self.write(item, u32::try_from(count).unwrap_or(u32::MAX)).await;
-            entry.is_due = false;
-            match result {
-                Ok(()) => break,
-                Err(refusal) if refusal.code == Code::Retry => return Err(refusal),
-                Err(refusal) => entry.result = unless_assigned(refusal),
-            }
-        }
-        Ok(())
-    }
-
-    async fn finish(&self, mut entry: Entry) -> Entry {
-        let item = entry.found.as_ref().map(|found| found.id);
-        if let Some(item) = item.filter(|_| entry.is_due) {
-            entry.result = self.write(item, 0).await.or_else(unless_assigned);
-        }
-        entry
-    }
-
-    async fn write(&self, item: WorkItemId, announced: u32) -> Result<(), Refusal> {
-        if Instant::now() >= self.deadline {
-            return Err(too_slow());
-        }
-        let change = Reassign { item, to: self.to.clone(), reason: self.reason.to_owned(), announced };
-        let written =
-            self.admin.backend.runs().repair_run(self.caller, self.id, item.run, Action::Reassign(Box::new(change)));
-        timeout_at(self.deadline, written).await.unwrap_or_else(|_| Err(too_slow()))
-    }
-}
-
-impl Entry {
-    fn former_person(&self) -> Option<&str> {
-        self.found.as_ref()?.from.person.as_deref()
-    }
-
-    /// The item, if it can be reassigned, and people are told of its run.
-    fn live_item(&self) -> Option<WorkItemId> {
-        self.found.as_ref().filter(|found| !found.is_test && self.result.is_ok()).map(|found| found.id)
-    }
-}
-
-fn too_slow() -> Refusal {
-    retry("the time for this request is over")
-}
-
-/// An item that has the new assignee already is no failure.
-fn unless_assigned(refusal: Refusal) -> Result<(), Refusal> {
-    if refusal.issues == ["already_assigned"] { Ok(()) } else { Err(refusal) }
-}
-
-/// Warns of later steps of these runs that would still go to a former assignee.
-fn later_steps(catalog: &GroupState, org: &str, entries: &[Entry]) -> Result<BTreeSet<String>, Fatal> {
-    let moved = || entries.iter().filter(|entry| entry.is_due).filter_map(|entry| entry.found.as_ref());
-    let versions: BTreeSet<_> =
-        moved().filter_map(|it| Some((&it.process, it.version, it.from.group.as_ref()?))).collect();
-    let mut warnings = BTreeSet::new();
-    for (process, version, group) in versions {
-        let roles = read::version(catalog, org, process, version)?.map(|row| row.roles).unwrap_or_default();
-        for (role, _) in roles.iter().filter(|(_, bound)| *bound == group) {
-            warnings.insert(format!(
-                "Later steps of the role {role} in version {version} of {process} still go to {group}, unless you bind the role to \
-                 another group."
-            ));
-        }
-    }
-    let absences = deputies::absences(catalog, org)?;
-    for person in moved().filter_map(|found| found.from.person.as_deref()) {
-        if !absences.iter().any(|row| row.person.name().eq_ignore_ascii_case(person) && row.absence.until.is_none()) {
-            warnings.insert(format!("Later steps for {person} still go to this person, unless a deputy gets them."));
-        }
-    }
-    Ok(warnings)
-}
-
-fn show(Entry { name, found, result, .. }: Entry) -> ReassignedItem {
-    let error = result.err().map(|refusal| AdminError::from(refusal).into_details());
-    let (process, step, subject, assigned_before) = match found {
-        Some(found) => (Some(found.process), Some(found.step), found.subject, Some(found.from)),
-        None => (None, None, None, None),
-    };
-    ReassignedItem { item: name, process, step, subject, assigned_before, error }
+    Ok(Json(admin.operations.reassign(&caller, id, request).await?))
 }

@@ -9,6 +9,7 @@ use axum::{Extension, Json};
 use quorate_model::admin::ErrorBody;
 use quorate_model::rehearsal::{Rehearsal, RehearsalRequest};
 use quorate_proto::{Caller, Code, Refusal};
+use quorate_service::operations::OperationError;
 use quorate_service::rehearsal::{IsLate, TIME_LIMIT, rehearse};
 use quorate_workflow::read_process;
 use tokio::sync::Semaphore;
@@ -36,17 +37,17 @@ pub(super) async fn play(
     Extension(caller): Extension<Arc<Caller>>,
     JsonChange(_, request): JsonChange<RehearsalRequest>,
 ) -> Result<Json<Rehearsal>, AdminError> {
-    let now = admin.backend.clock().now();
-    queue_rehearsal(&caller.org, move |is_late| -> Result<Json<Rehearsal>, AdminError> {
+    let now = admin.operations.api.clock().now();
+    let played = queue_rehearsal(&caller.org, move |is_late| -> Result<Rehearsal, OperationError> {
         let (document, _) = read_process(None, request.source.as_bytes()).map_err(|issues| {
-            AdminError::invalid(
+            OperationError::invalid(
                 "The process is invalid. Fix all issues.",
                 issues.iter().map(ToString::to_string).collect(),
             )
         })?;
-        Ok(Json(rehearse(&document, &request.moves, now, is_late)?.report))
-    })
-    .await?
+        Ok(rehearse(&document, &request.moves, now, is_late)?.report)
+    });
+    Ok(Json(played.await??))
 }
 
 /// Runs a rehearsal on a thread that serves no requests, once the earlier ones of the organization are done.

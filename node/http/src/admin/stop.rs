@@ -5,15 +5,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, FoundRun, StopReason};
-use quorate_proto::RunId;
-use quorate_proto::shard::Action;
-use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_service::operations::{Human, Operator};
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Human, JsonChange, Operator, PathParams};
-use super::runs::check_reason;
-use super::search::typed;
+use super::extract::{Allowed, JsonChange, PathParams};
 
 /// Asks the operators to cancel a run. For the person who started it, who need not be an operator. The run continues meanwhile.
 #[utoipa::path(
@@ -28,14 +24,11 @@ use super::search::typed;
 )]
 pub(super) async fn request_stop(
     State(admin): State<Arc<Admin>>,
-    Human(caller): Human,
+    Allowed(caller): Allowed<Human>,
     PathParams(run): PathParams<String>,
-    JsonChange(id, StopReason { reason }): JsonChange<StopReason>,
+    JsonChange(id, request): JsonChange<StopReason>,
 ) -> Result<Json<FoundRun>, AdminError> {
-    check_reason(&reason)?;
-    let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    admin.backend.runs().repair_run(&caller, id, run, Action::RequestStop { run, reason }).await?;
-    Ok(Json(typed(&admin.backend.runs().find_run(&caller.org, run).await?)?))
+    Ok(Json(admin.operations.request_stop(&caller, id, &run, request).await?))
 }
 
 /// Declines the request to stop a run. The person who asked is told the reason.
@@ -51,12 +44,9 @@ pub(super) async fn request_stop(
 )]
 pub(super) async fn decline_stop(
     State(admin): State<Arc<Admin>>,
-    Operator(caller): Operator,
+    Allowed(caller): Allowed<Operator>,
     PathParams(run): PathParams<String>,
-    JsonChange(id, StopReason { reason }): JsonChange<StopReason>,
+    JsonChange(id, request): JsonChange<StopReason>,
 ) -> Result<Json<FoundRun>, AdminError> {
-    check_reason(&reason)?;
-    let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    admin.backend.runs().repair_run(&caller, id, run, Action::DeclineStop { run, reason }).await?;
-    Ok(Json(typed(&admin.backend.runs().find_run(&caller.org, run).await?)?))
+    Ok(Json(admin.operations.decline_stop(&caller, id, &run, request).await?))
 }

@@ -36,6 +36,18 @@ pub fn unmet(rule: &RuleConfig, claims: &Value) -> Vec<ConditionConfig> {
     clients.into_iter().chain(rule.when.iter().cloned()).filter(|condition| !holds(condition, claims)).collect()
 }
 
+/// The organizations that the rule can give to callers. `None`: any, because no condition lists the values of its claim.
+pub fn organizations(rule: &RuleConfig) -> Option<Vec<String>> {
+    let SourceConfig { pointer, value, prefix } = &rule.organization;
+    if let Some(value) = value {
+        return Some(vec![value.clone()]);
+    }
+    let mut conditions = rule.when.iter().filter(|condition| Some(&condition.pointer) == pointer.as_ref());
+    let values = conditions.find_map(|it| it.equals.as_ref().map(std::slice::from_ref).or(it.one_of.as_deref()))?;
+    let prefix = prefix.as_deref().unwrap_or_default();
+    values.iter().map(|value| Some(format!("{prefix}{}", value.as_str()?))).collect()
+}
+
 /// Whether the issuer has left out the groups that the rule reads. Entra ID replaces more than 200 with a link, or with
 /// `hasgroups`.
 pub fn has_group_overage(rule: &RuleConfig, claims: &Value) -> bool {

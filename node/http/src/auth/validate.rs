@@ -7,6 +7,7 @@ use quorate_model::settings::Errors;
 use super::config::{
     AuthConfig, ConditionConfig, IntrospectionConfig, IssuerConfig, KindConfig, RuleConfig, SignInConfig, SourceConfig,
 };
+use super::rules;
 
 const LEEWAY_S_MAX: u64 = 300;
 /// The server sets these parameters of a sign-in itself.
@@ -56,13 +57,11 @@ impl AuthConfig {
         }
     }
 
-    /// Whether the rules can create operators in more than one organization.
-    pub fn operators_span_organizations(&self) -> bool {
+    /// All organizations that the identity rules can give to callers. `None`: a rule takes any from a claim.
+    pub fn organizations(&self) -> Option<BTreeSet<String>> {
         let rules = self.issuers.iter().flat_map(|issuer| &issuer.identities);
-        let organizations: BTreeSet<_> =
-            rules.filter(|rule| rule.operator_group.is_some()).map(|rule| &rule.organization.value).collect();
-        // `None`: the organization comes from a claim, so it can be any.
-        organizations.len() > 1 || organizations.contains(&None)
+        let of_rules: Option<Vec<_>> = rules.map(rules::organizations).collect();
+        Some(of_rules?.into_iter().flatten().collect())
     }
 }
 

@@ -14,6 +14,7 @@ mod work;
 
 use std::collections::BTreeMap;
 
+use quorate_proto::Refusal;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -42,6 +43,12 @@ pub struct ErrorDetails {
     /// All issues of the request or file, each with its location.
     #[serde(default)]
     pub issues: Vec<String>,
+}
+
+impl From<Refusal> for ErrorDetails {
+    fn from(Refusal { code, message, issues }: Refusal) -> Self {
+        Self { code: code.as_str().to_owned(), message, issues }
+    }
 }
 
 /// The error response for a missing or invalid token, or one without access to this server.

@@ -15,14 +15,7 @@ use quorate_raft::raft::RaftGroups;
 
 use super::metrics::group_name;
 use crate::backup::{Backup, BackupMonitor, BackupOptions, GroupProgress, folder};
-
-/// The backup of the cluster.
-pub trait ClusterBackup: Send + Sync {
-    /// Reads the store. An error says why that is not possible.
-    fn status(&self) -> BoxFuture<'_, Result<BackupStatus, String>>;
-    /// Asks all nodes to back up their groups now. Returns the time of the request.
-    fn request(&self) -> BoxFuture<'_, String>;
-}
+use crate::operations::ClusterBackup;
 
 /// The backup of the cluster, seen from this node.
 pub(super) struct NodeBackup {

@@ -22,37 +22,36 @@ use anyhow::bail;
 use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::is_cluster_node;
 use quorate_cluster::cluster::control::{Control, SharedUnfit};
+use quorate_env::live::Live;
 use quorate_env::metrics::MetricsRegistry;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_env::volume::Store;
+use quorate_proto::GroupId;
 use quorate_raft::raft::{self, ApiHandler, RaftGroups, Warnings};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::api::Api;
+use crate::api::{Api, tools};
 use crate::backup::{NewClusterGuard, is_unused};
 use crate::evaluator::Evaluator;
 use crate::jobs::{figures, homes, timers};
+use crate::operations::{OperatedBy, Operations, profiles};
 
-pub use backup::ClusterBackup;
 use cluster_node::ClusterNode;
 use metrics::NodeMetrics;
 pub use options::{MemberOptions, NodeOptions, Ports};
 use organization_metrics::OrganizationMetrics;
 pub use readiness::Readiness;
 pub use shutdown::prepare_to_rejoin;
-pub use status::{Cluster, Plan};
 use store::explain;
 use tasks::{check_consistency, scrub, spawn_until, start_backup, start_notices, start_tasks};
 
 /// A running node.
 pub struct Node {
     pub api: Arc<Api>,
+    pub operations: Arc<Operations>,
     pub groups: Arc<RaftGroups>,
     pub readiness: Readiness,
-    pub status: Cluster,
-    pub plan: Plan,
-    pub backup: Option<Arc<dyn ClusterBackup>>,
     cluster: Option<ClusterNode>,
     /// The groups have only a weak reference.
     _warnings: Arc<Warnings>,
@@ -94,6 +93,7 @@ impl Node {
         };
         let api = Api::new(Arc::clone(&groups) as _, options.settings.clone(), Arc::clone(clock));
         let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
+        let profiles = profiles(options.evaluator.is_some());
         let api = start_api(api, &groups, options.evaluator, metrics);
         if let Some(cluster) = &cluster {
             cluster.accept_new_nodes(&api);
@@ -129,31 +129,53 @@ impl Node {
         tasks.push(spawn_until(&stop, homes::run(Arc::clone(&api), Arc::clone(&groups))));
         tasks.extend(start_tasks(&api, &groups, &ports, rules, &stop));
         tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
-        tasks.push(start_notices(&groups, &ports, options.settings, options.organizations, &stop));
+        tasks.push(start_notices(&groups, &ports, options.settings, options.organizations.clone(), &stop));
         let warnings =
             warnings::warnings(peers.clone(), backup.as_ref().map(|backup| backup.monitor.clone()), problems);
         groups.set_warnings(&warnings);
-        Ok(Self {
-            _warnings: warnings,
-            timers: AbortOnDropHandle::new(tokio::spawn(timers::run(Arc::clone(&groups), Arc::clone(clock)))),
-            readiness: readiness::readiness(&groups, peers.as_ref(), limits.behind_entries_max, clock),
+        let operations = Operations {
+            api: Arc::clone(&api),
+            organizations: options.organizations,
+            operated_by: checked_against_catalog(&options.operated_by, &groups),
+            has_seen_group: options.has_seen_group,
+            retention: options.retention,
+            profiles,
+            tools: tools().iter().map(|tool| tool.name).collect(),
+            read_process: options.read_process,
+            diagnostics: options.diagnostics,
             status: status::cluster(
                 Arc::clone(&groups),
                 Arc::clone(clock),
-                peers,
+                peers.clone(),
                 build,
                 options.upgrade_after,
                 limits.behind_entries_max,
             ),
             plan: status::plan(Arc::clone(&groups)),
             backup: backup.map(|backup| backup as _),
+        };
+        Ok(Self {
+            _warnings: warnings,
+            timers: AbortOnDropHandle::new(tokio::spawn(timers::run(Arc::clone(&groups), Arc::clone(clock)))),
+            readiness: readiness::readiness(&groups, peers.as_ref(), limits.behind_entries_max, clock),
             api,
+            operations: Arc::new(operations),
             groups,
             cluster,
             stop,
             tasks,
         })
     }
+}
+
+/// Adds what this node's replica of the catalog knows. If the replica cannot be opened, the settings alone decide: operators
+/// need the status of the cluster most when something is broken.
+fn checked_against_catalog(operated_by: &Live<OperatedBy>, groups: &Arc<RaftGroups>) -> Live<OperatedBy> {
+    let groups = Arc::clone(groups);
+    operated_by.map(move |operated_by| match groups.local_state(GroupId::Catalog) {
+        Ok(catalog) => Arc::new(operated_by.clone().checked_against(&catalog)),
+        Err(_) => Arc::new(operated_by.clone()),
+    })
 }
 
 async fn start_single_node(

@@ -19,6 +19,7 @@ use crate::api::{HasMembers, Settings};
 use crate::backup::BackupOptions;
 use crate::evaluator::Evaluator;
 use crate::jobs::retention::Rules;
+use crate::operations::{Diagnose, HasSeenGroup, OperatedBy, ReadProcess};
 use crate::organization::Organization;
 
 pub struct NodeOptions {
@@ -31,6 +32,10 @@ pub struct NodeOptions {
     /// Changes of the settings file that are not applied, and what to do.
     pub settings_problems: Live<Vec<String>>,
     pub has_members: HasMembers,
+    pub has_seen_group: HasSeenGroup,
+    pub operated_by: Live<OperatedBy>,
+    pub read_process: ReadProcess,
+    pub diagnostics: Diagnose,
     pub retention: Rules,
     /// `None`: the profile `check-1` is not supported.
     pub evaluator: Option<Evaluator>,

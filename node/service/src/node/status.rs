@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use agentprocess::time::Span;
-use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::members::Members;
 use quorate_cluster::cluster::placement::{self, Move, PlannerInput, PlannerStep};
 use quorate_cluster::cluster::topology::{Report, Topology, reported_leaders};
@@ -22,6 +21,7 @@ use quorate_raft::raft::{NodeStats, Problems, RaftGroups, ReplicaStats};
 use super::metrics::group_name;
 use super::problems::problems;
 use crate::jobs::retention;
+use crate::operations::{Cluster, Plan};
 
 pub(super) fn cluster(
     groups: Arc<RaftGroups>,
@@ -233,12 +233,6 @@ fn next_step(input: &PlannerInput) -> NextStep {
         },
     }
 }
-
-/// Returns the status of the cluster.
-pub type Cluster = Arc<dyn Fn() -> BoxFuture<'static, ClusterStatus> + Send + Sync>;
-
-/// Returns the planned placement of the shards.
-pub type Plan = Arc<dyn Fn() -> BoxFuture<'static, Result<ClusterPlan, Unavailable>> + Send + Sync>;
 
 #[cfg(test)]
 mod tests {

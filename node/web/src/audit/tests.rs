@@ -7,7 +7,9 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, StatusCode, header};
 use http_body_util::BodyExt;
+use quorate_env::live::Live;
 use quorate_proto::{Caller, CallerKind, ClientInfo};
+use quorate_service::operations::{OperatedBy, Operations};
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
@@ -23,7 +25,7 @@ struct Browser {
 }
 
 fn web(server: &TestServer) -> Web {
-    browser::web(Arc::clone(&server.api) as _, server.inner.clone(), server.authenticator.clone())
+    browser::web(Arc::clone(&server.operations), server.authenticator.clone())
 }
 
 impl Browser {
@@ -108,6 +110,23 @@ async fn only_operators_see_their_own_organization() {
     assert!(cluster.contains("<p>Of other</p>") && !cluster.contains("aria-label=\"Nodes\""), "{cluster}");
     assert_eq!(browser.open(OtherOperator, "/cluster/nodes/1/remove").await.0, StatusCode::FORBIDDEN);
     assert!(browser.show("/cluster").await.contains("aria-label=\"Nodes\""));
+}
+
+#[tokio::test]
+async fn without_operated_by_the_cluster_page_says_what_to_set_and_changes_nothing() {
+    let mut server = TestServer::new();
+    server.serve(Operations { operated_by: Live::fixed(OperatedBy::Nobody), ..(*server.operations).clone() });
+    let browser = Browser { router: pages(web(&server)), server };
+    let cluster = browser.show("/cluster").await;
+    assert!(cluster.contains("set <code>operated_by</code>") && !cluster.contains("aria-label=\"Nodes\""), "{cluster}");
+    let operator = browser.server.authenticator.get().authenticate(browser.server.token(Operator)).await.unwrap();
+    let cookie = browser::sign_in(&web(&browser.server), operator).await;
+    for action in ["drain", "resume", "remove"] {
+        let request = Request::post(format!("/cluster/nodes/1/{action}")).header(header::COOKIE, &cookie);
+        let request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let response = browser.router.clone().oneshot(request.body(Body::from("request=1")).unwrap()).await.unwrap();
+        assert_eq!(response.status(), StatusCode::FORBIDDEN, "{action}");
+    }
 }
 
 #[tokio::test]

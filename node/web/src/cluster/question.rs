@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Form, Path, State};
-use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
-use quorate_model::admin::ClusterStatus;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::json;
 
 use crate::Web;
 use crate::error::PageError;
@@ -32,40 +30,45 @@ pub(super) struct Answer {
     request: String,
 }
 
-/// A change of a node: its name on the button, and how the administration API calls it.
-struct Action {
-    name: &'static str,
-    method: Method,
-    path: &'static str,
-    effects: &'static [&'static str],
+/// A change of a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Drain,
+    Resume,
+    Remove,
 }
 
 impl Action {
     fn find(name: &str) -> Result<Self, PageError> {
-        Ok(match name {
-            "drain" => Self {
-                name: "Drain",
-                method: Method::PUT,
-                path: "/drain",
-                effects: &[
-                    "Other nodes take over the shards that it leads. Nobody notices.",
-                    "Then you can stop it for maintenance. It leads nothing until you resume it, even after a restart.",
-                ],
-            },
-            "resume" => {
-                Self { name: "Resume", method: Method::DELETE, path: "/drain", effects: &["It can lead shards again."] }
-            }
-            "remove" => Self {
-                name: "Remove",
-                method: Method::DELETE,
-                path: "",
-                effects: &[
-                    "Other nodes take over its replicas, one after another. Stop it when this page no longer lists it.",
-                    "It cannot come back with its data folder. For maintenance, drain it instead.",
-                ],
-            },
-            _ => return Err(PageError::not_found("There is no such action.")),
-        })
+        match name {
+            "drain" => Ok(Self::Drain),
+            "resume" => Ok(Self::Resume),
+            "remove" => Ok(Self::Remove),
+            _ => Err(PageError::not_found("There is no such action.")),
+        }
+    }
+
+    /// The text of the button.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Drain => "Drain",
+            Self::Resume => "Resume",
+            Self::Remove => "Remove",
+        }
+    }
+
+    fn effects(self) -> Vec<&'static str> {
+        match self {
+            Self::Drain => vec![
+                "Other nodes take over the shards that it leads. Nobody notices.",
+                "Then you can stop it for maintenance. It leads nothing until you resume it, even after a restart.",
+            ],
+            Self::Resume => vec!["It can lead shards again."],
+            Self::Remove => vec![
+                "Other nodes take over its replicas, one after another. Stop it when this page no longer lists it.",
+                "It cannot come back with its data folder. For maintenance, drain it instead.",
+            ],
+        }
     }
 }
 
@@ -78,21 +81,21 @@ pub(super) async fn ask(
     visitor: Visitor,
     Path((node, action)): Path<(String, String)>,
 ) -> Result<Response, PageError> {
-    let status: ClusterStatus = web.admin(&visitor.caller, Method::GET, "/admin/v1/cluster", None).await?;
+    let status = web.operations.cluster_status(&web.operations.server_operator(&visitor.caller)?).await;
     let (node, action) = (number(&node)?, Action::find(&action)?);
     if status.nodes.iter().all(|status| status.node != node) {
         return Err(PageError::not_found("There is no such node. It may have been removed."));
     }
-    let is_final = action.path.is_empty();
-    let mut effects = action.effects.to_vec();
+    let is_final = action == Action::Remove;
+    let mut effects = action.effects();
     if is_final && status.nodes.len() == 2 {
         effects.push("Then only one node is left, and no other has a copy of its data.");
     }
     Ok(html(&Question {
-        frame: visitor.frame(&format!("{} node {node}?", action.name), Section::Cluster),
+        frame: visitor.frame(&format!("{} node {node}?", action.name()), Section::Cluster),
         node,
         effects,
-        button: action.name,
+        button: action.name(),
         is_final,
         request: uuid::Uuid::new_v4().to_string(),
     }))
@@ -105,7 +108,13 @@ pub(super) async fn change(
     Form(answer): Form<Answer>,
 ) -> Result<Response, PageError> {
     let (node, action) = (number(&node)?, Action::find(&action)?);
-    let path = format!("/admin/v1/cluster/nodes/{node}{}", action.path);
-    let _: Value = web.change(&visitor.caller, (action.method, &path), &answer.request, String::new()).await?;
+    let operator = web.operations.server_operator(&visitor.caller)?;
+    let change = visitor.form_change(&answer.request, json!([action.name(), node]));
+    web.change(change, async move |operations, id| match action {
+        Action::Drain => operations.drain_node(&operator, id, node).await.map(drop),
+        Action::Resume => operations.resume_node(&operator, id, node).await.map(drop),
+        Action::Remove => operations.remove_node(&operator, id, node).await.map(drop),
+    })
+    .await?;
     Ok(Redirect::to("/cluster").into_response())
 }

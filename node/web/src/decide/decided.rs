@@ -35,7 +35,7 @@ pub(super) struct Closed(ClosedItem);
 impl Closed {
     /// `None` if it is open, or there is no such item.
     pub(super) async fn read(web: &Web, caller: &Caller, item: &str) -> Result<Option<Self>, PageError> {
-        web.tools.closed_item(&caller.org, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
+        web.api.closed_item(&caller.org, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
     }
 
     /// Whether this is the effect of the caller's `decision`. A check can hold completed work.
@@ -104,7 +104,7 @@ pub(super) async fn page(
 ) -> Result<Response, PageError> {
     let closed = Closed::read(web, &visitor.caller, item).await?;
     let closed = closed.ok_or_else(|| PageError::not_found("This run has no such item."))?;
-    let name = web.tools.names(&visitor.caller.org).await.of(&closed.0.by);
+    let name = web.names(&visitor.caller.org).await.of(&closed.0.by);
     let (who, has) = if closed.0.by == visitor.caller.id { ("You", "have") } else { (name.as_str(), "has") };
     let heading = match closed.0.what.as_str() {
         "withdrawn" => "This is no longer needed".to_owned(),

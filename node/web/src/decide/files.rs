@@ -30,7 +30,7 @@ pub(super) async fn get(
     let not_found = || PageError::not_found("This run has no such file.");
     let (id, url) = run.files().into_iter().find(|(id, _)| *id == file).ok_or_else(not_found)?;
     let query = url.split_once('?').map(|(_, query)| query.to_owned()).unwrap_or_default();
-    match Arc::clone(&web.tools).file(id, query).await {
+    match web.api.file(&id, &query).await {
         Ok(file) => Ok(show(file, bodies.stall_timeout)),
         Err(FileError::Unavailable(reason)) => Err(quorate_service::api::envelope::retry(&reason).into()),
         Err(FileError::Damaged) => Err(PageError::internal("a stored file does not match its recorded hash")),
@@ -49,7 +49,7 @@ pub(super) async fn texts(web: &Web, run: &Run, files: &[String], infos: &FileIn
         let url = urls.iter().find(|(id, _)| id == file).and_then(|(_, url)| url.split_once('?'));
         let Some((_, query)) = url else { continue };
         // The page has a link to the file in any case.
-        let Ok(mut body) = Arc::clone(&web.tools).file(file.clone(), query.to_owned()).await else { continue };
+        let Ok(mut body) = web.api.file(file, query).await else { continue };
         if let Some(Ok(bytes)) = body.parts.next().await {
             texts.push((file.clone(), String::from_utf8_lossy(&bytes).into_owned()));
         }

@@ -132,8 +132,8 @@ impl Page {
         let posted = if is_first { start_form(run, item, clock, done.is_some()) } else { draft.posted };
         let mut cited: BTreeSet<String> = run.files().into_iter().map(|(file, _)| file).collect();
         cited.extend(posted.all("uploaded").iter().cloned());
-        let files = web.tools.file_infos(&visitor.caller.org, &cited).await?;
-        let names = web.tools.names(&visitor.caller.org).await;
+        let files = web.api.file_infos(&visitor.caller.org, &cited).await?;
+        let names = web.names(&visitor.caller.org).await;
         let reader = Reader { run, clock, files: &files, names: &names };
 
         let fields = form::fields(&item.view.output, &posted, ("output", &draft.issues), clock);

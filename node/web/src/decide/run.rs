@@ -33,7 +33,7 @@ pub(super) struct Item {
 impl Run {
     pub(super) async fn read(web: &Web, caller: &Caller, id: &str) -> Result<Self, PageError> {
         let view = web.get_run(caller, id).await?;
-        let catalog = web.tools.catalog().await.map_err(quorate_proto::Refusal::from)?;
+        let catalog = web.catalog().await.map_err(quorate_proto::Refusal::from)?;
         let version = catalog::version(&catalog, &caller.org, &view.run.process, view.run.version);
         let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
         let version = version.ok_or_else(|| retry("this node does not know the process of this run yet"))?;

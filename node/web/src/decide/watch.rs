@@ -34,7 +34,7 @@ pub(super) async fn changes(
     stopping: Option<Extension<Stopping>>,
 ) -> Result<Response, PageError> {
     let stopping = stopping.map(|Extension(stopping)| stopping).unwrap_or_default();
-    let subscription = web.tools.subscribe(&visitor.caller, format!("run://{run}")).await?;
+    let subscription = web.api.subscribe(&visitor.caller, [format!("run://{run}")].into()).await?;
     let end = Instant::now() + WAIT_MAX;
     let state = loop {
         let view = web.get_run(&visitor.caller, &run).await?;

@@ -33,7 +33,7 @@ pub(crate) async fn warn_of_strangers(
     if named.is_empty() {
         return Ok(Vec::new());
     }
-    let state = web.tools.catalog().await.map_err(Refusal::from)?;
+    let state = web.catalog().await.map_err(Refusal::from)?;
     let people =
         catalog::people(&state, &visitor.caller.org).map_err(|error| PageError::internal(&error.to_string()))?;
     let known = people.into_iter().filter_map(|(_, person)| person.address).chain(visitor.caller.person.clone());

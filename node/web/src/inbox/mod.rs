@@ -84,8 +84,8 @@ async fn show(
         seen: Timestamp(0),
         limit: ITEMS_MAX,
     };
-    let inbox = web.tools.inbox(query).await?;
-    let catalog = web.tools.catalog().await.map_err(Refusal::from)?;
+    let inbox = web.api.inbox(query).await?;
+    let catalog = web.catalog().await.map_err(Refusal::from)?;
     let processes = processes(&catalog, &visitor.caller.org, &inbox.items)?;
     let clock = &visitor.clock;
     let is_cut = inbox.items.len() == ITEMS_MAX;
@@ -121,7 +121,7 @@ async fn requesters(web: &Web, org: &str, items: &[&InboxItem]) -> Requesters {
         return Requesters::new();
     }
     let runs: Vec<_> = items.iter().map(|item| item.id.run).collect();
-    let (starters, names) = tokio::join!(web.tools.starters(org, runs), web.tools.names(org));
+    let (starters, names) = tokio::join!(web.api.starters(org, runs), web.names(org));
     starters.into_iter().map(|(run, id)| (run, names.of(&id))).collect()
 }
 
@@ -176,7 +176,7 @@ async fn news(
 ) -> Result<Response, PageError> {
     let caller = (*visitor.caller).clone();
     let query = InboxQuery { caller, search: String::new(), seen: Timestamp(seen), limit: 0 };
-    let inbox = web.tools.inbox(query).await?;
+    let inbox = web.api.inbox(query).await?;
     Ok(Json(json!({ "new": inbox.new })).into_response())
 }
 

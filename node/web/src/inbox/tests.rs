@@ -48,8 +48,7 @@ fn web(server: &TestServer) -> Web {
             person("stranger", "fin@example.com", "other", &["g_finance"]),
         ],
         ..browser::web(
-            Arc::clone(&server.api) as _,
-            Router::new(),
+            Arc::new(crate::test_support::admin::operations(&server.api)),
             Live::fixed(Authenticator::new(&issuer.config()).unwrap()),
         )
     }

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use agentprocess::{Assignee, Process};
 use askama::Template;
 use axum::extract::{Form, Path, State};
-use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{GroupList, RunQuery, Version, WorkQuery};
+use quorate_model::admin::{GroupList, MapRequest, RunQuery, WorkQuery};
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde_json::json;
 
-use super::{admin_path, catalog, damaged, new_request, version, words};
+use super::{catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -73,7 +72,7 @@ fn steps_of(process: &Process, role: &str) -> String {
 }
 
 pub(super) async fn groups(web: &Web, visitor: &Visitor) -> Result<GroupList, PageError> {
-    web.admin(&visitor.caller, Method::GET, "/admin/v1/groups", None).await
+    Ok(web.operations.list_groups(&visitor.operator()?).await?)
 }
 
 /// The groups that a form has chosen, by role.
@@ -144,7 +143,7 @@ impl Rebound {
 async fn may_have_open_runs(web: &Web, visitor: &Visitor, row: &VersionRow) -> Result<bool, PageError> {
     let (process, version) = (Some(row.process.name.clone()), Some(row.number.to_string()));
     let query = RunQuery { process, version, state: Some("open".to_owned()), ..RunQuery::default() };
-    let found = web.tools.runs().search_runs(&visitor.caller.org, &query, 1).await?;
+    let found = web.api.search_runs(&visitor.caller.org, &query, 1).await?;
     Ok(!found.items.is_empty() || found.next.is_some())
 }
 
@@ -158,14 +157,18 @@ pub(super) async fn bind(
     let number = form.get("version").map(|text| text.parse()).transpose();
     let number = number.map_err(|_| PageError::refused("invalid", "The version must be a number, such as 1."))?;
     let before = version(&catalog(&web).await?, &visitor, &name, number)?;
-    let path = admin_path(&name, &format!("/versions/{}/roles", before.number));
     let request = form.get("request").map_or("", String::as_str);
-    let body = json!({ "roles": chosen(&form) }).to_string();
-    let after: Version = web.change(&visitor.caller, (Method::PUT, &path), request, body).await?;
+    let operator = visitor.operator()?;
+    let (process, number) = (name.clone(), before.number);
+    let input = MapRequest { roles: chosen(&form) };
+    let change = visitor.form_change(request, json!(["map_roles", process, number, input]));
+    let after = web
+        .change(change, async move |operations, id| operations.map_roles(&operator, id, &process, number, input).await)
+        .await?;
     let frame = visitor.frame("The groups are saved", Section::Processes);
     let mut page =
         Rebound { frame, name: name.clone(), work: Vec::new(), versions: Vec::new(), request: new_request() };
-    if web.tools.runs().check_repair_level().is_ok() {
+    if web.api.check_repair_level().is_ok() {
         let others = read::versions(&catalog(&web).await?, &visitor.caller.org, &name, None, VERSIONS_MAX);
         let others = others.map_err(|fatal| damaged(&fatal))?;
         for (role, from) in &before.roles {

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Query, State};
-use axum::http::Method;
 use axum::response::Response;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{Draft, DraftPage};
+use quorate_model::admin::{Draft, PageQuery};
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::store::{Fatal, Read};
 use serde::Deserialize;
@@ -73,7 +72,7 @@ pub(super) async fn show(
 }
 
 async fn drafts(web: &Web, visitor: &Visitor) -> Result<Vec<DraftItem>, PageError> {
-    let page: DraftPage = web.admin(&visitor.caller, Method::GET, "/admin/v1/drafts?limit=100", None).await?;
+    let page = web.operations.list_drafts(&visitor.operator()?, &PageQuery { after: None, limit: Some(100) }).await?;
     let item = |draft: Draft| DraftItem {
         title: words::title(&draft.process),
         name: draft.process,

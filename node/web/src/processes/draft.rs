@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Form, Path, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{Draft, ErrorDetails, Published};
+use quorate_model::admin::{Draft, ErrorDetails, PublishRequest};
 use quorate_statemachine::catalog::read;
 use serde_json::json;
 
@@ -16,7 +15,7 @@ use super::bindings::{RoleForm, chosen, groups};
 use super::changes::{Change, compare};
 use super::lines::{Line, difference};
 use super::workflow::compare_workflows;
-use super::{Maps, admin_path, catalog, damaged, new_request, words};
+use super::{Maps, catalog, damaged, new_request, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -59,8 +58,7 @@ async fn page(
     name: &str,
     sent: Option<(BTreeMap<String, String>, ErrorDetails)>,
 ) -> Result<DraftPage, PageError> {
-    let path = format!("/admin/v1/drafts/{}", utf8_percent_encode(name, NON_ALPHANUMERIC));
-    let draft: Draft = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+    let draft = web.operations.show_draft(&visitor.operator()?, name).await?;
     let (catalog, org) = (catalog(web).await?, &visitor.caller.org);
     let row = read::draft(&catalog, org, name).map_err(|fatal| damaged(&fatal))?;
     let row = row.ok_or_else(|| PageError::not_found("This draft does not exist any more."))?;
@@ -115,9 +113,15 @@ pub(super) async fn publish(
     Form(form): Form<BTreeMap<String, String>>,
 ) -> Result<Response, PageError> {
     let field = |name: &str| form.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
-    let body = json!({ "roles": chosen(&form), "escalations": field("escalations"), "hash": field("hash") });
-    let (path, request) = (admin_path(&name, "/publish"), field("request").unwrap_or_default());
-    let published = web.change::<Published>(&visitor.caller, (Method::POST, &path), request, body.to_string()).await;
+    let (operator, process) = (visitor.operator()?, name.clone());
+    let input = PublishRequest {
+        roles: chosen(&form),
+        escalations: field("escalations").map(str::to_owned),
+        hash: field("hash").map(str::to_owned),
+    };
+    let change = visitor.form_change(field("request").unwrap_or_default(), json!(["publish", process, input]));
+    let published =
+        web.change(change, async move |operations, id| operations.publish(&operator, id, &process, input).await).await;
     let error = match published {
         Ok(published) => {
             let address = format!("/processes/{name}?published={}", published.version.version);

@@ -8,16 +8,16 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Issue, truncate_for_issue};
 use askama::Template;
 use axum::extract::{Form, Query, State};
-use axum::http::{Method, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_http::admin::queue_rehearsal;
-use quorate_model::admin::Draft;
 use quorate_service::rehearsal::IsLate;
 use quorate_statemachine::catalog::read;
 use quorate_workflow::read_process;
 use serde::Deserialize;
 
 use super::examples::{self, Example};
+use super::import::import_draft;
 use super::rehearsal::{self, Panel};
 use super::{Maps, catalog, damaged, for_operators, new_request, version, words};
 use crate::Web;
@@ -124,8 +124,8 @@ pub(super) async fn send(
             return ([(header::CONTENT_TYPE, "text/markdown; charset=utf-8"), name], text(&posted)).into_response();
         }
         Some("publish") => {
-            let (route, request) = ((Method::POST, "/admin/v1/drafts"), posted.one("request").unwrap_or_default());
-            match web.change::<Draft>(&visitor.caller, route, request, text(&posted)).await {
+            let request = posted.one("request").unwrap_or_default();
+            match import_draft(&web, &visitor, request, text(&posted)).await {
                 Ok(draft) => return Redirect::to(&format!("/drafts/{}", draft.process)).into_response(),
                 Err(PageError::Refused(error)) => Some(error.message),
                 Err(_) => Some("The draft may not be saved. The server's log says why.".to_owned()),
@@ -149,7 +149,7 @@ fn respond(page: &Editor) -> Response {
 }
 
 async fn page(web: &Web, visitor: Visitor, posted: Posted) -> Editor {
-    let (org, now) = (visitor.caller.org.clone(), web.tools.now());
+    let (org, now) = (visitor.caller.org.clone(), web.now());
     let unchecked = Editor::new(&visitor, &posted);
     let checked = queue_rehearsal(&org, move |is_late| Editor::checked(&visitor, &posted, now, is_late)).await;
     checked.unwrap_or_else(|refusal| Editor { problem: Some(refusal.message), ..unchecked })

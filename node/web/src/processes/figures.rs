@@ -14,12 +14,12 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_http::admin::typed;
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, FoundRun, ProcessFigures};
 use quorate_model::figures::tables::{Part, notes, parts, warnings};
 use quorate_model::figures::{Selection, csv};
 use quorate_model::sentence::{capital, subject_name, title};
 use quorate_service::api::envelope::invalid;
+use quorate_service::operations::typed;
 
 use super::{Head, Maps, catalog, version};
 use crate::Web;
@@ -100,7 +100,7 @@ async fn read(
     query: Given<FiguresQuery>,
 ) -> Result<ProcessFigures, PageError> {
     let query = parameters(query)?;
-    Ok(web.tools.runs().figures(&visitor.caller.org, name, &query).await?)
+    Ok(web.api.figures(&visitor.caller.org, name, &query).await?)
 }
 
 async fn export_csv(
@@ -158,7 +158,7 @@ async fn runs(
     let query = parameters(query)?;
     let row = version(&catalog(&web).await?, &visitor, &name, query.version)?;
     let selection = Selection::parse(&row.process, &query.figure)?;
-    let found = web.tools.runs().figure_runs(&visitor.caller.org, &name, &query).await?;
+    let found = web.api.figure_runs(&visitor.caller.org, &name, &query).await?;
     let mut runs = Vec::new();
     for item in &found.items {
         let run: FoundRun = typed(item)?;

@@ -6,10 +6,11 @@ use agentprocess::Document;
 use askama::Template;
 use axum::extract::State;
 use axum::extract::multipart::{Multipart, MultipartError};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
-use quorate_model::admin::Draft;
+use quorate_model::admin::{Draft, ImportQuery};
 use quorate_proto::Code;
+use serde_json::json;
 
 use super::lines::{Issue, Line, issue, with_issues};
 use super::{for_operators, new_request, refused};
@@ -67,14 +68,27 @@ pub(super) async fn import(
     };
     // Browsers send the line ends of a text field as CR LF.
     let text = if file.is_empty() { text.replace("\r\n", "\n") } else { file };
-    let imported =
-        web.change::<Draft>(&visitor.caller, (Method::POST, "/admin/v1/drafts"), &request, text.clone()).await;
+    let imported = import_draft(&web, &visitor, &request, text.clone()).await;
     let error = match imported {
         Ok(draft) => return Ok(Redirect::to(&format!("/drafts/{}", draft.process)).into_response()),
         Err(PageError::Refused(error)) if !error.issues.is_empty() => error,
         Err(error) => return Err(error),
     };
     Ok(not_imported(&visitor, text, error.issues.iter().map(|text| issue(text)).collect()))
+}
+
+pub(super) async fn import_draft(
+    web: &Web,
+    visitor: &Visitor,
+    request: &str,
+    text: String,
+) -> Result<Draft, PageError> {
+    let operator = visitor.operator()?;
+    let change = visitor.form_change(request, json!(["import_draft", text]));
+    web.change(change, async move |operations, id| {
+        operations.import_draft(&operator, id, &ImportQuery { folder: None }, text.as_bytes()).await
+    })
+    .await
 }
 
 fn not_imported(visitor: &Visitor, text: String, issues: Vec<Issue>) -> Response {

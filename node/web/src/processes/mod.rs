@@ -26,7 +26,6 @@ use agentprocess::map::{MapOptions, RunMarks, svg};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::Code;
 use quorate_raft::groups::GroupState;
@@ -114,7 +113,7 @@ fn new_request() -> String {
 }
 
 async fn catalog(web: &Web) -> Result<GroupState, PageError> {
-    web.tools.catalog().await.map_err(|unavailable| {
+    web.catalog().await.map_err(|unavailable| {
         tracing::warn!(reason = unavailable.0, "the catalog did not respond in time");
         refused(Code::Retry, "The server did not respond in time. Nothing was changed.")
     })
@@ -140,11 +139,6 @@ fn version(catalog: &GroupState, visitor: &Visitor, name: &str, number: Option<u
         None => None,
     };
     row.ok_or_else(|| PageError::not_found("Your organization has no such process, or no such version of it."))
-}
-
-/// The address of a process in the administration API.
-fn admin_path(name: &str, rest: &str) -> String {
-    format!("/admin/v1/processes/{}{rest}", utf8_percent_encode(name, NON_ALPHANUMERIC))
 }
 
 fn for_operators(visitor: &Visitor) -> Result<(), PageError> {

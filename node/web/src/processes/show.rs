@@ -6,15 +6,15 @@ use agentprocess::WORKFLOW_PROFILE;
 use agentprocess::workflow::workflows_of;
 use askama::Template;
 use axum::extract::{Form, Path, Query, State};
-use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
-use quorate_model::admin::{GroupList, VersionPage};
+use quorate_model::admin::GroupList;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
+use serde_json::json;
 
 use super::bindings::{RoleForm, groups};
 use super::steps::{StepText, steps};
-use super::{ChangeForm, Head, Maps, admin_path, catalog, damaged, new_request, version, words};
+use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -115,7 +115,7 @@ pub(super) async fn retire(
     visitor: Visitor,
     change: Form<ChangeForm>,
 ) -> Result<Response, PageError> {
-    set_retired(&web, &name, &visitor, &change, "/retire").await
+    set_retired(&web, &name, &visitor, &change, true).await
 }
 
 pub(super) async fn restore(
@@ -124,17 +124,25 @@ pub(super) async fn restore(
     visitor: Visitor,
     change: Form<ChangeForm>,
 ) -> Result<Response, PageError> {
-    set_retired(&web, &name, &visitor, &change, "/restore").await
+    set_retired(&web, &name, &visitor, &change, false).await
 }
 
 async fn set_retired(
     web: &Web,
     name: &str,
     visitor: &Visitor,
-    change: &ChangeForm,
-    action: &str,
+    form: &ChangeForm,
+    is_retired: bool,
 ) -> Result<Response, PageError> {
-    let path = admin_path(name, action);
-    let _: VersionPage = web.change(&visitor.caller, (Method::POST, &path), &change.request, String::new()).await?;
+    let (operator, process) = (visitor.operator()?, name.to_owned());
+    let change = visitor.form_change(&form.request, json!(["retire_process", process, is_retired]));
+    web.change(change, async move |operations, id| {
+        if is_retired {
+            operations.retire_process(&operator, id, &process).await
+        } else {
+            operations.restore_process(&operator, id, &process).await
+        }
+    })
+    .await?;
     Ok(Redirect::to(&format!("/processes/{name}")).into_response())
 }

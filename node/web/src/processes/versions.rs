@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Form, Path, Query, State};
-use axum::http::{Method, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
-use quorate_model::admin::Version;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
+use serde_json::json;
 
 use super::changes::{Change, compare, compare_bindings};
 use super::lines::{Line, difference};
 use super::workflow::compare_workflows;
-use super::{ChangeForm, Head, admin_path, catalog, damaged, new_request, version, words};
+use super::{ChangeForm, Head, catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -69,7 +69,7 @@ pub(super) async fn show(
     let rows = read::versions(&catalog, &visitor.caller.org, &name, options.before, PER_PAGE + 1)
         .map_err(|fatal| damaged(&fatal))?;
     let older = (rows.len() > PER_PAGE).then(|| rows[PER_PAGE - 1].number);
-    let names = web.tools.names(&visitor.caller.org).await;
+    let names = web.names(&visitor.caller.org).await;
     let item = |row: VersionRow| Item {
         number: row.number,
         published: visitor.clock.exact(row.published_at),
@@ -92,7 +92,7 @@ pub(super) async fn retire(
     visitor: Visitor,
     change: Form<ChangeForm>,
 ) -> Result<Redirect, PageError> {
-    set_retired(&web, &visitor, &name, &format!("/versions/{number}/retire"), &change).await
+    set_retired(&web, &visitor, &name, number, true, &change).await
 }
 
 pub(super) async fn restore(
@@ -101,18 +101,27 @@ pub(super) async fn restore(
     visitor: Visitor,
     change: Form<ChangeForm>,
 ) -> Result<Redirect, PageError> {
-    set_retired(&web, &visitor, &name, &format!("/versions/{number}/restore"), &change).await
+    set_retired(&web, &visitor, &name, number, false, &change).await
 }
 
 async fn set_retired(
     web: &Web,
     visitor: &Visitor,
     name: &str,
-    action: &str,
-    change: &ChangeForm,
+    number: u32,
+    is_retired: bool,
+    form: &ChangeForm,
 ) -> Result<Redirect, PageError> {
-    let path = admin_path(name, action);
-    let _: Version = web.change(&visitor.caller, (Method::POST, &path), &change.request, String::new()).await?;
+    let (operator, process) = (visitor.operator()?, name.to_owned());
+    let change = visitor.form_change(&form.request, json!(["retire_version", process, number, is_retired]));
+    web.change(change, async move |operations, id| {
+        if is_retired {
+            operations.retire_version(&operator, id, &process, number).await
+        } else {
+            operations.restore_version(&operator, id, &process, number).await
+        }
+    })
+    .await?;
     Ok(Redirect::to(&format!("/processes/{name}/versions")))
 }
 

@@ -7,13 +7,12 @@ use askama::Template;
 use axum::Router;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Form, Path, Query, State};
-use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use futures_util::future::join_all;
-use quorate_http::admin::typed;
-use quorate_model::admin::{CancelledRuns, Reminders, RunPage, RunReminder, WorkQuery};
+use quorate_model::admin::{CancelRuns, RemindRequest, RunQuery, RunReminder, WorkQuery};
 use quorate_proto::RunId;
+use quorate_service::operations::typed;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -22,10 +21,10 @@ use super::super::error::{PageError, no_page};
 use super::super::form::Posted;
 use super::super::frame::{Frame, Section, html};
 use super::super::visitor::Visitor;
-use super::work::{address, read_query};
+use super::work::read_query;
 use super::{name, new_request};
 
-/// The administration API cancels at most this many runs at once.
+/// One operation cancels at most this many runs at once.
 const RUNS_PER_REQUEST: usize = 100;
 /// One page cancels the runs of this many requests.
 const REQUESTS_MAX: usize = 10;
@@ -49,15 +48,17 @@ impl Change {
     async fn send(self, web: &Web, visitor: &Visitor, form: &Posted, dry_run: bool) -> Result<Results, PageError> {
         let (runs, key) = (form.all("run"), form.one("request").unwrap_or_default());
         if self == Self::Remind {
-            let body = json!({ "runs": runs, "dryRun": dry_run });
-            let path = "/admin/v1/runs/remind";
-            let found: Reminders = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
+            let operator = visitor.operator()?;
+            let input = RemindRequest { runs: runs.to_vec(), dry_run };
+            let change = visitor.form_change(key, json!(["remind", input]));
+            let found =
+                web.change(change, async move |operations, _| operations.remind(&operator, input).await).await?;
             let reason = |run: &RunReminder| run.reason.clone().unwrap_or_else(|| "Nobody is to act on it.".to_owned());
             let result = |run: RunReminder| (run.run.clone(), run.items.is_empty().then(|| reason(&run)));
             return Ok(found.runs.into_iter().map(result).collect());
         }
         let reason = form.one("reason").unwrap_or_default();
-        let (path, mut results) = ("/admin/v1/runs/cancel", Vec::new());
+        let mut results = Vec::new();
         if runs.is_empty() || runs.len() > RUNS_PER_REQUEST * REQUESTS_MAX {
             return Err(PageError::refused(
                 "invalid",
@@ -65,8 +66,12 @@ impl Change {
             ));
         }
         for runs in runs.chunks(RUNS_PER_REQUEST) {
-            let body = json!({ "runs": runs, "reason": reason, "dryRun": dry_run });
-            let found: CancelledRuns = web.change(&visitor.caller, (Method::POST, path), key, body.to_string()).await?;
+            let operator = visitor.operator()?;
+            let input = CancelRuns { runs: runs.to_vec(), reason: reason.to_owned(), dry_run };
+            let change = visitor.form_change(key, json!(["cancel_runs", input]));
+            let found = web
+                .change(change, async move |operations, id| operations.cancel_runs(&operator, id, input).await)
+                .await?;
             results.extend(found.runs.into_iter().map(|result| (result.run, result.error.map(|error| error.message))));
         }
         Ok(results)
@@ -76,10 +81,16 @@ impl Change {
 /// Adds the open runs of the version that the form names. Returns whether there may be more.
 async fn add_version(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<bool, PageError> {
     let WorkQuery { process, version, .. } = read_query(form)?;
-    let mut query = WorkQuery { process, version, limit: Some(RUNS_PER_REQUEST), ..WorkQuery::default() };
+    let operator = visitor.operator()?;
+    let mut query = RunQuery {
+        process,
+        version: version.map(|number| number.to_string()),
+        state: Some("open".to_owned()),
+        limit: Some(RUNS_PER_REQUEST),
+        ..RunQuery::default()
+    };
     for _ in 0..REQUESTS_MAX {
-        let path = format!("{}&state=open", address("/admin/v1/runs", &query));
-        let page: RunPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+        let page = web.operations.search_runs(&operator, &query).await?;
         for run in page.items {
             form.add("run".to_owned(), run.id);
         }
@@ -122,7 +133,7 @@ impl BulkPage {
         let org = &visitor.caller.org;
         let names = join_all(results.iter().map(async |(id, _)| {
             let run: RunId = id.parse().ok()?;
-            let found = typed(&web.tools.runs().find_run(org, run).await.ok()?).ok()?;
+            let found = typed(&web.api.find_run(org, run).await.ok()?).ok()?;
             Some((id.clone(), name(&found)))
         }));
         let names: BTreeMap<_, _> = names.await.into_iter().flatten().collect();

@@ -6,26 +6,22 @@ use agentprocess::time::Timestamp;
 use askama::Template;
 use axum::Router;
 use axum::extract::{Form, Query, State};
-use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use jiff::civil::Time;
-use quorate_model::admin::{AbsentPerson, DeputyList};
+use quorate_model::admin::{AbsentPerson, DeputyList, RemoveDeputyRequest, SetDeputyRequest};
 use quorate_service::api::Names;
 use serde_json::json;
 
 use super::moves::Who;
 use super::new_request;
-use super::reassign::assignee;
-use super::work::own_name;
+use super::work::{assignee, own_name};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::Posted;
 use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
-
-const PATH: &str = "/admin/v1/deputies";
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/deputies", get(show).post(set)).route("/deputies/remove", post(remove))
@@ -75,7 +71,7 @@ fn show_day(text: &str, clock: &Clock, is_end: bool) -> Moment {
 }
 
 async fn page(web: &Web, visitor: &Visitor, list: DeputyList, person: Option<&str>) -> Result<Response, PageError> {
-    let names = web.tools.names(&visitor.caller.org).await;
+    let names = web.names(&visitor.caller.org).await;
     Ok(html(&DeputiesPage {
         frame: visitor.frame("Deputies", Section::None),
         rows: list.items.into_iter().map(|item| Row::new(item, &visitor.clock, &names)).collect(),
@@ -94,7 +90,7 @@ async fn show(
     Query(form): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
     let form: Posted = form.into_iter().collect();
-    let list = web.admin(&visitor.caller, Method::GET, PATH, None).await?;
+    let list = web.operations.list_deputies(&visitor.human()?).await?;
     page(&web, &visitor, list, form.filled("person")).await
 }
 
@@ -117,13 +113,23 @@ async fn set(
         return Err(PageError::refused("invalid", "The last day must not be in the past, or before the first day."));
     }
     let [since, until] = [since, until].map(|at| at.as_ref().map(Timestamp::to_string));
-    let body = json!({ "person": form.filled("person"), "deputy": deputy, "since": since, "until": until }).to_string();
-    let list: DeputyList =
-        web.change(&visitor.caller, (Method::PUT, PATH), form.one("request").unwrap_or_default(), body).await?;
+    let input = SetDeputyRequest { person: form.filled("person").map(str::to_owned), deputy, since, until };
+    let list = set_deputy(&web, &visitor, &form, input).await?;
     if list.warnings.is_empty() {
         return Ok(Redirect::to("/deputies").into_response());
     }
     page(&web, &visitor, list, None).await
+}
+
+pub(super) async fn set_deputy(
+    web: &Web,
+    visitor: &Visitor,
+    form: &Posted,
+    input: SetDeputyRequest,
+) -> Result<DeputyList, PageError> {
+    let human = visitor.human()?;
+    let change = visitor.form_change(form.one("request").unwrap_or_default(), json!(["set_deputy", input]));
+    web.change(change, async move |operations, id| operations.set_deputy(&human, id, input).await).await
 }
 
 async fn remove(
@@ -132,7 +138,9 @@ async fn remove(
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Redirect, PageError> {
     let form: Posted = form.into_iter().collect();
-    let (body, key) = (json!({ "person": form.filled("person") }).to_string(), form.one("request").unwrap_or_default());
-    let _: DeputyList = web.change(&visitor.caller, (Method::POST, "/admin/v1/deputies/remove"), key, body).await?;
+    let human = visitor.human()?;
+    let input = RemoveDeputyRequest { person: form.filled("person").map(str::to_owned) };
+    let change = visitor.form_change(form.one("request").unwrap_or_default(), json!(["remove_deputy", input]));
+    web.change(change, async move |operations, id| operations.remove_deputy(&human, id, input).await).await?;
     Ok(Redirect::to("/deputies"))
 }

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Router;
 use axum::extract::{Form, Query, State};
-use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use quorate_model::admin::{AssignedTo, DeputyList, ReassignedItem, Reassignment};
+use quorate_model::admin::{ReassignRequest, ReassignedItem, Reassignment, SetDeputyRequest};
 use quorate_model::sentence::title;
 use quorate_service::api::Names;
 use serde_json::json;
 
+use super::deputies::set_deputy;
 use super::new_request;
-use super::work::{address_of, read_query, run_name, waiting};
+use super::work::{address_of, assignee, read_query, run_name, waiting};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::Posted;
@@ -75,13 +75,6 @@ impl Row {
     }
 }
 
-/// The new assignee in the fields `to` and `kind`.
-pub(super) fn assignee(form: &Posted) -> Option<AssignedTo> {
-    let name = Some(form.filled("to")?.trim().to_owned());
-    let (group, person) = if form.one("kind") == Some("group") { (name, None) } else { (None, name) };
-    Some(AssignedTo { group, person })
-}
-
 async fn send(
     web: &Web,
     visitor: &Visitor,
@@ -90,9 +83,11 @@ async fn send(
     dry_run: bool,
 ) -> Result<Reassignment, PageError> {
     let to = assignee(form).ok_or_else(|| PageError::refused("invalid", "Name who gets the work."))?;
-    let (reason, key) = (form.one("reason").unwrap_or_default(), form.one("request").unwrap_or_default());
-    let body = json!({ "items": items, "to": to, "reason": reason, "dryRun": dry_run }).to_string();
-    web.change(&visitor.caller, (Method::POST, "/admin/v1/work/reassign"), key, body).await
+    let human = visitor.human()?;
+    let reason = form.one("reason").unwrap_or_default().to_owned();
+    let input = ReassignRequest { items: items.to_vec(), to, reason, dry_run };
+    let change = visitor.form_change(form.one("request").unwrap_or_default(), json!(["reassign", input]));
+    web.change(change, async move |operations, id| operations.reassign(&human, id, input).await).await
 }
 
 impl ReassignPage {
@@ -141,7 +136,7 @@ async fn try_change(
     }
     let can_try = !items.is_empty() && assignee(&form).is_some();
     let result = if can_try { Some(send(&web, &visitor, &form, &items, true).await?) } else { None };
-    let names = web.tools.names(&visitor.caller.org).await;
+    let names = web.names(&visitor.caller.org).await;
     Ok(html(&ReassignPage { has_more, ..ReassignPage::new((&visitor, &names), &form, items.len(), result)? }))
 }
 
@@ -154,14 +149,14 @@ async fn change(
     let result = send(&web, &visitor, &form, form.all("item"), false).await?;
     // Afterwards: otherwise the server would move some of the items itself, and tell the deputy of those again.
     if let Some(person) = form.filled("leaver") {
-        let (body, key) = (json!({ "person": person, "deputy": result.to }), form.one("request").unwrap_or_default());
-        let _: DeputyList =
-            web.change(&visitor.caller, (Method::PUT, "/admin/v1/deputies"), key, body.to_string()).await?;
+        let input =
+            SetDeputyRequest { person: Some(person.to_owned()), deputy: result.to.clone(), since: None, until: None };
+        set_deputy(&web, &visitor, &form, input).await?;
     }
     let count = result.items.len();
     if result.items.iter().all(|item| item.error.is_none()) {
         return Ok(Redirect::to(&format!("{}&reassigned={count}", address_of(result.to))).into_response());
     }
-    let names = web.tools.names(&visitor.caller.org).await;
+    let names = web.names(&visitor.caller.org).await;
     Ok(html(&ReassignPage::new((&visitor, &names), &form, count, Some(result))?))
 }

@@ -7,16 +7,16 @@ use agentprocess::map::{self, MapOptions, RunMarks};
 use agentprocess::time::Timestamp;
 use askama::Template;
 use axum::Router;
-use axum::body::Body;
 use axum::extract::{Form, Path, Query, State};
-use axum::http::{HeaderValue, Method, Request, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use quorate_http::admin::typed;
+use quorate_http::admin::json_lines;
 use quorate_model::admin::FoundRun;
 use quorate_model::sentence::title;
 use quorate_model::view::Change;
 use quorate_proto::{Refusal, RunId};
+use quorate_service::operations::typed;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
@@ -93,11 +93,11 @@ async fn show(
     Query(choice): Query<Choice>,
 ) -> Result<Response, PageError> {
     let id: RunId = run.parse().map_err(|_| run_not_found())?;
-    let (caller, runs) = (&visitor.caller, web.tools.runs());
+    let caller = &visitor.caller;
     // This one fires due timers, so it comes first.
     let view = web.get_run(caller, &run).await?;
-    let found = async { typed::<FoundRun>(&runs.find_run(&caller.org, id).await?) };
-    let (found, journal) = tokio::try_join!(found, runs.last_changes(&caller.org, id, choice.before))?;
+    let found = async { typed::<FoundRun>(&web.api.find_run(&caller.org, id).await?) };
+    let (found, journal) = tokio::try_join!(found, web.api.last_changes(&caller.org, id, choice.before))?;
     let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
     let process = web.process(&caller.org, &found).await?;
     let maps = process.as_ref().map_or_else(Vec::new, |process| {
@@ -106,7 +106,7 @@ async fn show(
         let map = |narrow| map::svg(process, &MapOptions { narrow, standalone: false, run: Some(&marks) });
         vec![map(false), map(true)]
     });
-    let names = web.tools.names(&caller.org).await;
+    let names = web.names(&caller.org).await;
     let mut timeline = rows(entries(&changes, found.started_by_agent, &names), &visitor.clock);
     let mut moves = moves(&found, caller, &visitor.clock);
     let actors = timeline.iter_mut().filter_map(|row| row.entry.who.as_mut());
@@ -115,7 +115,7 @@ async fn show(
     }
     let shown: BTreeSet<_> = timeline.iter().filter_map(|row| row.anchor.clone()).collect();
     let steps = process.iter().flat_map(|process| &process.steps).filter(|step| !shown.contains(&step.id));
-    let files = web.tools.file_infos(&caller.org, &files(&view.data)).await?;
+    let files = web.api.file_infos(&caller.org, &files(&view.data)).await?;
     let ended = view.run.ended.as_ref();
     let name = name(&found);
     let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
@@ -138,7 +138,7 @@ async fn show(
         is_open: ended.is_none(),
         is_requester: !found.started_by_agent && view.run.started_by == caller.id,
         is_printed: choice.print.is_some(),
-        printed: visitor.clock.exact(web.tools.now()),
+        printed: visitor.clock.exact(web.now()),
         request: new_request()?,
         run: found,
     }))
@@ -183,22 +183,19 @@ async fn cancel(
 /// The signed record, which `quorate audit verify` checks.
 async fn record(State(web): State<Arc<Web>>, visitor: Visitor, Path(run): Path<String>) -> Result<Response, PageError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    let request = Request::builder().method(Method::GET).uri(format!("/admin/v1/runs/{run}/record"));
-    let mut response = web.admin_response(&visitor.caller, request, Body::empty()).await?;
-    if !response.status().is_success() {
+    let lines = async { web.operations.run_record(&visitor.operator()?, &run.to_string()).await };
+    let Ok(lines) = lines.await else {
         let message = "The record of this run is not available. Only operators can export it, while the run exists.";
-        return Ok(PageError::not_found(message).into_response());
-    }
-    let disposition = HeaderValue::try_from(format!("attachment; filename=\"{run}.jsonl\""));
-    let disposition = disposition.map_err(|error| PageError::internal(&error.to_string()))?;
-    response.headers_mut().insert(header::CONTENT_DISPOSITION, disposition);
-    Ok(response)
+        return Err(PageError::not_found(message));
+    };
+    let disposition = format!("attachment; filename=\"{run}.jsonl\"");
+    Ok(([(header::CONTENT_DISPOSITION, disposition)], json_lines(lines)).into_response())
 }
 
 impl Web {
     /// The version of a run. `None` if this node does not know it yet.
     async fn process(&self, org: &str, run: &FoundRun) -> Result<Option<agentprocess::Process>, PageError> {
-        let state = self.tools.catalog().await.map_err(Refusal::from)?;
+        let state = self.catalog().await.map_err(Refusal::from)?;
         let version = catalog::version(&state, org, &run.process, run.version);
         let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
         Ok(version.map(|version| version.process))

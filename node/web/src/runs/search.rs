@@ -9,11 +9,11 @@ use axum::extract::{Query, RawQuery, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_http::admin::typed;
 use quorate_model::admin::{FoundRun, RunQuery};
 use quorate_model::sentence::title;
 use quorate_proto::{FeatureLevels, Refusal, RunId};
 use quorate_service::api::envelope::invalid;
+use quorate_service::operations::typed;
 use quorate_statemachine::shard::search_terms::TERMS_PER_RUN_MAX;
 
 use super::super::Web;
@@ -99,17 +99,17 @@ async fn show(
         query.state = Some("open".to_owned());
     }
     let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT);
-    let found = web.tools.runs().search_runs(&visitor.caller.org, &query, limit).await?;
+    let found = web.api.search_runs(&visitor.caller.org, &query, limit).await?;
     let runs = found.items.iter().map(|item| Ok(Row::new(typed(item)?, &visitor.clock)));
     let mut runs = runs.collect::<Result<Vec<_>, Refusal>>()?;
-    let names = web.tools.names(&visitor.caller.org).await;
+    let names = web.names(&visitor.caller.org).await;
     for who in runs.iter_mut().flat_map(|run| &mut run.who) {
         who.use_name(&names);
     }
     Ok(html(&RunsPage {
         frame: visitor.frame("Runs", Section::Runs),
         runs,
-        limit: text_limit(web.tools.feature_level()),
+        limit: text_limit(web.api.groups().feature_level()),
         next: found.next.map(|cursor| address(&query, &cursor)),
         cancel: cancel_address(&query).filter(|_| visitor.caller.operator),
         mine: format!("/runs?person={}", utf8_percent_encode(visitor.name(), NON_ALPHANUMERIC)),

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Form, Path, State};
-use axum::http::Method;
 use axum::response::Redirect;
 use axum::routing::post;
-use quorate_model::admin::FoundRun;
+use quorate_model::admin::StopReason;
 use quorate_proto::RunId;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
@@ -33,7 +32,13 @@ async fn request(
     Path(run): Path<String>,
     Form(form): Form<Reason>,
 ) -> Result<Redirect, PageError> {
-    send(&web, &visitor, &run, "request-stop", &form).await
+    let run: RunId = run.parse().map_err(|_| run_not_found())?;
+    let human = visitor.human()?;
+    let input = StopReason { reason: form.reason };
+    let change = visitor.form_change(&form.request, json!(["request_stop", run.to_string(), input]));
+    web.change(change, async move |operations, id| operations.request_stop(&human, id, &run.to_string(), input).await)
+        .await?;
+    Ok(Redirect::to(&format!("/runs/{run}")))
 }
 
 async fn decline(
@@ -42,12 +47,13 @@ async fn decline(
     Path(run): Path<String>,
     Form(form): Form<Reason>,
 ) -> Result<Redirect, PageError> {
-    send(&web, &visitor, &run, "decline-stop", &form).await
-}
-
-async fn send(web: &Web, visitor: &Visitor, run: &str, action: &str, form: &Reason) -> Result<Redirect, PageError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    let (path, body) = (format!("/admin/v1/runs/{run}/{action}"), json!({ "reason": form.reason }).to_string());
-    let _: FoundRun = web.change(&visitor.caller, (Method::POST, &path), &form.request, body).await?;
+    let operator = visitor.operator()?;
+    let input = StopReason { reason: form.reason };
+    let change = visitor.form_change(&form.request, json!(["decline_stop", run.to_string(), input]));
+    web.change(change, async move |operations, id| {
+        operations.decline_stop(&operator, id, &run.to_string(), input).await
+    })
+    .await?;
     Ok(Redirect::to(&format!("/runs/{run}")))
 }

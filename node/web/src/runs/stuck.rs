@@ -6,10 +6,9 @@ use agentprocess::time::Timestamp;
 use askama::Template;
 use axum::Router;
 use axum::extract::{Query, State};
-use axum::http::Method;
 use axum::response::Response;
 use axum::routing::get;
-use quorate_model::admin::{StuckCause, StuckRuns, StuckStep};
+use quorate_model::admin::{StuckCause, StuckStep};
 use quorate_model::sentence::title;
 use quorate_service::api::Names;
 use serde::Deserialize;
@@ -149,8 +148,8 @@ struct Done {
 }
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor, Query(done): Query<Done>) -> Result<Response, PageError> {
-    let found: StuckRuns = web.admin(&visitor.caller, Method::GET, "/admin/v1/runs/stuck", None).await?;
-    let names = web.tools.names(&visitor.caller.org).await;
+    let found = web.operations.stuck_runs(&visitor.operator()?).await?;
+    let names = web.names(&visitor.caller.org).await;
     let causes: Vec<_> = found.causes.into_iter().map(|cause| Cause::new(cause, &visitor.clock, &names)).collect();
     let runs: std::collections::BTreeSet<_> = causes.iter().flat_map(|cause| &cause.rows).map(|row| &row.run).collect();
     Ok(html(&StuckPage {

@@ -35,12 +35,12 @@ impl Browser {
     async fn new() -> Self {
         let server = TestServer::new();
         server.import_and_publish(PROCESS, json!({ "lead": "g_seen" })).await;
-        let web = browser::web(Arc::clone(&server.api) as _, server.inner.clone(), server.authenticator.clone());
+        let web = browser::web(Arc::clone(&server.operations), server.authenticator.clone());
         Self { router: pages(web), server }
     }
 
     async fn cookie(&self, who: TestCaller) -> String {
-        let web = browser::web(Arc::clone(&self.server.api) as _, Router::new(), self.server.authenticator.clone());
+        let web = browser::web(Arc::clone(&self.server.operations), self.server.authenticator.clone());
         let caller = self.server.authenticator.get().authenticate(self.server.token(who)).await.unwrap();
         browser::sign_in(&web, caller).await
     }

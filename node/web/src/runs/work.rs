@@ -6,7 +6,6 @@ use agentprocess::time::Timestamp;
 use askama::Template;
 use axum::Router;
 use axum::extract::{Query, State};
-use axum::http::Method;
 use axum::response::Response;
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -22,7 +21,7 @@ use crate::visitor::Visitor;
 
 /// Further items are only counted.
 const ROWS_MAX: usize = 100;
-/// One page reads no more pages of the administration API.
+/// One page reads no more pages of work items.
 const PAGES_MAX: usize = 20;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -42,6 +41,13 @@ pub(super) fn address_of(AssignedTo { group, person }: AssignedTo) -> String {
     address("/work", &WorkQuery { person, group, ..WorkQuery::default() })
 }
 
+/// The new assignee in the fields `to` and `kind`.
+pub(super) fn assignee(form: &Posted) -> Option<AssignedTo> {
+    let name = Some(form.filled("to")?.trim().to_owned());
+    let (group, person) = if form.one("kind") == Some("group") { (name, None) } else { (None, name) };
+    Some(AssignedTo { group, person })
+}
+
 /// The query in the fields of a form. Empty fields do not matter.
 pub(super) fn read_query(form: &Posted) -> Result<WorkQuery, PageError> {
     let text = |name| form.filled(name).map(|text| text.trim().to_owned());
@@ -53,11 +59,11 @@ pub(super) fn read_query(form: &Posted) -> Result<WorkQuery, PageError> {
 
 /// The oldest items, as many as one request can reassign. `next` is set if there may be more.
 pub(crate) async fn waiting(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<WorkPage, PageError> {
+    let human = visitor.human()?;
     let mut all = WorkPage::default();
     for _ in 0..PAGES_MAX {
         let (cursor, limit) = (all.next.take(), Some(WORK_ITEMS_MAX - all.items.len()));
-        let path = address("/admin/v1/work", &WorkQuery { cursor, limit, ..query.clone() });
-        let page: WorkPage = web.admin(&visitor.caller, Method::GET, &path, None).await?;
+        let page = web.operations.list_work(&human, WorkQuery { cursor, limit, ..query.clone() }).await?;
         all.items.extend(page.items);
         (all.next, all.groups) = (page.next, page.groups);
         if all.next.is_none() || all.items.len() >= WORK_ITEMS_MAX {
@@ -129,7 +135,7 @@ impl Row {
 
 async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, PageError> {
     let WorkPage { items, next, groups } = waiting(web, visitor, query).await?;
-    let names = web.tools.names(&visitor.caller.org).await;
+    let names = web.names(&visitor.caller.org).await;
     let is_own = query.person.as_deref().is_some_and(|person| person.eq_ignore_ascii_case(own_name(visitor)));
     let may_change = visitor.caller.operator || is_own;
     let person = WorkQuery { person: query.person.clone(), ..WorkQuery::default() };

@@ -61,8 +61,9 @@ impl Nodes {
         let groups = Arc::new(MemoryGroups::new(1, Arc::clone(&clock)));
         let api = || Arc::new(Api::new(Arc::clone(&groups) as _, Settings::new(public_url), Arc::clone(&clock)));
         let web = |api: &Arc<Api>| Web {
-            tools: Arc::clone(api) as _,
-            admin: Router::new(),
+            api: Arc::clone(api),
+            operations: Arc::new(crate::test_support::admin::operations(api)),
+            tracker: tokio_util::task::TaskTracker::new(),
             authenticator: Live::fixed(Authenticator::new(&provider.settings()).unwrap()),
             public_url: public_url.to_owned(),
             dev_people: Vec::new(),

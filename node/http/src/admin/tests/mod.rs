@@ -1,5 +1,6 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod access;
 mod audit;
 mod catalog;
 mod document;
@@ -16,7 +17,6 @@ mod stop;
 mod versions;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use agentprocess::time::Timestamp;
 use axum::body::Body;
@@ -26,10 +26,7 @@ use quorate_env::clock::Clock;
 use quorate_proto::{Caller, CallerKind};
 use quorate_raft::groups::Groups;
 use quorate_raft::memory::MemoryGroups;
-use quorate_service::api::Api;
 use serde_json::{Value, json};
 use tower::ServiceExt;
-
-use super::Backend;
 
 use server::{BASE, TestCaller, TestServer, with_role};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
@@ -11,18 +12,22 @@ use axum::http::{Request, StatusCode};
 use http_body_util::BodyExt;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
-use quorate_http::admin::{Admin, Backend, api};
+use quorate_http::admin::Admin;
 use quorate_http::auth::Authenticator;
 use quorate_http::auth::dev::{DevIdentity, DevIssuer, DevToken};
+use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
 use quorate_http::http::observe::Metrics;
-use quorate_proto::{Caller, CallerKind, ClientInfo};
-use quorate_raft::groups::Groups;
+use quorate_model::admin::ClusterStatus;
+use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, Outcome};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_service::api::{Api, Settings, tools};
 use quorate_service::jobs::retention::Rules;
+use quorate_service::operations::{OperatedBy, Operations};
 use quorate_service::organization::Organization;
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
@@ -43,11 +48,38 @@ pub(crate) enum TestCaller {
     Agent,
 }
 
+/// The operations of a single node that `demo` manages.
+pub(crate) fn operations(api: &Arc<Api>) -> Operations {
+    let status = ClusterStatus {
+        cluster: None,
+        answered_by: 1,
+        asked: Some(1),
+        nodes: Vec::new(),
+        groups: Vec::new(),
+        feature_level: None,
+        request_id_move: None,
+        problems: Vec::new(),
+    };
+    Operations {
+        api: Arc::clone(api),
+        organizations: Live::fixed(BTreeMap::new()),
+        operated_by: Live::fixed(OperatedBy::Setting("demo".to_owned())),
+        has_seen_group: Arc::new(|_, _| false),
+        retention: Rules { default: Some(Span(365 * 24 * 3_600_000)), ..Rules::default() },
+        profiles: Vec::new(),
+        tools: Vec::new(),
+        read_process: quorate_workflow::read_process,
+        status: Arc::new(move || Box::pin(std::future::ready(status.clone()))),
+        plan: Arc::new(|| Box::pin(std::future::ready(Err(Unavailable("no catalog".to_owned()))))),
+        diagnostics: Arc::new(|| Diagnostics::default().report("unknown")),
+        backup: None,
+    }
+}
+
 /// The administration API and the tools of a server, by default with in-memory groups.
 pub(crate) struct TestServer<G: Groups = MemoryGroups> {
     pub(crate) router: Router,
-    /// [`quorate_http::admin::api`] for the pages.
-    pub(crate) inner: Router,
+    pub(crate) operations: Arc<Operations>,
     pub(crate) api: Arc<Api>,
     pub(crate) groups: Arc<G>,
     pub(crate) tokens: BTreeMap<TestCaller, String>,
@@ -85,7 +117,8 @@ impl<G: Groups> TestServer<G> {
         ]);
         let api = Arc::new(Api::new(Arc::clone(&groups) as _, Settings::new("http://127.0.0.1:8080"), clock));
         let authenticator = Live::fixed(Authenticator::new(&issuer.config()).unwrap());
-        let mut server = Self { router: Router::new(), inner: Router::new(), api, groups, tokens, authenticator };
+        let operations = Arc::new(operations(&api));
+        let mut server = Self { router: Router::new(), operations, api, groups, tokens, authenticator };
         let names = tools().iter().map(|tool| tool.name).collect();
         server.restart(vec!["parallel-1"], names, None);
         server
@@ -93,51 +126,26 @@ impl<G: Groups> TestServer<G> {
 
     /// Restarts the administration API with these profiles and tools, and `groups` in the settings of `demo`.
     pub(crate) fn restart(&mut self, profiles: Vec<&'static str>, tools: Vec<&'static str>, groups: Option<&[&str]>) {
-        self.serve(Arc::clone(&self.api) as Arc<dyn Backend>, profiles, tools, groups);
-    }
-
-    /// [`Self::restart`] with another backend.
-    pub(crate) fn serve(
-        &mut self,
-        backend: Arc<dyn Backend>,
-        profiles: Vec<&'static str>,
-        tools: Vec<&'static str>,
-        groups: Option<&[&str]>,
-    ) {
         let groups = groups.map(|groups| groups.iter().map(|g| (*g).to_owned()).collect());
         let demo = Organization { groups, ..Organization::default() };
+        let organizations = Live::fixed(BTreeMap::from([("demo".to_owned(), demo)]));
+        let authenticator = self.authenticator.get();
+        let has_seen_group = Arc::new(move |org: &str, group: &str| authenticator.has_seen(org, group));
+        self.serve(Operations { organizations, has_seen_group, profiles, tools, ..operations(&self.api) });
+    }
+
+    /// Restarts the administration API with these operations.
+    pub(crate) fn serve(&mut self, operations: Operations) {
+        self.operations = Arc::new(operations);
         let admin = Arc::new(Admin {
-            backend,
+            operations: Arc::clone(&self.operations),
             authenticator: self.authenticator.clone(),
-            organizations: Live::fixed(BTreeMap::from([("demo".to_owned(), demo)])),
-            operated_by: Some("demo".to_owned()),
-            retention: Rules { default: Some(Span(365 * 24 * 3_600_000)), ..Rules::default() },
-            profiles,
-            tools,
             metrics: Arc::new(Metrics::default()),
             readiness: Arc::new(|| Box::pin(std::future::ready(quorate_raft::raft::Problems::default()))),
-            cluster: Arc::new(|| {
-                Box::pin(std::future::ready(quorate_model::admin::ClusterStatus {
-                    cluster: None,
-                    answered_by: 1,
-                    asked: Some(1),
-                    nodes: Vec::new(),
-                    groups: Vec::new(),
-                    feature_level: None,
-                    request_id_move: None,
-                    problems: Vec::new(),
-                }))
-            }),
-            plan: Arc::new(|| {
-                Box::pin(std::future::ready(Err(quorate_raft::groups::Unavailable("no catalog".to_owned()))))
-            }),
-            diagnostics: quorate_http::diagnostics::Diagnostics::default(),
-            backup: None,
             guard: Live::fixed(Guard::loopback()),
             public_url: "http://127.0.0.1:8080".to_owned(),
             tracker: TaskTracker::new(),
         });
-        self.inner = api(&admin);
         self.router = quorate_http::admin::admin(&admin);
     }
 
@@ -225,5 +233,68 @@ impl<G: Groups> TestServer<G> {
     /// The first page of `list_processes`.
     pub(crate) async fn list_processes(&self, org: &str) -> Value {
         self.call_tool(org, "list_processes", json!({})).await["data"]["items"].clone()
+    }
+}
+
+/// Groups with one shard, which can delay a write.
+pub(crate) struct SlowShard {
+    groups: MemoryGroups,
+    is_slow: AtomicBool,
+    started: Notify,
+    proceed: Notify,
+    finished: Notify,
+}
+
+impl SlowShard {
+    /// A server with a run of the process `p`, whose role `lead` is bound to `g_1`.
+    pub(crate) async fn server() -> TestServer<Self> {
+        let clock = Arc::new(Clock::test(Timestamp(1_800_000_000_000)));
+        let slow = Self {
+            groups: MemoryGroups::new(1, Arc::clone(&clock)),
+            is_slow: AtomicBool::new(false),
+            started: Notify::new(),
+            proceed: Notify::new(),
+            finished: Notify::new(),
+        };
+        let server = TestServer::over(Arc::new(slow), clock);
+        server.import_and_publish(&with_role("Body."), json!({ "lead": "g_1" })).await;
+        let run =
+            server.call_tool("demo", "start_run", json!({ "process": "p", "inputs": {}, "requestId": "1" })).await;
+        assert_eq!(run["ok"], true, "{run}");
+        server
+    }
+
+    /// Drops `request` like a closed connection, just before it writes to the shard.
+    pub(crate) async fn assert_written_after_disconnect(&self, request: impl Future<Output: std::fmt::Debug>) {
+        self.is_slow.store(true, Ordering::SeqCst);
+        tokio::select! {
+            answer = request => panic!("the response came before the shard was updated: {answer:?}"),
+            () = self.started.notified() => (),
+        }
+        self.proceed.notify_one();
+        tokio::time::timeout(Duration::from_secs(5), self.finished.notified()).await.expect("the shard is updated");
+    }
+}
+
+#[async_trait]
+impl Groups for SlowShard {
+    fn shards(&self) -> Shards {
+        self.groups.shards()
+    }
+
+    async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
+        if group == GroupId::Catalog || !self.is_slow.load(Ordering::SeqCst) {
+            return self.groups.propose(group, command).await;
+        }
+        self.started.notify_one();
+        self.proceed.notified().await;
+        let outcome = self.groups.propose(group, command).await;
+        assert!(matches!(outcome, Ok(Ok(_))), "{outcome:?}");
+        self.finished.notify_one();
+        outcome
+    }
+
+    async fn state(&self, group: GroupId) -> Result<GroupState, Unavailable> {
+        self.groups.state(group).await
     }
 }

@@ -58,8 +58,7 @@ impl Site {
         let issuer = DevIssuer::open(&folder).unwrap();
         std::fs::remove_dir_all(&folder).unwrap();
         let web = browser::web(
-            Arc::clone(&api) as _,
-            Router::new(),
+            Arc::new(crate::test_support::admin::operations(&api)),
             Live::fixed(Authenticator::new(&issuer.config()).unwrap()),
         );
         let bodies = Arc::new(BodyReader::new(BODY_BYTES_MAX, Duration::from_secs(5)));

@@ -44,7 +44,7 @@ impl Browser {
     }
 
     pub(super) async fn over(server: TestServer) -> Self {
-        let web = browser::web(Arc::clone(&server.api) as _, server.inner.clone(), server.authenticator.clone());
+        let web = browser::web(Arc::clone(&server.operations), server.authenticator.clone());
         let mut cookies = BTreeMap::new();
         for who in [TestCaller::Operator, TestCaller::OtherOperator, TestCaller::Person] {
             let caller = server.authenticator.get().authenticate(server.token(who)).await.unwrap();

@@ -1,10 +1,15 @@
 //! From a file to a run.
 
-use axum::http::StatusCode;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::{Request, StatusCode, header};
+use tower::ServiceExt;
 
 use super::{Browser, SUPPLIER, assert_in_order, hidden};
 use crate::test_support::admin::TestCaller::{Operator, Person};
-use crate::test_support::admin::{BASE, with_role};
+use crate::test_support::admin::{BASE, SlowShard, with_role};
+use crate::{browser, pages};
 
 #[tokio::test]
 async fn a_file_becomes_a_process_that_people_start() {
@@ -137,4 +142,17 @@ async fn only_operators_change_processes() {
         assert_eq!(browser.post(Person, path, &[("request", "r")]).await.status, StatusCode::FORBIDDEN, "{path}");
     }
     assert!(browser.show(Person, "/processes").await.contains("Supplier"), "still there");
+}
+
+/// Otherwise the catalog would have the new roles, but the shards the old ones.
+#[tokio::test]
+async fn new_roles_reach_the_shards_when_the_browser_goes_away() {
+    let server = SlowShard::server().await;
+    let web = browser::web(Arc::clone(&server.operations), server.authenticator.clone());
+    let operator = server.authenticator.get().authenticate(server.token(Operator)).await.unwrap();
+    let request = Request::post("/processes/p/roles")
+        .header(header::COOKIE, browser::sign_in(&web, operator).await)
+        .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+    let request = request.body(Body::from("request=1&role.lead=g_2")).unwrap();
+    server.groups.assert_written_after_disconnect(pages(web).oneshot(request)).await;
 }

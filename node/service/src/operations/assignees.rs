@@ -11,13 +11,12 @@ use quorate_statemachine::catalog::read::{self, PersonRow};
 use quorate_statemachine::catalog::roles::is_group;
 use quorate_statemachine::store::Fatal;
 
-use super::Admin;
-use super::error::AdminError;
+use super::{OperationError, Operations};
 
 const NAME_BYTES_MAX: usize = 320;
 
-pub(super) fn invalid(issue: String) -> AdminError {
-    AdminError::invalid("The request is invalid.", vec![issue])
+pub(super) fn invalid(issue: String) -> OperationError {
+    OperationError::invalid("The request is invalid.", vec![issue])
 }
 
 /// How the work of this person alone is assigned.
@@ -43,7 +42,7 @@ pub(super) fn known(catalog: &GroupState, org: &str, name: &str) -> Result<Vec<(
 
 /// A person by address, or by the identity id of somebody who has signed in. So a typing error cannot give work to an id that does not
 /// exist, or to an agent.
-pub(super) fn person(catalog: &GroupState, org: &str, field: &str, name: &str) -> Result<Assigned, AdminError> {
+pub(super) fn person(catalog: &GroupState, org: &str, field: &str, name: &str) -> Result<Assigned, OperationError> {
     let name = name.trim();
     if is_valid_person(name) && name.len() <= NAME_BYTES_MAX {
         return Ok(Assigned::Person(name.to_owned()));
@@ -54,7 +53,7 @@ pub(super) fn person(catalog: &GroupState, org: &str, field: &str, name: &str) -
     Ok(row.address.map_or_else(|| Assigned::Identity(name.to_owned()), Assigned::Person))
 }
 
-impl Admin {
+impl Operations {
     /// Who is to get work, with a warning if that may be nobody.
     pub(super) fn assignee(
         &self,
@@ -62,7 +61,7 @@ impl Admin {
         caller: &Caller,
         field: &str,
         given: &AssignedTo,
-    ) -> Result<(Assigned, Option<String>), AdminError> {
+    ) -> Result<(Assigned, Option<String>), OperationError> {
         let org = caller.org.as_str();
         match (given.group.as_deref().map(str::trim), &given.person) {
             (Some(group), None) => self.group(catalog, org, field, group),
@@ -86,7 +85,7 @@ impl Admin {
         org: &str,
         field: &str,
         group: &str,
-    ) -> Result<(Assigned, Option<String>), AdminError> {
+    ) -> Result<(Assigned, Option<String>), OperationError> {
         if !is_group(group) {
             return Err(invalid(format!("{field}.group: not a group id; write one without spaces")));
         }
@@ -99,7 +98,7 @@ impl Admin {
                 return Err(invalid(issue));
             }
             None => {
-                self.authenticator.get().has_seen(org, group)
+                (self.has_seen_group)(org, group)
                     || read::people(catalog, org)?.iter().any(|(_, person)| person.groups.contains(group))
             }
         };

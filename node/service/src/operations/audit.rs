@@ -1,0 +1,103 @@
+//! Exports for auditors: the record of a run, and the audit log.
+
+use agentprocess::json::{self, Object, Value};
+use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, PageQuery, read_time};
+use quorate_proto::{Code, RunId};
+use quorate_statemachine::catalog::read::AuditRow;
+use quorate_statemachine::shard::audit::set_client;
+use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_statemachine::store::Fatal;
+
+use super::record::item;
+use super::{OperationError, Operations, Operator};
+use crate::api::{AuditRange, AuditSearch, AuditSubject};
+use crate::audit::LineStream;
+
+impl Operations {
+    /// Exports the record of a run as JSON Lines: its process, all changes, the submitted files, and a signature.
+    pub async fn run_record(&self, caller: &Operator, run: &str) -> Result<LineStream, OperationError> {
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        Ok(self.api.run_record(&caller.org, run).await?)
+    }
+
+    /// Exports what people and operators did as JSON Lines, oldest first: started runs, decisions, cancelled runs, events, and
+    /// changes of processes and of the cluster.
+    pub async fn audit_log(&self, caller: &Operator, query: &AuditQuery) -> Result<LineStream, OperationError> {
+        let range = range(query)?;
+        Ok(self.api.audit_log(&caller.org, range, show).await?)
+    }
+
+    /// Lists what people and operators did, newest first.
+    pub async fn audit_entries(
+        &self,
+        caller: &Operator,
+        query: AuditPageQuery,
+    ) -> Result<AuditItemPage, OperationError> {
+        let limit = PageQuery { after: None, limit: query.limit }.limit()?;
+        let range = range(&AuditQuery { since: query.since, until: query.until, after: None, prev: None })?;
+        let about = match query.about.as_deref() {
+            None => None,
+            Some("runs") => Some(AuditSubject::Runs),
+            Some("changes") => Some(AuditSubject::Changes),
+            Some(_) => return Err(OperationError::new(Code::Invalid, "about: must be runs or changes")),
+        };
+        let search =
+            AuditSearch { since: range.since, until: range.until, about, text: query.text.unwrap_or_default() };
+        let page = self.api.audit_page(&caller.org, &search, query.after.as_deref(), (limit, show)).await?;
+        let items = page.entries.iter().map(|entry| serde_json::from_str(&entry.to_string()));
+        let items =
+            items.collect::<Result<_, _>>().map_err(|error| Fatal(format!("an entry of the audit log: {error}")))?;
+        Ok(AuditItemPage { items, next: page.next, searched_to: page.read_to.map(|time| time.to_string()) })
+    }
+
+    /// Lists the public keys that sign records and audit logs.
+    pub async fn audit_keys(&self, _: &Operator) -> Result<AuditKeys, OperationError> {
+        Ok(AuditKeys { keys: self.api.audit_keys().await? })
+    }
+}
+
+fn range(query: &AuditQuery) -> Result<AuditRange, OperationError> {
+    let mut issues = Vec::new();
+    let mut time = |name: &str, text: &Option<String>| {
+        let parsed = text.as_deref().map(|text| read_time(text).ok_or(name));
+        parsed.transpose().unwrap_or_else(|name| {
+            issues.push(format!("{name}: must be a date or a time, such as 2026-01-31T12:00:00Z"));
+            None
+        })
+    };
+    let (since, until) = (time("since", &query.since), time("until", &query.until));
+    let after = match (&query.after, query.prev.as_deref().map(read_hash)) {
+        (None, None) => None,
+        (Some(next), Some(Some(hash))) => Some((next.clone(), hash)),
+        (Some(_) | None, _) => {
+            issues.push("after, prev: must be next and the SHA-256 hash of the last signature line".to_owned());
+            None
+        }
+    };
+    if issues.is_empty() {
+        return Ok(AuditRange { since, until, after });
+    }
+    Err(OperationError::invalid("The query is invalid.", issues))
+}
+
+fn read_hash(text: &str) -> Option<[u8; 32]> {
+    let digits = text.as_bytes().chunks(2).map(|digits| {
+        let digits = std::str::from_utf8(digits).ok().filter(|digits| digits.len() == 2)?;
+        u8::from_str_radix(digits, 16).ok()
+    });
+    digits.collect::<Option<Vec<u8>>>()?.try_into().ok()
+}
+
+/// An operator's change of the catalog, as the audit log shows it.
+fn show(row: AuditRow) -> Object {
+    let client = row.client.clone();
+    let text = serde_json::to_vec(&item(row)).unwrap_or_default();
+    let mut shown = Object::new();
+    if let Ok(Value::Object(fields)) = json::parse(&text, 8) {
+        for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
+            shown.set(name, value);
+        }
+    }
+    set_client(&mut shown, &client);
+    shown
+}

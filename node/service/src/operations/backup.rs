@@ -1,0 +1,33 @@
+//! Shows the backup, and starts one.
+
+use futures_util::future::BoxFuture;
+use quorate_model::admin::{BackupRequested, BackupStatus};
+use quorate_proto::Code;
+
+use super::{OperationError, Operations, ServerOperator};
+
+/// The backup of the cluster.
+pub trait ClusterBackup: Send + Sync {
+    /// Reads the store. An error says why that is not possible.
+    fn status(&self) -> BoxFuture<'_, Result<BackupStatus, String>>;
+    /// Asks all nodes to back up their groups now. Returns the time of the request.
+    fn request(&self) -> BoxFuture<'_, String>;
+}
+
+impl Operations {
+    /// Shows how far the cluster is backed up.
+    pub async fn backup_status(&self, _: &ServerOperator) -> Result<BackupStatus, OperationError> {
+        let status = self.backup()?.status().await;
+        status.map_err(|error| OperationError::new(Code::Retry, format!("The backup cannot be read: {error}")))
+    }
+
+    /// Asks all nodes to back up their groups now, without waiting for `backup.interval_s`.
+    pub async fn request_backup(&self, _: &ServerOperator) -> Result<BackupRequested, OperationError> {
+        Ok(BackupRequested { at: self.backup()?.request().await })
+    }
+
+    fn backup(&self) -> Result<&dyn ClusterBackup, OperationError> {
+        let message = "This cluster has no backup. To add one, set backup.url on all nodes.";
+        self.backup.as_deref().ok_or_else(|| OperationError::new(Code::NotFound, message))
+    }
+}

@@ -1,0 +1,66 @@
+//! Cancels many runs at once.
+
+use futures_util::StreamExt as _;
+use quorate_model::admin::{CancelRuns, CancelledRun, CancelledRuns, ErrorDetails, FoundRun};
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::{Caller, Refusal, RunId};
+use quorate_statemachine::shard::data::hex;
+use quorate_statemachine::shard::refuse::{run_ended, run_not_found};
+
+use super::search::typed;
+use super::{OperationError, Operations, Operator};
+
+const RUNS_MAX: usize = 100;
+const REASON_BYTES_MAX: usize = 4096;
+/// Runs to cancel at the same time.
+const CONCURRENCY: usize = 8;
+
+impl Operations {
+    /// Cancels runs.
+    pub async fn cancel_runs(
+        &self,
+        caller: &Operator,
+        id: ChangeId,
+        request: CancelRuns,
+    ) -> Result<CancelledRuns, OperationError> {
+        check(&request)?;
+        let CancelRuns { runs, reason, dry_run } = request;
+        let results = futures_util::stream::iter(runs).map(|run| {
+            let reason = &reason;
+            async move {
+                let result = if dry_run {
+                    self.check_open(caller, &run).await
+                } else {
+                    self.cancel_one(caller, id, &run, reason).await
+                };
+                CancelledRun { run, error: result.err().map(ErrorDetails::from) }
+            }
+        });
+        Ok(CancelledRuns { runs: results.buffered(CONCURRENCY).collect().await, dry_run })
+    }
+
+    /// Refuses a run that has ended.
+    async fn check_open(&self, caller: &Caller, run: &str) -> Result<(), Refusal> {
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        let run: FoundRun = typed(&self.api.find_run(&caller.org, run).await?)?;
+        if matches!(&*run.state, "active" | "waiting") { Ok(()) } else { Err(run_ended()) }
+    }
+
+    async fn cancel_one(&self, caller: &Caller, id: ChangeId, run: &str, reason: &str) -> Result<(), Refusal> {
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        // The same for a repeated request. Ids of calls are chosen by their clients, but cannot be the same by accident.
+        let request = format!("cancel {} {run}", hex(&id.request));
+        self.api.cancel_run(caller, request, run, reason).await
+    }
+}
+
+fn check(request: &CancelRuns) -> Result<(), OperationError> {
+    let mut issues = Vec::new();
+    if request.runs.is_empty() || request.runs.len() > RUNS_MAX {
+        issues.push(format!("runs: 1 to {RUNS_MAX} ids are required"));
+    }
+    if !request.dry_run && request.reason.trim().is_empty() || request.reason.len() > REASON_BYTES_MAX {
+        issues.push(format!("reason: required, with at most {REASON_BYTES_MAX} bytes"));
+    }
+    if issues.is_empty() { Ok(()) } else { Err(OperationError::invalid("The request is invalid.", issues)) }
+}

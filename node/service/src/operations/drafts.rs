@@ -1,0 +1,168 @@
+//! Drafts: imported processes that are not published yet (§7).
+
+use agentprocess::workflow::Workflows;
+use agentprocess::{CHECK_PROFILE, Document, Issue, PARALLEL_PROFILE, ServerCapabilities, WORKFLOW_PROFILE};
+use quorate_model::admin::{Draft, DraftPage, ImportQuery, PageQuery, RoleToBind};
+use quorate_proto::catalog::{CatalogCommand, ChangeId, ImportDraft};
+use quorate_proto::{Code, FeatureLevels};
+use quorate_statemachine::catalog::names::label;
+use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
+use quorate_statemachine::store::{Fatal, Read};
+
+use super::{OperationError, Operations, Operator};
+
+/// A longer diff is cut off.
+const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
+
+/// Profiles that this version of Quorate supports at every feature level. `check-1` also needs an evaluator.
+pub const PROFILES: [&str; 2] = [PARALLEL_PROFILE, CHECK_PROFILE];
+
+pub fn profiles(has_evaluator: bool) -> Vec<&'static str> {
+    PROFILES.into_iter().filter(|profile| has_evaluator || *profile != CHECK_PROFILE).collect()
+}
+
+impl Operations {
+    /// Imports a PROCESS.md as a draft.
+    pub async fn import_draft(
+        &self,
+        caller: &Operator,
+        id: ChangeId,
+        query: &ImportQuery,
+        file: &[u8],
+    ) -> Result<Draft, OperationError> {
+        // Also checks the name of the folder (V-32).
+        let (document, _) = (self.read_process)(query.folder.as_deref(), file).map_err(|issues| {
+            OperationError::invalid("The process is invalid. Fix all issues and import it again.", to_strings(&issues))
+        })?;
+        let (name, hash) = (document.process.name.clone(), document.hash.clone());
+        let draft = ImportDraft {
+            org: caller.org.clone(),
+            // The document parser has checked that it is UTF-8.
+            source: String::from_utf8_lossy(file).into_owned(),
+            process: document.process,
+            body: document.body,
+            hash: document.hash,
+            by: caller.id.clone(),
+        };
+        self.change_catalog(caller, id, CatalogCommand::ImportDraft(Box::new(draft))).await?;
+        let current = self.draft(&caller.org, &name).await?;
+        if current.hash != hash {
+            let message = format!(
+                "{} imported another draft of {name} at the same time. Import yours again.",
+                current.importer()
+            );
+            return Err(OperationError::new(Code::Conflict, message));
+        }
+        Ok(current)
+    }
+
+    /// Lists the drafts, sorted by process name.
+    pub async fn list_drafts(&self, caller: &Operator, page: &PageQuery) -> Result<DraftPage, OperationError> {
+        let limit = page.limit()?;
+        let catalog = self.catalog().await?;
+        let rows = read::drafts(&catalog, &caller.org, page.after.as_deref(), limit + 1)?;
+        let next = (rows.len() > limit).then(|| rows[limit - 1].draft.process.name.clone());
+        let mut items = Vec::new();
+        for row in rows.into_iter().take(limit) {
+            let latest = latest_version(&catalog, &caller.org, &row.draft.process.name)?;
+            // Without diffs: they would need the source of each latest version.
+            let imported_by_name = label(&catalog, &caller.org, &row.draft.by)?;
+            let draft = self.report(row, latest.as_ref(), None, read::feature_level(&catalog)?);
+            items.push(Draft { imported_by_name, ..draft });
+        }
+        Ok(DraftPage { items, next })
+    }
+
+    /// Shows a draft.
+    pub async fn show_draft(&self, caller: &Operator, process: &str) -> Result<Draft, OperationError> {
+        self.draft(&caller.org, process).await
+    }
+
+    /// A draft as its operator sees it.
+    pub(super) async fn draft(&self, org: &str, process: &str) -> Result<Draft, OperationError> {
+        let catalog = self.catalog().await?;
+        let row = read::draft(&catalog, org, process)?.ok_or_else(|| no_draft(process))?;
+        let latest = latest_version(&catalog, org, process)?;
+        let source = match &latest {
+            Some(latest) => read::source(&catalog, org, process, latest.number)?,
+            None => None,
+        };
+        let imported_by_name = label(&catalog, org, &row.draft.by)?;
+        Ok(Draft {
+            imported_by_name,
+            ..self.report(row, latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?)
+        })
+    }
+
+    /// Requirements of the file that this server does not support at this feature level.
+    pub(super) fn not_offered(&self, file: &Result<(Document, Workflows), Vec<Issue>>, level: u32) -> Vec<String> {
+        let (document, workflows) = match file {
+            Ok(file) => file,
+            Err(issues) => return to_strings(issues),
+        };
+        let server = ServerCapabilities { profiles: &self.profiles, tools: &self.tools };
+        let mut issues = to_strings(&document.unsupported_features(&server));
+        let needed = FeatureLevels::WORKFLOWS;
+        if level < needed {
+            issues.extend(workflows.keys().filter_map(|id| document.process.step_index(id)).map(|index| {
+                format!(
+                    "steps[{index}].workflow: needs profile {WORKFLOW_PROFILE}, which this server offers from feature level \
+                     {needed} on; quorate cluster status says when that begins"
+                )
+            }));
+        }
+        issues
+    }
+
+    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>, level: u32) -> Draft {
+        let DraftRow { draft, imported_at } = row;
+        let process = &draft.process;
+        let group = |role: &str| latest.and_then(|version| version.roles.get(role).cloned());
+        let roles = process.roles().into_iter().map(|role| RoleToBind { role: role.to_owned(), group: group(role) });
+        let file = (self.read_process)(None, draft.source.as_bytes());
+        let warnings = file.as_ref().map(|(document, _)| to_strings(&document.warnings)).unwrap_or_default();
+        let workflow = file.as_ref().is_ok_and(|(_, workflows)| !workflows.is_empty()).then_some(WORKFLOW_PROFILE);
+        Draft {
+            process: process.name.clone(),
+            description: process.description.clone(),
+            roles: roles.collect(),
+            systems: process.systems.clone(),
+            profiles: process.required_profiles().into_iter().chain(workflow).map(str::to_owned).collect(),
+            not_offered: self.not_offered(&file, level),
+            warnings,
+            latest_version: latest.map(|version| version.number),
+            identical: latest.is_some_and(|version| version.hash == draft.hash),
+            difference: source.filter(|source| *source != draft.source).map(|source| difference(source, &draft.source)),
+            imported_at: imported_at.to_string(),
+            imported_by: draft.by,
+            imported_by_name: None,
+            hash: draft.hash,
+        }
+    }
+}
+
+pub(super) fn no_draft(process: &str) -> OperationError {
+    OperationError::new(Code::NotFound, format!("There is no draft of {process}. Import its PROCESS.md first."))
+}
+
+/// `None` if the process was never published.
+pub(super) fn latest_version(catalog: &dyn Read, org: &str, process: &str) -> Result<Option<VersionRow>, Fatal> {
+    match read::head(catalog, org, process)? {
+        Some(head) => read::version(catalog, org, process, head.latest),
+        None => Ok(None),
+    }
+}
+
+fn to_strings(issues: &[Issue]) -> Vec<String> {
+    issues.iter().map(ToString::to_string).collect()
+}
+
+fn difference(old: &str, new: &str) -> String {
+    let diff = similar::TextDiff::from_lines(old, new);
+    let mut text = diff.unified_diff().context_radius(2).header("published", "draft").to_string();
+    if text.len() > DIFFERENCE_BYTES_MAX {
+        text.truncate(text.floor_char_boundary(DIFFERENCE_BYTES_MAX));
+        text.push_str("\n… (cut off here)\n");
+    }
+    text
+}

@@ -1,0 +1,114 @@
+//! What operators and other people do besides calling the tools, independent of HTTP. The administration API, the pages and
+//! the simulation all call these functions.
+//!
+//! The type of a function's first parameter says who may call it: any [`Human`], an [`Operator`] of an organization, or a
+//! [`ServerOperator`]. Only the checks in `access` create these values, so a caller cannot skip a check. For example, a page
+//! retires a process with `operations.retire_process(&Operator::new(caller)?, id, "expense")`.
+//!
+//! A change takes a [`ChangeId`], and takes effect once for each id. Some changes write to several groups, one after another.
+//! So run a change in a task of its own, which continues if the client disconnects.
+
+mod access;
+mod assignees;
+mod audit;
+mod backup;
+mod cancel;
+mod clock;
+mod cluster;
+mod deputies;
+mod drafts;
+mod error;
+mod figures;
+mod groups;
+mod keys;
+mod limits;
+mod publish;
+mod reassign;
+mod record;
+mod retention;
+mod runs;
+mod search;
+mod stop;
+mod versions;
+mod work;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use agentprocess::workflow::Workflows;
+use agentprocess::{Document, Issue};
+use quorate_env::live::Live;
+use quorate_model::admin::NodeDiagnostics;
+use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
+use quorate_proto::{Caller, Command, GroupId, Reply};
+use quorate_raft::groups::{GroupState, Unavailable};
+use quorate_statemachine::store::Fatal;
+
+pub use access::{Human, OperatedBy, Operator, ServerOperator};
+pub use backup::ClusterBackup;
+pub use cluster::{Cluster, Plan};
+pub use drafts::{PROFILES, profiles};
+pub use error::OperationError;
+pub use search::typed;
+
+use crate::api::{Api, Names};
+use crate::jobs::retention::Rules;
+use crate::organization::Organization;
+
+/// Whether a member of a user group has signed in at this node. Arguments: organization and group.
+pub type HasSeenGroup = Arc<dyn Fn(&str, &str) -> bool + Send + Sync>;
+
+/// Describes this node for support.
+pub type Diagnose = Arc<dyn Fn() -> NodeDiagnostics + Send + Sync>;
+
+/// Validates a `PROCESS.md`. Arguments: the name of its folder, and its content. It is a parameter so that this crate and the
+/// simulation do not depend on a CEL parser.
+pub type ReadProcess = fn(Option<&str>, &[u8]) -> Result<(Document, Workflows), Vec<Issue>>;
+
+/// The operations of one node.
+#[derive(Clone)]
+pub struct Operations {
+    pub api: Arc<Api>,
+    /// Optional settings by organization.
+    pub organizations: Live<BTreeMap<String, Organization>>,
+    pub operated_by: Live<OperatedBy>,
+    pub has_seen_group: HasSeenGroup,
+    /// The retention rules in the settings of this node.
+    pub retention: Rules,
+    /// The profiles that `describe` lists at every feature level.
+    pub profiles: Vec<&'static str>,
+    /// The tools that `describe` lists.
+    pub tools: Vec<&'static str>,
+    pub read_process: ReadProcess,
+    pub status: Cluster,
+    pub plan: Plan,
+    pub diagnostics: Diagnose,
+    /// `None`: the cluster has no backup.
+    pub backup: Option<Arc<dyn ClusterBackup>>,
+}
+
+impl Operations {
+    async fn catalog(&self) -> Result<GroupState, Unavailable> {
+        self.api.groups().state(GroupId::Catalog).await
+    }
+
+    async fn names(&self, org: &str) -> Names {
+        Names::read(&**self.api.groups(), org).await
+    }
+
+    /// Returns once the catalog has applied the command. It takes effect at most once, even if the node or the client has to
+    /// repeat it.
+    async fn change_catalog(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        command: CatalogCommand,
+    ) -> Result<CatalogReply, OperationError> {
+        let command = CatalogCommand::Once { id, command: Box::new(command), client: caller.client.clone() };
+        let reply = self.api.groups().propose(GroupId::Catalog, Command::Catalog(command)).await??;
+        let Reply::Catalog(reply) = reply else {
+            return Err(Fatal(format!("unexpected reply to a catalog command: {reply:?}")).into());
+        };
+        Ok(reply)
+    }
+}

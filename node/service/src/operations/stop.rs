@@ -1,0 +1,41 @@
+//! Requests to stop a run.
+
+use quorate_model::admin::{FoundRun, StopReason};
+use quorate_proto::RunId;
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::shard::Action;
+use quorate_statemachine::shard::refuse::run_not_found;
+
+use super::runs::check_reason;
+use super::search::typed;
+use super::{Human, OperationError, Operations, Operator};
+
+impl Operations {
+    /// Asks the operators to cancel a run.
+    pub async fn request_stop(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        run: &str,
+        StopReason { reason }: StopReason,
+    ) -> Result<FoundRun, OperationError> {
+        check_reason(&reason)?;
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        self.api.repair_run(caller, id, run, Action::RequestStop { run, reason }).await?;
+        Ok(typed(&self.api.find_run(&caller.org, run).await?)?)
+    }
+
+    /// Declines the request to stop a run.
+    pub async fn decline_stop(
+        &self,
+        caller: &Operator,
+        id: ChangeId,
+        run: &str,
+        StopReason { reason }: StopReason,
+    ) -> Result<FoundRun, OperationError> {
+        check_reason(&reason)?;
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        self.api.repair_run(caller, id, run, Action::DeclineStop { run, reason }).await?;
+        Ok(typed(&self.api.find_run(&caller.org, run).await?)?)
+    }
+}
