@@ -17,15 +17,23 @@ auth:
       audience: [http://127.0.0.1:8080/mcp]
       jwks_url: https://login.example.com/jwks
       algorithms: [RS256]
+      # People need this to open the inbox. Register a web application with the redirect URI PUBLIC_URL/sign-in/callback
+      # at your issuer, set PAGES_SECRET in /etc/quorate/environment, and uncomment the next line.
+      #sign_in: { client_id: quorate-pages, client_secret_env: PAGES_SECRET }
       identities:
         - name: people
           kind: human
-          clients: { pointer: /azp, one_of: [quorate] }
+          clients: { pointer: /azp, one_of: [quorate-pages, quorate-cli] }
           organization: { value: example }
           id: { pointer: /sub }
           email: { pointer: /email }
           groups: { pointer: /groups }
           operator_group: operators
+        - name: agents
+          kind: agent
+          clients: { pointer: /azp, one_of: [my-agent] }
+          organization: { value: example }
+          id: { pointer: /azp }
 
 # Several nodes. See docs/operators/cluster.md.
 #cluster:
@@ -33,6 +41,7 @@ auth:
 #  address: quorate-0.example.com:7000
 #  bootstrap_expect: 3
 #  join: [quorate-0.example.com:7000, quorate-1.example.com:7000, quorate-2.example.com:7000]
+#  secret_file: /etc/quorate/secret
 #  tls: { certificate: /etc/quorate/node.pem, key: /etc/quorate/node.key, authority: /etc/quorate/ca.pem }
 
 # Webhook for notifications, such as about overdue steps. Set WEBHOOK_SECRET in /etc/quorate/environment.

@@ -20,8 +20,8 @@ imagePullSecrets: []
 # -- Replaces `RELEASE-quorate` in the names of all objects.
 fullnameOverride: ""
 
-# -- [Settings of the server](../../../docs/operators/settings.md), merged into those of the chart. At least `auth` is needed
-# before anybody can sign in. They are stored in a Secret. Changed settings restart one pod after another.
+# -- [Settings of the server](../../../docs/operators/settings.md), merged into those of the chart. Callers need `auth`, and people
+# need [`sign_in`](../../../docs/operators/kubernetes.md#install) in its issuer to open the inbox. They are stored in a Secret. Changed settings restart one pod after another.
 settings: {}
 
 # -- Environment variables with secrets that `settings` name, such as
