@@ -45,9 +45,12 @@ fn assert_valid(place: &str, file: &str) {
 
 #[test]
 fn examples_in_the_documentation_are_valid() {
-    for (place, at_least) in
-        [("docs/process-reference.md", 24), ("docs/authors.md", 1), ("skills/agentprocess/references/writing.md", 1)]
-    {
+    for (place, at_least) in [
+        ("README.md", 1),
+        ("docs/tutorial.md", 1),
+        ("docs/process-reference.md", 24),
+        ("skills/agentprocess/references/writing.md", 1),
+    ] {
         let text = read(place);
         let parts = code_blocks(&text, "yaml").into_iter().map(|part| complete(&part));
         let files: Vec<String> = parts.chain(code_blocks(&text, "markdown")).collect();
