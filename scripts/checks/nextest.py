@@ -35,14 +35,14 @@ def count_ignored(listing: bytes) -> Counts:
     counts = Counts()
     for binary, suite in json.loads(listing)["rust-suites"].items():
         for name, case in suite["testcases"].items():
-            if case["filter-match"].get("reason") == "ignored" and not name.endswith(RUN_ELSEWHERE):
+            if case["ignored"] and case["filter-match"]["status"] == "matches" and not name.endswith(RUN_ELSEWHERE):
                 print(f"skipped: {binary} {name}: marked #[ignore]")
                 counts += Counts(skipped=1)
     return counts
 
 
 def main(arguments: list[str]) -> int:
-    command = ["cargo", "nextest", "list", "--message-format", "json"]
+    command = ["cargo", "nextest", "list", "--run-ignored", "all", "--message-format", "json"]
     listing = subprocess.run([*command, *arguments], stdout=subprocess.PIPE, check=False)
     if listing.returncode != 0:
         return listing.returncode
