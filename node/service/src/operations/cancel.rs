@@ -16,7 +16,7 @@ const REASON_BYTES_MAX: usize = 4096;
 const CONCURRENCY: usize = 8;
 
 impl Operations {
-    /// Cancels runs.
+    /// Each run has its own result, since some may have ended meanwhile.
     pub async fn cancel_runs(
         &self,
         caller: &Operator,

@@ -59,7 +59,7 @@ impl Operations {
         Ok(JoinToken { token, expires_at: expires_at.to_string() })
     }
 
-    /// Adds shards.
+    /// Existing runs stay in their shards. Shards cannot be removed.
     pub async fn add_shards(
         &self,
         caller: &ServerOperator,

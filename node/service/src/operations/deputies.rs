@@ -15,7 +15,7 @@ use super::{Human, OperationError, Operations};
 const SINCE_AGE_MAX: Span = Span(180 * 24 * 3_600_000);
 
 impl Operations {
-    /// Lists the deputies.
+    /// People who are not operators see only their own deputy, and can change only that one.
     pub async fn list_deputies(&self, caller: &Human) -> Result<DeputyList, OperationError> {
         let catalog = self.catalog().await?;
         self.deputies(&catalog, caller)

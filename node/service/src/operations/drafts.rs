@@ -73,7 +73,6 @@ impl Operations {
         Ok(DraftPage { items, next })
     }
 
-    /// Shows a draft.
     pub async fn show_draft(&self, caller: &Operator, process: &str) -> Result<Draft, OperationError> {
         self.draft(&caller.org, process).await
     }

@@ -59,7 +59,8 @@ struct Bulk<'a> {
 }
 
 impl Operations {
-    /// Gives work items to another person or group, who gets one message about all of them.
+    /// Gives work items to another person or group, who gets one message about all of them. People who are not operators
+    /// can reassign only the items that are assigned to them alone.
     pub async fn reassign(
         &self,
         caller: &Human,

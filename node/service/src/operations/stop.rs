@@ -11,7 +11,7 @@ use super::search::typed;
 use super::{Human, OperationError, Operations, Operator};
 
 impl Operations {
-    /// Asks the operators to cancel a run.
+    /// Asks the operators to cancel a run. The shard checks that the caller has started it.
     pub async fn request_stop(
         &self,
         caller: &Human,

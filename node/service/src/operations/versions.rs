@@ -34,7 +34,6 @@ impl Operations {
         self.versions(&caller.org, process, page).await
     }
 
-    /// Shows a version.
     pub async fn show_version(
         &self,
         caller: &Operator,
@@ -66,7 +65,6 @@ impl Operations {
         self.set_retired(id, caller, process, true).await
     }
 
-    /// Restores a retired process.
     pub async fn restore_process(
         &self,
         caller: &Operator,
@@ -87,7 +85,6 @@ impl Operations {
         self.set_version_retired(id, caller, (process, version), true).await
     }
 
-    /// Restores a retired version.
     pub async fn restore_version(
         &self,
         caller: &Operator,
