@@ -108,8 +108,8 @@ impl Config {
     }
 
     fn warn_about_operated_by(&self, warnings: &mut Errors) {
-        // Another warning says that nobody can sign in.
-        if self.auth.issuers.is_empty() {
+        // Without identity rules, nobody can sign in. That is reported elsewhere.
+        if self.auth.issuers.iter().all(|issuer| issuer.identities.is_empty()) {
             return;
         }
         match self.operated_by() {
