@@ -3,8 +3,8 @@
 A check counts as one test, unless it prints its own counts: "word: 3 passed, 0 failed", or those of `cargo test`.
 A line "skipped: REASON" turns a pass into a skip. A check that fails or exceeds its time limit always adds a failure.
 
-A line such as "[quick]" starts a group. The quick checks run first. Then the slow ones run one after another, while those of
-"[background]" use the CPU time that they leave.
+A line such as "[quick]" starts a group. The quick checks run first. Then the slow ones run one after another,
+while those of "[background]" use the CPU time that they leave.
 """
 
 import argparse
@@ -106,7 +106,7 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 
 
 def execute(check: Check, *, is_background: bool) -> tuple[str, int | None]:
-    """Returns the output and the exit status, which is `None` after a time-out. A foreground check also shows its output."""
+    """Returns the output, and the exit status or `None` after a time-out. A foreground check shows its output."""
     deadline = time.monotonic() + check.limit_s
     # A file, since a process that is left behind would keep a pipe open.
     with tempfile.NamedTemporaryFile("ab", prefix="quorate-test.") as log, open(log.name, errors="replace") as reader:

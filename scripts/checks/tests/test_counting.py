@@ -76,7 +76,8 @@ class Counting(unittest.TestCase):
     def test_background_checks_run_beside_the_slow_ones_and_can_fail(self):
         with tempfile.TemporaryDirectory() as folder:
             meet = "cd {}; touch {}; until [ -e {} ]; do sleep 0.05; done".format
-            table = f"[slow]\na 20 {meet(folder, 'a', 'b')}\n[background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false"
+            table = f"[slow]\na 20 {meet(folder, 'a', 'b')}\n"
+            table += f"[background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false"
             self.assertIn("\n19\n", self.expect(table, (2, 1, 0)))
 
     def test_stopping_the_runner_ends_the_background_check(self):
@@ -92,7 +93,8 @@ class Counting(unittest.TestCase):
         self.assertIn("stopped at its limit of 1 s", output)
 
     def test_stopping_the_runner_ends_the_processes_of_the_check(self):
-        self.expect_that_stopping_ends_the_printed_process("a 60 trap wait TERM; sh -c 'echo $$; exec sleep 200' & wait")
+        table = "a 60 trap wait TERM; sh -c 'echo $$; exec sleep 200' & wait"
+        self.expect_that_stopping_ends_the_printed_process(table)
 
     def expect_that_stopping_ends_the_printed_process(self, table):
         with subprocess.Popen(RUNNER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as runner:
