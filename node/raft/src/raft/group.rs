@@ -139,15 +139,24 @@ impl Group {
 
     /// Confirms with a majority that this replica leads.
     pub(super) async fn read_index(&self, clock: &Clock) -> LeaderResponse {
-        match self.raft().get_read_linearizer(ReadPolicy::ReadIndex).await {
-            Ok(confirmed) => {
-                LeaderResponse::ReadIndex(ReadIndex { log_id: *confirmed.read_log_id().log_id(), at: clock.now() })
+        let read = self.shared.confirmations.begin_read();
+        loop {
+            let log_id = match self.raft().get_read_linearizer(ReadPolicy::ReadIndex).await {
+                Ok(linearizer) => *linearizer.read_log_id().log_id(),
+                Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
+                    return LeaderResponse::NotLeader(to.leader_id);
+                }
+                Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
+                    return LeaderResponse::NotLeader(None);
+                }
+                Err(RaftError::Fatal(e)) => return LeaderResponse::Unknown(self.stop_reason(&e)),
+            };
+            // The metrics can lag by one entry that changes the voters. The majorities before and after it overlap.
+            let members = Arc::clone(&self.raft().metrics().borrow_watched().membership_config);
+            // Openraft may have counted an old answer. Then the next attempt waits for further answers.
+            if self.shared.confirmations.is_confirmed(read, log_id.leader_id, members.membership().get_joint_config()) {
+                return LeaderResponse::ReadIndex(ReadIndex { log_id, at: clock.now() });
             }
-            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
-                LeaderResponse::NotLeader(to.leader_id)
-            }
-            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => LeaderResponse::NotLeader(None),
-            Err(RaftError::Fatal(e)) => LeaderResponse::Unknown(self.stop_reason(&e)),
         }
     }
 

@@ -13,8 +13,9 @@
 //!    it to openraft.
 //! 4. When a majority has flushed the entry, `state_machine` applies it on each replica.
 //!
-//! A read asks the leader for the read index (`shared_read_index`), waits until the local replica has applied this
-//! entry, and uses a view of the rows (`state_rows`). Calls read a shard on its leader, and the catalog on any node.
+//! A read asks the leader for the read index (`shared_read_index`), which a majority confirms (`confirmations`). It waits
+//! until the local replica has applied this entry, and uses a view of the rows (`state_rows`). Calls read a shard on its
+//! leader, and the catalog on any node.
 //!
 //! | Files | Topic |
 //! |---|---|
@@ -36,6 +37,7 @@
 //! | `archive`, `restore` | What a backup reads, and how a group is restored from it |
 
 mod archive;
+mod confirmations;
 mod consistency_check;
 mod divergence;
 mod group;

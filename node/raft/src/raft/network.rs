@@ -19,8 +19,8 @@ use openraft::entry::RaftEntry as _;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use quorate_proto::GroupId;
@@ -113,12 +113,17 @@ impl PeerClient {
         let sent = merge_commits(input).map(move |append| {
             let (vote, previous) = (append.vote, append.prev_log_id);
             let last = append.entries.last().map_or(previous, |entry| Some(entry.log_id()));
+            let last_read = self.shared.confirmations.last_read();
             let request = Request::AppendEntries(append);
             let response = self.call(RPCTypes::AppendEntries, &request, timeout);
             async move {
                 let response = response.await?;
                 self.check_conflict(vote, previous, &response, timeout).await?;
-                append_result(response, previous, last).map(|result| (result, last))
+                let result = append_result(response, previous, last)?;
+                if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
+                    self.shared.confirmations.record(self.target, vote.leader_id, last_read);
+                }
+                Ok((result, last))
             }
         });
         let results = Box::pin(sent.buffered(PIPELINED_APPENDS_MAX));

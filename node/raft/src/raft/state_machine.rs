@@ -20,6 +20,7 @@ use quorate_statemachine::shard::topics::topics_in;
 use quorate_statemachine::store::{Fatal, Overlay, ShardCache};
 use tokio::sync::Notify;
 
+use super::confirmations::Confirmations;
 use super::recent_changes::RecentChanges;
 use super::scrub::{deletes_data, mark_deletion};
 use super::snapshot::{SnapshotData, SnapshotWriter, generation_range};
@@ -56,6 +57,7 @@ pub(super) struct GroupShared {
     pub(super) first_entries: Mutex<Vec<LogId>>,
     pub(super) outgoing_snapshot: OutgoingSnapshot,
     pub(super) recent_changes: RecentChanges,
+    pub(super) confirmations: Confirmations,
 }
 
 impl GroupShared {

@@ -58,7 +58,7 @@ impl fmt::Display for EncodedEntry {
 }
 
 // Not through the aliases of openraft: a `From` for an associated type conflicts with every generic `From` in other crates.
-type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
+pub(super) type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
 pub(super) type LogId = openraft::LogId<LeaderId>;
 pub(super) type LogEntry = openraft::Entry<LeaderId, openraft::EntryPayload<EncodedEntry, u64, openraft::EmptyNode>>;
 pub(super) type Vote = openraft::Vote<LeaderId>;

@@ -2,6 +2,7 @@
 
 mod append_pipeline;
 mod consistency_check;
+mod delayed_answers;
 mod disk_failures;
 mod durability;
 mod engine_equality;
