@@ -9,7 +9,7 @@ use quorate_proto::{Code, Command, Entry, RequestCommand, codec};
 use quorate_service::api::tools;
 use serde::de::DeserializeOwned;
 
-use crate::faults::KINDS;
+use crate::faults::{KINDS, Kind};
 use crate::report::count;
 
 /// The actions of the control loop, each with a part of its log line.
@@ -32,7 +32,7 @@ const ACTIONS: [(&str, &str); 13] = [
 /// The names of each topic.
 pub fn expected() -> Vec<(&'static str, Vec<String>)> {
     vec![
-        ("fault", KINDS.iter().map(|kind| format!("{kind:?}")).collect()),
+        ("fault", KINDS.iter().chain([&Kind::Stalls]).map(|kind| format!("{kind:?}")).collect()),
         (
             "event",
             ["InterruptedSnapshot", "KilledRestore", "KilledRecovery", "UnknownOutcome", "Subscription"]

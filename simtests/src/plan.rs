@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::dice::Dice;
-use crate::faults::{Fault, KINDS};
+use crate::faults::{Fault, KINDS, Kind};
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent choices")]
@@ -79,6 +79,11 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
             }
         })
         .collect();
+    // A late message does harm only in a narrow window of time, so this fault needs many attempts.
+    if nodes >= 3 && dice.percent(40) {
+        let at = dice.ms(2500, setup.duration_ms / 2);
+        faults.push(Fault { kind: Kind::Stalls, at, lasts: dice.ms(4000, 10_000), dice: Dice(dice.roll()) });
+    }
     faults.sort_by_key(|fault| fault.at);
     (setup, faults)
 }

@@ -8,6 +8,7 @@ pub mod processes;
 mod repairs;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use agentprocess::Document;
 use quorate_env::task::AbortOnDropHandle;
@@ -16,6 +17,7 @@ use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
 use crate::dice::dice;
+use crate::machine::Machine;
 use crate::world::{sleep_ms, world};
 
 use call::{Attempt, Call};
@@ -71,6 +73,24 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
     );
     clients.extend(["person-1", "person-2", OPERATOR].map(|id| repeat(1500, async move || person::decide(id).await)));
     clients
+}
+
+/// A client that starts runs at the other nodes, and reads each of them at this machine as soon as it has started.
+pub fn read_writes_at(machine: &'static Machine) -> AbortOnDropHandle<()> {
+    let write_and_read = async move || {
+        let mut others = world().nodes();
+        others.retain(|node| node.machine.number != machine.number);
+        let (other, patience) = (dice().any(&others)?, Duration::from_secs(3));
+        let start = Call::write("agent-1", "start_run", processes::start_arguments(dice().of(&processes::NAMES)));
+        let run = &start.attempt_at(&other, patience).await?.result.as_ref().ok()?["run"]["id"];
+        // A call counts as later than an answer only if time has passed.
+        sleep_ms(1).await;
+        Call::read("person-1", "get_run", json!({ "runId": run })).attempt_at(&machine.node()?, patience).await
+    };
+    repeat(400, async move || {
+        spawn_local(async move { write_and_read().await });
+        Some(())
+    })
 }
 
 fn repeat(pause_ms_max: u64, action: impl AsyncFn() -> Option<()> + 'static) -> AbortOnDropHandle<()> {

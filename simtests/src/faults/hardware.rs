@@ -1,9 +1,10 @@
 //! Faults of processes, links, disks and clocks.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use madsim::runtime::Handle;
+use quorate_env::network::limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
 use quorate_proto::GroupId;
 use quorate_statemachine::catalog::read::deletion;
 use tokio::time::{sleep, timeout};
@@ -13,8 +14,9 @@ use super::operations::wait_for_redundancy;
 use crate::invariants::{liveness, retention, status, timers};
 use crate::machine::Machine;
 use crate::ports::disk::DiskFaults;
-use crate::ports::network::LinkFaults;
+use crate::ports::network::{LinkFaults, Stall};
 use crate::world::{within, world};
+use crate::{clients, report};
 
 /// More than a simulation ever boots.
 const MACHINES_MAX: u16 = 24;
@@ -97,6 +99,23 @@ impl Fault {
                 *fault(links.entry(*way).or_default()) -= amount;
             }
         });
+    }
+
+    /// One machine after another receives nothing for a while, and then everything that it has missed. A stall can be long
+    /// enough for an election, but is too short to end a connection. Meanwhile a client reads at this machine.
+    pub(super) async fn stall_links(&mut self, mut target: &'static Machine) {
+        let (end, longest) = (Instant::now() + self.lasts, KEEP_ALIVE_INTERVAL + KEEP_ALIVE_TIMEOUT);
+        while Instant::now() < end {
+            let _client = clients::read_writes_at(target);
+            self.wait_for_activity(target).await;
+            let (start, lasts) = (Instant::now(), longest.saturating_sub(self.dice.ms(1, 400)));
+            report::note(format_args!("the links to m{} stall for {lasts:?}", target.number));
+            let stall = Stall { start, end: start + lasts, speed: self.dice.of(&[3, 10, 30]) };
+            world().links.stalls.with(|stalls| stalls.insert(target.number, stall));
+            // Until the queue has drained.
+            sleep(lasts + lasts / (stall.speed - 1)).await;
+            target = self.target();
+        }
     }
 
     pub(super) async fn reset_connections(&mut self, target: &Machine) {

@@ -25,6 +25,8 @@ macro_rules! kinds {
         pub enum Kind {
             $($name,)*
             Outage(Service, Outage),
+            /// Not in [`KINDS`], since the plan chooses it more often than those.
+            Stalls,
         }
 
         pub const KINDS: &[Kind] = &[
@@ -118,6 +120,7 @@ impl Fault {
             Kind::OneWay => self.cut(|from, to| number == if is_chosen(0) { from } else { to }).await,
             Kind::CutSomeLinks => self.cut(|from, to| is_chosen(from * 7 + to) && is_chosen(from + to * 5)).await,
             Kind::Delay => self.disturb_links(touches, |link| &mut link.slower_ms, chosen % 500).await,
+            Kind::Stalls => self.stall_links(target).await,
             Kind::ResetConnections => self.reset_connections(target).await,
             Kind::BreakSnapshots => {
                 self.while_held(target.crash()).await;

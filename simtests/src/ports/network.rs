@@ -34,6 +34,8 @@ pub struct Links {
     pub faults: Shared<BTreeMap<Way, LinkFaults>>,
     /// The number of frames that have arrived.
     pub frames: Shared<u64>,
+    /// The last stall of each machine.
+    pub stalls: Shared<BTreeMap<u16, Stall>>,
     listeners: Shared<BTreeMap<u16, Listener>>,
     /// Each with the time of its last answered ping.
     streams: Shared<Vec<(Way, AbortHandle, Duration)>>,
@@ -45,6 +47,22 @@ pub struct LinkFaults {
     pub cut: u64,
     pub slower_ms: u64,
     pub breaks_snapshots: u64,
+}
+
+/// The frames to a machine wait in one queue, as in a congested switch. From `end` on, they arrive one by one in their order.
+#[derive(Clone, Copy)]
+pub struct Stall {
+    pub start: Instant,
+    pub end: Instant,
+    /// How many times faster the queue drains than it has filled.
+    pub speed: u32,
+}
+
+impl Stall {
+    /// When a frame leaves the queue that has reached it at `due`. `None` if it does not have to wait.
+    fn release(self, due: Instant) -> Option<Instant> {
+        Some(self.end + due.checked_duration_since(self.start)? / self.speed).filter(|at| *at > Instant::now())
+    }
 }
 
 pub fn address(machine: u16) -> String {
@@ -63,6 +81,9 @@ fn arrival(way: Way) -> Instant {
 async fn arrive(way: Way, at: Instant) {
     if at > Instant::now() {
         sleep_until(at).await;
+    }
+    if let Some(release) = world().links.stalls.with(|stalls| stalls.get(&way.1)?.release(at)) {
+        sleep_until(release).await;
     }
     while faults(way).cut > 0 {
         sleep_ms(200).await;
