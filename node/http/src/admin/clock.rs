@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{AdvanceClockRequest, ErrorBody, TestClock};
-use quorate_service::operations::ServerOperator;
+use quorate_service::operations::Operator;
 
 use super::Admin;
 use super::error::AdminError;
@@ -22,7 +22,7 @@ use super::extract::{Allowed, JsonChange};
 )]
 pub(super) async fn advance(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<ServerOperator>,
+    Allowed(caller): Allowed<Operator>,
     JsonChange(_, request): JsonChange<AdvanceClockRequest>,
 ) -> Result<Json<TestClock>, AdminError> {
     Ok(Json(admin.operations.advance_clock(&caller, request).await?))

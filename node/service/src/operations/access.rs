@@ -1,7 +1,7 @@
 //! Who may call an operation.
 //!
 //! Most operations concern the caller's organization. The others concern the server, which all organizations share: its nodes,
-//! signing keys, backup, diagnostics, test clock, and the pause of deletion. They reveal or affect the data of all
+//! signing keys, backup, diagnostics, and the pause of deletion. They reveal or affect the data of all
 //! organizations, so only the operators of one organization may call them.
 //!
 //! Each kind of caller dereferences to the next weaker one: [`ServerOperator`], [`Operator`], [`Human`], [`Caller`].

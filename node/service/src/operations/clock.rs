@@ -4,14 +4,14 @@ use agentprocess::time::Span;
 use quorate_model::admin::{AdvanceClockRequest, TestClock};
 use quorate_proto::Code;
 
-use super::{OperationError, Operations, ServerOperator};
+use super::{OperationError, Operations, Operator};
 use crate::jobs::timers;
 
 impl Operations {
-    /// Advances the test clock and fires the timers that become due.
+    /// Advances the test clock and fires the timers that become due. Only `quorate dev` has one, and there anybody can be any operator.
     pub async fn advance_clock(
         &self,
-        _: &ServerOperator,
+        _: &Operator,
         request: AdvanceClockRequest,
     ) -> Result<TestClock, OperationError> {
         let clock = self.api.clock();

@@ -70,6 +70,8 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "POST /runs/{run}/hold",
             "GET /runs/{run}/record",
             "POST /runs/{run}/release",
+            // Only `quorate dev` has a test clock, and there anybody can be any operator.
+            "POST /test/clock",
         ],
     ),
     (
@@ -90,7 +92,6 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "DELETE /keys/{key}",
             "POST /retention/pause",
             "POST /retention/resume",
-            "POST /test/clock",
         ],
     ),
 ];
