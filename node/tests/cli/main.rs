@@ -2,41 +2,24 @@
 #![cfg(unix)]
 #![allow(clippy::unwrap_used, missing_docs, reason = "tests")]
 
-#[path = "cli/audit.rs"]
 mod audit;
-#[path = "cli/auth.rs"]
 mod auth;
-#[path = "support/binary.rs"]
+#[path = "../support/binary.rs"]
 mod binary;
-#[path = "cli/debug.rs"]
 mod debug;
-#[path = "cli/doctor/mod.rs"]
 mod doctor;
-#[path = "cli/examples.rs"]
 mod examples;
-#[path = "cli/limits.rs"]
 mod limits;
-#[path = "cli/login.rs"]
 mod login;
-#[path = "cli/operated_by.rs"]
 mod operated_by;
-#[path = "cli/pages.rs"]
 mod pages;
-#[path = "cli/people.rs"]
 mod people;
-#[path = "cli/rehearse.rs"]
 mod rehearse;
-#[path = "cli/released_names.rs"]
 mod released_names;
-#[path = "cli/reload.rs"]
 mod reload;
-#[path = "cli/serve.rs"]
 mod serve;
-#[path = "cli/stores.rs"]
 mod stores;
-#[path = "cli/version.rs"]
 mod version;
-#[path = "cli/workflow.rs"]
 mod workflow;
 
 use std::os::unix::fs::PermissionsExt;
