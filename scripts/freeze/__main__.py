@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 from nodes import SECRET, TIMEOUT_S, Release
+from purged_log import PurgedLog
 from sample import Sample
 
 # RocksDB's text logs describe the machine. The other files have access tokens.
@@ -38,8 +39,6 @@ def pack(folder: Path, archive: Path, scratch: Path) -> None:
 
 def write_settings(release: Release, folder: Path) -> None:
     shutil.copytree(Path(__file__).parent / "settings", folder)
-    if release.is_format_1:
-        (folder / "operations.yaml").unlink()
     (folder / "secret").write_text(SECRET)
     subprocess.run(CERTIFICATE.split(), cwd=folder, env=release.environment, check=True, timeout=TIMEOUT_S)
     for file in folder.glob("*.yaml"):
@@ -60,9 +59,9 @@ def main() -> None:
     frozen.mkdir()
     write_settings(release, scratch / "settings")
     pack(scratch / "settings", frozen / "settings.tar.gz", scratch)
-    for name, size in (("one-node", 1), ("three-nodes", 3)):
+    for name, kind, size in (("one-node", Sample, 1), ("three-nodes", Sample, 3), ("purged-log", PurgedLog, 3)):
         (scratch / name).mkdir()
-        sample = Sample(release, scratch / name, size)
+        sample = kind(release, scratch / name, size)
         sample.create()
         pack(sample.out, frozen / f"{name}.tar.gz", scratch)
     sums = [f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in sorted(frozen.iterdir())]

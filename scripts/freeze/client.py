@@ -33,6 +33,7 @@ class Client:
         self.reads: list[Json] = []
         self.files: dict[str, str] = {}
         self.claims: list[Json] = []
+        self.crashing_run = ""
         # The arguments that complete a step, by its id.
         self.work: Json = {}
 
@@ -58,7 +59,7 @@ class Client:
         return {"caller": caller, "tool": tool, "arguments": arguments, "answer": answer}
 
     def write(self, caller: str, tool: str, **arguments: object) -> Any:
-        call = self.call(caller, tool, arguments | {"requestId": self.request_id()})
+        call = self.call(caller, tool, {"requestId": self.request_id()} | arguments)
         if not call["answer"]["ok"]:
             raise RuntimeError(f"{tool} was refused: {call['answer']}")
         self.writes.append(call)
@@ -89,6 +90,9 @@ class Client:
         if key:
             self.writes.append({"method": method, "path": path, "body": body, "key": key, "answer": answer})
         return answer
+
+    def erase(self, run: str) -> None:
+        self.admin("POST", f"/runs/{run}/erase", {"reason": "Request 815."})
 
     def read_admin(self, path: str) -> Any:
         self.reads.append({"method": "GET", "path": path, "answer": self.admin("GET", path)})

@@ -54,10 +54,8 @@ class Release:
         self.binary = str(binary.resolve())
         self.environment = {"LD_PRELOAD": clock, "SECRET": SECRET, "QUORATE_OPERATED_BY": "demo"}
         self.set_day(0)
-        # Format 1 has no backups, audit, checks, retention, notices, key rotation or added shards.
-        self.is_format_1 = "backup" not in self.run("--help")
 
-    def set_day(self, day: int) -> None:
+    def set_day(self, day: float) -> None:
         """Sets the clock of the processes that start from now on."""
         offset_s = (FIRST_DAY + timedelta(days=day)).timestamp() - time.time()
         self.environment["CLOCK_OFFSET_S"] = f"{offset_s:+.0f}"
@@ -90,6 +88,9 @@ class Node:
             self.process = subprocess.Popen(
                 command, env=self.release.environment, cwd=self.work, stdout=log, stderr=log, umask=0o022
             )
+
+    def count_in_log(self, text: str) -> int:
+        return (self.work / f"{self.name}.log").read_text().count(text)
 
     def is_ready(self) -> bool:
         if self.process is None or self.process.poll() is not None:

@@ -34,7 +34,6 @@ def publish(client: Client) -> None:
         "next": "budget",
         "reason": "In stock.",
     }
-    client.upload(b"No run cites this file.\n")
 
 
 def purchase(client: Client, item: str, steps_done: int = 0, mode: str = "live") -> str:
@@ -127,6 +126,19 @@ def checked(client: Client) -> None:
         client.claims.append({"token": token, "step": "write"})
 
 
+def with_workflow(client: Client) -> None:
+    client.publish("workflow")
+    client.start("workflow", {"item": "workflow ready"})
+    client.complete(client.start("workflow", {"item": "workflow done"}), "work")
+
+
+def with_request_id_of_run(client: Client) -> None:
+    """The home of such an id is the shard of the run."""
+    run = client.start("simple", {"item": "request ids of the run"})
+    token = client.write("agent", "claim", runId=run, stepId="work", requestId=f"{run}:1")["token"]
+    client.write("agent", "submit", token=token, output={}, summary="Done.", requestId=f"{run}:2")
+
+
 def with_file(client: Client, item: str) -> str:
     """An ended run with a file of its own. Returns the id of the file."""
     file = client.upload(item.encode())
@@ -157,8 +169,8 @@ def read_administration(client: Client) -> None:
         for version in client.read_admin(path)["items"]:
             client.read_admin(f"{path}/versions/{version['version']}")
             client.read_admin(f"{path}/versions/{version['version']}/source")
-    if not client.node.release.is_format_1:
-        for query in ("limit=100", "q=waits%20f", "outcome=bought", "person=fin@example.com"):
-            client.read_admin(f"/runs?{query}")
-        for path in ("/runs/stuck", "/limits", "/audit/keys"):
-            client.read_admin(path)
+            client.read_admin(f"{path}/figures?version={version['version']}&from=2024-01-01&to=2024-01-31")
+    for query in ("limit=100", "q=waits%20f", "outcome=bought", "person=fin@example.com", "process=purchase&version=1"):
+        client.read_admin(f"/runs?{query}")
+    for path in ("/runs/stuck", "/limits", "/audit/keys", "/deputies", "/work?group=g_finance"):
+        client.read_admin(path)

@@ -1,10 +1,11 @@
-"""Operates a server or a cluster on three days, and kills it."""
+"""Operates a server or a cluster on several days, and kills it."""
 
 import json
 import socket
 import time
 from pathlib import Path
 
+import repairs
 import runs
 from client import CALLERS, Client, source
 from nodes import SHARDS, Json, Node, Release, free_address, request, wait_until
@@ -15,23 +16,25 @@ class Sample:
     def __init__(self, release: Release, work: Path, size: int) -> None:
         release.set_day(0)
         self.release, self.work, self.out = release, work, work / "out"
-        self.is_current = not release.is_format_1
         (work / "issuer").mkdir()
         self.out.mkdir()
         self.services = Services()
         self.settings: Json = json.loads(release.run("token", "--auth", "--data", str(work / "issuer"))) | {
             "shards": SHARDS,
             "operator_group": "g_ops",
-            "notifications": {"webhook_url": f"{self.services.url}/notify", "secret_env": "SECRET"},
+            "notifications": {
+                "webhook_url": f"{self.services.url}/notify",
+                "secret_env": "SECRET",
+                "private_addresses": True,
+            },
+            "evaluator": {"url": f"{self.services.url}/evaluate", "private_addresses": True},
             "watch": {"digest_every_s": 4, "flush_ms_max": 5000},
-        }
-        if self.is_current:
-            self.settings["notifications"]["private_addresses"] = True
-            self.settings["evaluator"] = {"url": f"{self.services.url}/evaluate", "private_addresses": True}
-            self.settings["organizations"] = {
+            "retention": {"unused_uploads": "1d"},
+            "organizations": {
                 "acme": {"members": {"g_finance": ["fin@example.com"], "g_ops": ["ops@example.com"]}},
                 "brief": {"retention": {"ended_runs": "1d"}},
-            }
+            },
+        }
         self.cluster_record: list[Json] = []
         self.relay: Relay | None = None
         self.nodes = [Node(release, work, "node", "out/data")] if size == 1 else self.cluster(size)
@@ -54,14 +57,7 @@ class Sample:
 
     def create(self) -> None:
         try:
-            if len(self.nodes) == 1:
-                self.start_as_dev()
-            self.first_day()
-            self.second_day()
-            # Refuses connections, so that notices stay in the shards.
-            with socket.socket() as mail_server:
-                mail_server.bind(("127.0.0.1", 0))
-                self.last_day(mail_server.getsockname()[1])
+            self.write_data()
         finally:
             for node in [*self.nodes, self.guest]:
                 node.kill()
@@ -69,16 +65,30 @@ class Sample:
             "nodes": len(self.nodes),
             "shards": SHARDS,
             "callers": CALLERS,
-            "organizations": {client.org: client.recorded() for client in (self.acme, self.other, self.demo)},
+            "organizations": {
+                client.org: client.recorded() for client in (self.acme, self.other, self.demo) if client.runs
+            },
             "afterBackup": self.late.writes,
             "deletedRuns": self.brief.runs,
             "clusterRecord": self.cluster_record,
             "notifications": list(self.services.refused.values()),
-            "digests": self.relay.digests() if self.relay and self.is_current else [],
+            "digests": self.relay.digests() if self.relay else [],
         }
         (self.out / "recording.json").write_text(json.dumps(recording))
 
-    def restart(self, day: int) -> None:
+    def write_data(self) -> None:
+        if len(self.nodes) == 1:
+            self.start_as_dev()
+        self.first_day()
+        self.restart(1.5)
+        repairs.crash(self.acme)
+        self.third_day()
+        # Refuses connections, so that notices stay in the shards.
+        with socket.socket() as mail_server:
+            mail_server.bind(("127.0.0.1", 0))
+            self.last_day(mail_server.getsockname()[1])
+
+    def restart(self, day: float) -> None:
         print(f"{self.work.name}: day {day}", flush=True)
         for node in self.nodes:
             node.stop()
@@ -87,13 +97,16 @@ class Sample:
             node.serve(self.settings)
         wait_until("the nodes", lambda: all(node.is_ready() for node in self.nodes))
 
+    def resume_deletion(self) -> None:
+        """More than a day without a running node pauses deletion."""
+        wait_until("the pause of deletion", lambda: self.demo.admin("GET", "/retention/preview")["paused"])
+        self.demo.admin("POST", "/retention/resume")
+
     def start_as_dev(self) -> None:
         """Only `quorate dev` has a sign-in without an identity provider."""
         node, dev_file = self.nodes[0], self.out / "data/dev.json"
         node.start("dev", "--data", "out/data", "--listen", "127.0.0.1:0", "--shards", str(SHARDS))
         wait_until("quorate dev", dev_file.exists)
-        if not self.is_current:
-            return
         address = json.loads(dev_file.read_text())["web"][0].split("/")[2]
         form = {"content-type": "application/x-www-form-urlencoded"}
         for person, mail in (("mira", "all"), ("fin", "late"), ("ops", "nothing")):
@@ -108,6 +121,7 @@ class Sample:
         runs.publish(self.acme)
         runs.ended(self.acme)
         runs.with_timers(self.acme, 1)
+        repairs.crash(self.acme)
         for client in (self.other, self.brief, self.external, self.late):
             client.publish("simple")
         # Only the people of this organization can sign in to the pages of `quorate dev`.
@@ -117,14 +131,16 @@ class Sample:
             runs.purchase(self.demo, "in an inbox", steps_done)
         runs.with_file(self.other, "ended")
         runs.escalated(self.other, "escalated")
-        if self.is_current:
-            runs.with_file(self.brief, "deleted")
+        runs.with_file(self.brief, "deleted")
+        self.brief.upload(b"No run cites this file, so it expires.\n")
 
-    def second_day(self) -> None:
+    def third_day(self) -> None:
         if len(self.nodes) > 1:
             for node in self.nodes:
                 node.settings["cluster"]["zone"] = f"zone-of-{node.name}"
         self.restart(3)
+        self.resume_deletion()
+        repairs.crash(self.acme)
         wait_until("a notification", lambda: self.services.delivered)
         if len(self.nodes) > 1:
             self.add_and_remove_node()
@@ -132,10 +148,10 @@ class Sample:
         runs.waiting(self.acme)
         self.acme.admin("PUT", "/processes/purchase/versions/1/roles", {"roles": {"finance": "g_treasury"}})
         self.acme.start("purchase", runs.INPUTS | {"item": "earlier version"}, version=1)
-        if self.is_current:
-            wait_until("the deletion", lambda: not self.brief.view(self.brief.runs[0]))
-            # A folder in the place of its file stops the deletion of this run halfway.
-            (self.out / "uploads" / runs.with_file(self.brief, "partly deleted")).mkdir(parents=True)
+        wait_until("the deletion", lambda: not self.brief.view(self.brief.runs[0]))
+        wait_until("the expiry of an upload", lambda: self.brief.admin("GET", "/limits")["storedBytes"]["used"] == 0)
+        # A folder in the place of its file stops the deletion of this run halfway.
+        (self.out / "uploads" / runs.with_file(self.brief, "partly deleted")).mkdir(parents=True)
 
     def add_and_remove_node(self) -> None:
         token = self.demo.admin("POST", "/cluster/join-tokens", {"ttl": "1h"})["token"]
@@ -150,30 +166,28 @@ class Sample:
         self.demo.admin("DELETE", "/cluster/nodes/4")
         wait_until("the removal", lambda: self.is_settled(3))
         self.guest.kill()
-        if self.is_current:
-            self.demo.admin("POST", "/cluster/shards", {"add": 1})
-            wait_until("the new shard", lambda: self.is_settled(3))
+        self.demo.admin("POST", "/cluster/shards", {"add": 1})
+        wait_until("the new shard", lambda: self.is_settled(3))
 
     def is_settled(self, size: int) -> bool:
         status, plan = self.demo.admin("GET", "/cluster"), self.demo.admin("GET", "/cluster/plan")
-        planned = "plannedVoters" if self.is_current else "wanted"
-        is_placed = all(group["leader"] and group["voters"] == group[planned] for group in status["groups"])
-        return is_placed and len(status["nodes"]) == size and plan["next"]["kind"] == "nothing"
+        is_placed = all(group["leader"] and group["voters"] == group["plannedVoters"] for group in status["groups"])
+        is_idle = plan["next"]["kind"] == "nothing" and not status["requestIdMove"]
+        return is_placed and is_idle and len(status["nodes"]) == size
 
     def last_day(self, mail_port: int) -> None:
         self.services.accepts_notifications = False
-        if self.is_current:
-            (self.out / "backup").mkdir()
-            key = {"key_env": "SECRET"} if len(self.nodes) > 1 else {}
-            mail = {"server": f"smtp://127.0.0.1:{mail_port}", "insecure": True, "from": "quorate@example.com"}
-            self.settings["backup"] = {"url": (self.out / "backup").as_uri()} | key
-            self.settings["upload_store"] = (self.out / "uploads").as_uri()
-            self.settings["notices"] = {"email": mail}
+        (self.out / "backup").mkdir()
+        key = {"key_env": "SECRET"} if len(self.nodes) > 1 else {}
+        mail = {"server": f"smtp://127.0.0.1:{mail_port}", "insecure": True, "from": "quorate@example.com"}
+        self.settings["backup"] = {"url": (self.out / "backup").as_uri()} | key
+        self.settings["upload_store"] = (self.out / "uploads").as_uri()
+        self.settings["notices"] = {"email": mail}
         self.restart(5)
+        self.resume_deletion()
         wait_until("a notification", lambda: self.services.refused)
-        if self.is_current:
-            wait_until("the deletion", lambda: not self.brief.view(self.brief.runs[1]))
-            self.back_up()
+        wait_until("the deletion", lambda: not self.brief.view(self.brief.runs[1]))
+        self.back_up()
         if len(self.nodes) > 1:
             # Long enough for a digest of each group.
             time.sleep(6)
@@ -181,15 +195,17 @@ class Sample:
             self.nodes[2].kill()
             wait_until("node 1", lambda: all(g["leader"] == 1 for g in self.demo.admin("GET", "/cluster")["groups"]))
         runs.with_timers(self.acme, 5)
-        if self.is_current:
-            self.operate()
-            self.export()
-            self.back_up()
+        self.operate()
+        self.export()
+        self.back_up()
         for client in (self.acme, self.other):
             runs.read_runs(client)
             runs.read_administration(client)
         # `quorate dev` adds its examples to this organization, so its processes do not stay the same.
         runs.read_runs(self.demo)
+        self.finish()
+
+    def finish(self) -> None:
         self.cluster_record = self.demo.admin("GET", "/record")["items"]
         # Only log entries are flushed at once. So the rows of the last of these are lost when the nodes are killed.
         for number in range(6):
@@ -202,6 +218,13 @@ class Sample:
                 self.demo.admin("POST", "/keys")
             self.demo.admin("DELETE", f"/keys/{self.demo.admin('POST', '/keys')['key'] - 1}")
         runs.checked(acme)
+        runs.with_workflow(acme)
+        runs.with_request_id_of_run(acme)
+        acme.upload(b"No run cites this file.\n")
+        repairs.repair(acme)
+        runs.with_file(self.brief, "erased")
+        self.brief.erase(self.brief.runs[-1])
+        self.demo.admin("POST", "/retention/pause", {"reason": "New rules."})
         runs.with_file(self.external, "a file in the upload store")
         for run, act in ((acme.runs[2], "hold"), (acme.runs[3], "hold"), (acme.runs[3], "release")):
             acme.admin("POST", f"/runs/{run}/{act}", {"reason": "A dispute."}, acme.request_id())

@@ -9,6 +9,7 @@ mod audit;
 mod client;
 mod figures;
 mod files;
+mod purged_log;
 mod sample;
 mod services;
 mod work;
@@ -32,12 +33,12 @@ macro_rules! releases {
             mod $test {
                 #[tokio::test(flavor = "multi_thread")]
                 async fn one_node() {
-                    crate::$test(crate::Sample::unpack($commit, "one-node")).await;
+                    crate::$test(&mut crate::Sample::unpack($commit, "one-node")).await;
                 }
 
                 #[tokio::test(flavor = "multi_thread")]
                 async fn three_nodes() {
-                    crate::$test(crate::Sample::unpack($commit, "three-nodes")).await;
+                    crate::$test(&mut crate::Sample::unpack($commit, "three-nodes")).await;
                 }
             }
         )+})+
@@ -47,10 +48,11 @@ macro_rules! releases {
 releases! {
     release_2b474ee "2b474ee": continues_where_it_stopped, continues_years_later;
     release_896ce22 "896ce22": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+    release_9cc8877 "9cc8877": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
 }
 
 /// The test clock starts at the time of the last entry. So no lease has ended, and all answers are still the same.
-async fn continues_where_it_stopped(sample: Sample) {
+async fn continues_where_it_stopped(sample: &Sample) {
     let (services, data) = (Services::start().await, sample.path("data"));
     let (nodes, shards) = (sample.recording["nodes"].to_string(), sample.recording["shards"].to_string());
     let (evaluator, webhook) = (services.evaluator_url(), services.webhook_url());
@@ -69,15 +71,15 @@ async fn continues_where_it_stopped(sample: Sample) {
     let dev = dev_json(&data);
     // The last node has missed writes.
     let url = |name: &str| list(&dev[name]).last().unwrap().as_str().unwrap();
-    let client = |org: &str| Client::new(&sample, &data, org, url("mcp"), url("admin"));
+    let client = |org: &str| Client::new(sample, &data, org, url("mcp"), url("admin"));
     let clients: Vec<_> = sample.organizations().map(client).collect();
 
     for client in &clients {
         answers::are_the_same(client, &client.recorded["reads"]).await;
         answers::file_urls_open(client).await;
         answers::search_finds_runs(client).await;
-        audit::exports_are_the_same(&sample, client).await;
-        audit::journals_have_all_writes(&sample, client).await;
+        audit::exports_are_the_same(sample, client).await;
+        audit::journals_have_all_writes(sample, client).await;
     }
     let demo = client("demo");
     answers::inboxes_have_open_items(&demo).await;
@@ -99,15 +101,19 @@ async fn continues_where_it_stopped(sample: Sample) {
 }
 
 /// With `quorate serve` and the clock of this machine, all leases and waits have ended.
-async fn continues_years_later(sample: Sample) {
+async fn continues_years_later(sample: &Sample) {
     let (services, folders) = (Services::start().await, sample.data_folders());
     let mut cluster = Cluster::new(folders.len());
     for (index, folder) in folders.iter().enumerate() {
-        configure(&cluster, index, &sample);
+        configure(&cluster, index, sample);
         cluster.set(index, "data_dir", &json!(folder));
         cluster.set(index, "watch.digest_every_s", &json!(2));
         cluster.set(index, "evaluator", &json!({ "url": services.evaluator_url(), "private_addresses": true }));
         cluster.start(index);
+    }
+    if sample.recording["clusterRecord"][0]["what"] == "deletion_paused" {
+        cluster.wait_for_readiness(0, &["ready\nDeletion is paused by ops@example.com"]).await;
+        cluster.admin(0, "POST", "/retention/resume", "").await;
     }
     cluster.wait_until_ready(0).await;
     if folders.len() > 1 {
@@ -115,8 +121,8 @@ async fn continues_years_later(sample: Sample) {
         cluster.admin(0, "DELETE", "/cluster/nodes/2/drain", "").await;
         cluster.wait_until_settled(0, &[1, 2, 3]).await;
     }
-    let client = |org: &str| Client::new(&sample, &cluster.folder.0, org, &cluster.mcp_url(0), &cluster.admin_url(0));
-    audit::exports_are_the_same(&sample, &client("external")).await;
+    let client = |org: &str| Client::new(sample, &cluster.folder.0, org, &cluster.mcp_url(0), &cluster.admin_url(0));
+    audit::exports_are_the_same(sample, &client("external")).await;
     for client in sample.organizations().map(client) {
         work::finish_all_runs(&client).await;
         answers::are_the_same(&client, &client.recorded["writes"]).await;
@@ -131,9 +137,9 @@ async fn continues_years_later(sample: Sample) {
 }
 
 /// The backup of one node is plain, that of three is encrypted.
-async fn is_restored_from_its_backup(mut sample: Sample) {
+async fn is_restored_from_its_backup(sample: &mut Sample) {
     let cluster = Cluster::new(1);
-    configure(&cluster, 0, &sample);
+    configure(&cluster, 0, sample);
     cluster.set(0, "data_dir", &json!(sample.path("data")));
     cluster.set(0, "backup.url", &json!(format!("file://{}", sample.path("backup").display())));
     if sample.recording["nodes"] != 1 {
@@ -154,6 +160,7 @@ fn configure(cluster: &Cluster, index: usize, sample: &Sample) {
     cluster.set(index, "shards", &sample.recording["shards"]);
     if cluster.size() == 1 {
         cluster.set(index, "cluster", &Value::Null);
+        cluster.set(index, "operated_by", &json!("demo"));
     }
 }
 

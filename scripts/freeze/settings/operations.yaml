@@ -4,7 +4,7 @@ upload_store: file:///srv/quorate/uploads
 stop_delay_s: 5
 trusted_proxies: [10.0.0.0/8]
 limits: { open_runs: 10000, stored_bytes: 50000000000 }
-retention: { ended_runs: 365d, archive: file:///srv/quorate/records }
+retention: { ended_runs: 365d, archive: file:///srv/quorate/records, unused_uploads: 30d }
 organizations:
   acme:
     limits: { open_runs: 100000 }
@@ -23,6 +23,7 @@ evaluator:
   kind: openai
   base_url: https://model.example.com/v1
   model: small-1
+  reasoning_effort: low
   api_key_env: SECRET
   private_addresses: false
   timeout_s: 20
@@ -31,7 +32,7 @@ evaluator:
   fail: 0.5
   confidence: 0.8
   data_bytes_max: 65536
-backup: { url: file:///srv/quorate/backup, key_env: SECRET, interval_s: 60, base_every_s: 86400, keep_s: 1209600 }
+backup: { url: file:///srv/quorate/backup, key_env: SECRET, interval_s: 60, base_every_s: 86400, keep_s: 1209600, start_empty: true }
 tracing: { otlp_endpoint: http://127.0.0.1:4318, sample: 0.01 }
 watch: { behind_entries_max: 10000 }
 cluster:
