@@ -115,4 +115,4 @@ def peers(source: Path) -> set[str]:
 
 
 def make_targets(source: Path) -> set[str]:
-    return set(re.findall(r"^([a-z-]+):", (source / "Makefile").read_text(), re.MULTILINE))
+    return set(re.findall(r"^([a-z0-9-]+):", (source / "Makefile").read_text(), re.MULTILINE))

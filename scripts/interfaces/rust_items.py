@@ -113,6 +113,10 @@ class Items:
             return f"[{self.type(inner['type'])}; {inner['len']}]"
         if kind == "impl_trait":
             return f"impl {self.bounds(inner)}"
+        if kind == "function_pointer":
+            inputs = ", ".join(self.type(each) for _, each in inner["sig"]["inputs"])
+            # Without a name, a lifetime means that the function accepts every one.
+            return f"fn({inputs}) -> {self.type(inner['sig']['output'] or {'tuple': []})}".replace("&'a ", "&")
         raise NotImplementedError(f"add types of the kind {kind} here")
 
     def bounds(self, bounds: Any) -> str:
