@@ -1,7 +1,11 @@
 //! Every notification reaches the webhook, and people get mail about every work item that stays open.
 
 use quorate_service::jobs::notices::QUIET_TIME;
+use serde_json::json;
 
+use crate::clients::call::Call;
+use crate::clients::owner::publish_source;
+use crate::clients::processes::ROLE;
 use crate::record::Run;
 use crate::world::{sleep_ms, world};
 
@@ -12,9 +16,28 @@ pub async fn check() {
         .difference(&world.services.notifications.get())
         .next()
         .map_or(Ok(()), |id| Err(format!("{id} was not sent"))));
-    if !world.setup.has_mail {
-        return;
+    if world.setup.has_mail {
+        wait_for_mail().await;
+        open_work_without_timers().await;
+        wait_for_mail().await;
     }
+}
+
+/// A shard sends its first notice at once. The others wait for the end of the quiet time, and no timer causes a write until then.
+async fn open_work_without_timers() {
+    const NAME: &str = "quiet";
+    let steps =
+        json!([{ "id": "check", "approve": "Is it right?", "person": ROLE }, { "id": "end", "finish": "done" }]);
+    let front = json!({ "name": NAME, "description": "One approval.", "steps": steps });
+    eventually!(async || publish_source(NAME, format!("---\n{front}\n---\nBody.\n")).await);
+    for _ in 0..4 {
+        Call::write("agent-1", "start_run", json!({ "process": NAME, "inputs": {} })).send().await;
+        sleep_ms(700).await;
+    }
+}
+
+async fn wait_for_mail() {
+    let world = world();
     eventually!(async || {
         let mailed = world.services.mailed.get();
         let is_unknown = |run: &Run| {
