@@ -9,11 +9,7 @@ use crate::jobs::timers;
 
 impl Operations {
     /// Advances the test clock and fires the timers that become due. Only `quorate dev` has one, and there anybody can be any operator.
-    pub async fn advance_clock(
-        &self,
-        _: &Operator,
-        request: AdvanceClockRequest,
-    ) -> Result<TestClock, OperationError> {
+    pub async fn advance_clock(&self, _: &Operator, request: AdvanceClockRequest) -> Result<TestClock, OperationError> {
         let clock = self.api.clock();
         if !clock.is_test() {
             return Err(OperationError::new(
