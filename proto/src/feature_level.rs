@@ -16,7 +16,7 @@ pub struct FeatureLevels {
 
 impl FeatureLevels {
     /// Those of this release.
-    pub const SUPPORTED: Self = Self { oldest: 1, newest: 2 };
+    pub const SUPPORTED: Self = Self { oldest: 1, newest: 3 };
     /// The first level with the profile `workflow-1`.
     pub const WORKFLOWS: u32 = 2;
     /// The first level at which shards count runs for the figures of processes.
@@ -35,6 +35,8 @@ impl FeatureLevels {
     pub const REPAIRS: u32 = 2;
     /// The first level at which group names can have spaces, and sessions can refer to groups in the catalog.
     pub const DIRECTORY_GROUPS: u32 = 2;
+    /// The first level at which a claim can be given back, and its holder can report its model, tools and tokens.
+    pub const GIVE_BACK: u32 = 3;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.
     pub fn check(self, level: u32, node: &str) -> Result<(), String> {
