@@ -149,7 +149,7 @@ groups:
           runbook_url: docs/operators/runbooks.md#a-clock-is-wrong
 
       - alert: QuorateCertificateExpires
-        expr: quorate_certificate_expiry_seconds - time() < 7 * 24 * 3600
+        expr: quorate_certificate_expiry_seconds - time() < 7 * 24 * 3600 or quorate_listener_certificate_expiry_seconds - time() < 7 * 24 * 3600
         for: 1h
         labels: { severity: warning }
         annotations:

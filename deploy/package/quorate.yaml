@@ -1,11 +1,13 @@
 # Settings of Quorate. All settings: docs/operators/settings.md. Environment variables override them: QUORATE_LEASE_S is lease_s.
+# quorate config init writes this file, the secrets and the certificates for each node of a cluster.
 # Check the file with: quorate config check --config /etc/quorate/quorate.yaml
 
 data_dir: /var/lib/quorate
 
-# The URL where clients reach the server, without /mcp. Put a reverse proxy with TLS in front of `listen`.
+# The URL where clients reach the server, without /mcp. Set `tls`, or put a reverse proxy with TLS in front of `listen`.
 public_url: http://127.0.0.1:8080
 #listen: 127.0.0.1:8080
+#tls: { certificate: /etc/quorate/web.pem, key: /etc/quorate/web.key }
 #admin_listen: 127.0.0.1:8081
 
 # Who may call. Replace this example by your own issuer of access tokens: until then, nobody can sign in.

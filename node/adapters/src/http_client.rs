@@ -9,6 +9,7 @@ mod tests;
 
 use std::time::Duration;
 
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Certificate, Client, ClientBuilder, Proxy};
 
 pub use guard::{ServiceClient, names_private_address, public_client};
@@ -23,9 +24,32 @@ pub fn client(timeout: Duration) -> Result<Client, reqwest::Error> {
 
 /// The same, but trusts only the authorities of these PEM certificates.
 pub fn client_trusting(certificates: &[u8], timeout: Duration) -> anyhow::Result<Client> {
+    Ok(builder(timeout).tls_certs_only(authorities(certificates)?).build()?)
+}
+
+/// A client that connects to `host` for every name in a URL, as `curl --connect-to` does. With `certificates`, it trusts only these.
+pub fn client_connecting_to(host: &str, certificates: Option<&[u8]>, timeout: Duration) -> anyhow::Result<Client> {
+    let builder = || builder(timeout).no_proxy().dns_resolver(FixedHost(host.trim_matches(['[', ']']).to_owned()));
+    Ok(match certificates {
+        Some(certificates) => builder().tls_certs_only(authorities(certificates)?).build()?,
+        None => build(builder)?,
+    })
+}
+
+/// Looks the host up for each connection, since a pod that starts again gets another address.
+struct FixedHost(String);
+
+impl Resolve for FixedHost {
+    fn resolve(&self, _: Name) -> Resolving {
+        let host = self.0.clone();
+        Box::pin(async move { Ok(Box::new(tokio::net::lookup_host((host, 0)).await?) as Addrs) })
+    }
+}
+
+fn authorities(certificates: &[u8]) -> anyhow::Result<Vec<Certificate>> {
     let authorities = Certificate::from_pem_bundle(certificates)?;
     anyhow::ensure!(!authorities.is_empty(), "no certificate found; use a file in PEM format");
-    Ok(builder(timeout).tls_certs_only(authorities).build()?)
+    Ok(authorities)
 }
 
 /// On a system without certificates of authorities, such as a small container, the client can use plain HTTP only.

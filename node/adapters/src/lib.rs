@@ -7,6 +7,7 @@ pub mod data_folder;
 pub mod engine;
 pub mod evaluator;
 pub mod http_client;
+pub mod listener_tls;
 pub mod notices;
 pub mod object_storage;
 pub mod outbox;

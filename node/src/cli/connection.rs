@@ -56,11 +56,21 @@ impl Token {
     }
 }
 
+/// What a command needs that calls both the tools and the administration API.
+pub(super) struct Endpoints {
+    pub(super) admin: Client,
+    /// The MCP URLs of all nodes of `quorate dev`, or else the public one. Not empty.
+    pub(super) mcp: Vec<String>,
+    pub(super) ca_file: Option<PathBuf>,
+}
+
 /// The URLs of a server, as far as they are known.
 struct Server {
     admin: String,
-    mcp: Option<String>,
+    /// Of all known nodes.
+    mcp: Vec<String>,
     token: Token,
+    ca_file: Option<PathBuf>,
     http: Http,
 }
 
@@ -73,12 +83,17 @@ impl Connection {
 
     /// For the tools of the protocol.
     pub(super) async fn tools(&self) -> anyhow::Result<Mcp> {
-        let Server { admin, mcp, token, http } = self.find()?;
-        let url = match mcp {
-            Some(url) => url,
-            None => format!("{}/mcp", public_url(&http, &admin).await?),
-        };
-        Ok(Mcp { url, token, json: self.json, http })
+        let Endpoints { admin: Client { token, json, http, .. }, mut mcp, .. } = self.endpoints().await?;
+        Ok(Mcp { url: mcp.swap_remove(0), token, json, http })
+    }
+
+    pub(super) async fn endpoints(&self) -> anyhow::Result<Endpoints> {
+        let Server { admin, mut mcp, token, ca_file, http } = self.find()?;
+        if mcp.is_empty() {
+            mcp.push(format!("{}/mcp", public_url(&http, &admin).await?));
+        }
+        let admin = Client { base_url: format!("{admin}/admin/v1"), token, json: self.json, http };
+        Ok(Endpoints { admin, mcp, ca_file })
     }
 
     /// For a command that needs no server: warns of the options that have no effect then.
@@ -121,7 +136,8 @@ impl Connection {
         let token = self.given_token()?;
         let token = token
             .context("this server needs a token; sign in with quorate login, or set --token-file or QUORATE_TOKEN")?;
-        Ok(Server { admin: server, mcp: None, token: Token::Fixed(token), http: self.http(None)? })
+        let (ca_file, http) = (self.ca_file.clone(), self.http(None)?);
+        Ok(Server { admin: server, mcp: Vec::new(), token: Token::Fixed(token), ca_file, http })
     }
 
     /// The command would act as somebody else than it says.
@@ -138,8 +154,9 @@ impl Connection {
         let token = self.given_token()?.map_or_else(|| Token::OfLogin(server.to_owned()), Token::Fixed);
         Ok(Server {
             admin: login.admin.clone().unwrap_or_else(|| server.to_owned()),
-            mcp: Some(format!("{server}/mcp")),
+            mcp: vec![format!("{server}/mcp")],
             token,
+            ca_file: self.ca_file.clone().or_else(|| login.ca_file.clone()),
             http: self.http(login.ca_file.as_deref())?,
         })
     }
@@ -160,8 +177,9 @@ impl Connection {
         };
         Ok(Server {
             admin: dev.admin.into_iter().next().context("dev.json has no administration URL")?,
-            mcp: dev.mcp.into_iter().next(),
+            mcp: dev.mcp,
             token: Token::Fixed(token),
+            ca_file: self.ca_file.clone(),
             http: self.http(None)?,
         })
     }
@@ -181,6 +199,12 @@ pub(super) fn http(ca_file: Option<&Path>) -> anyhow::Result<Http> {
     let Some(file) = ca_file else { return Ok(client(TIMEOUT)?) };
     let trusting = std::fs::read(file).and_then(|pem| client_trusting(&pem, TIMEOUT).map_err(Error::other));
     trusting.with_context(|| format!("cannot use --ca-file {}", file.display()))
+}
+
+/// The content of `--ca-file`, which has at least one certificate.
+pub(super) fn read_authorities(file: &Path) -> anyhow::Result<Vec<u8>> {
+    http(Some(file))?;
+    std::fs::read(file).with_context(|| format!("cannot use --ca-file {}", file.display()))
 }
 
 pub(super) fn read_token(file: &Path) -> anyhow::Result<String> {

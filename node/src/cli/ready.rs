@@ -1,10 +1,12 @@
 //! `quorate ready`.
 #![expect(clippy::doc_markdown, reason = "the help shows these texts as they are")]
 
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorate_adapters::http_client::client;
+
+use super::connection::http;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -20,11 +22,14 @@ pub(super) struct Ready {
     /// How long to wait until all are ready
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     wait: u64,
+    /// PEM file with the authorities to trust for HTTPS, instead of those of the system
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
 }
 
 impl Ready {
     pub(super) async fn run(self) -> anyhow::Result<()> {
-        let (http, deadline) = (client(TIMEOUT)?, Instant::now() + Duration::from_secs(self.wait));
+        let (http, deadline) = (http(self.ca_file.as_deref())?, Instant::now() + Duration::from_secs(self.wait));
         for server in &self.servers {
             while let Err(reason) = check(&http, server).await {
                 anyhow::ensure!(Instant::now() < deadline, "{server} is not ready: {reason}");
@@ -39,7 +44,8 @@ impl Ready {
 /// The error is why the server is not ready.
 async fn check(http: &reqwest::Client, server: &str) -> Result<(), String> {
     let url = format!("{}/readyz", server.trim_end_matches('/'));
-    let response = http.get(url).send().await.map_err(|error| format!("{:#}", anyhow::Error::from(error)))?;
+    let response =
+        http.get(url).timeout(TIMEOUT).send().await.map_err(|error| format!("{:#}", anyhow::Error::from(error)))?;
     if response.status().is_success() {
         return Ok(());
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use quorate_adapters::listener_tls::ListenerTls;
 use quorate_adapters::outbox::{Destination, Webhook};
 use quorate_env::live::Live;
 use quorate_http::http::guard::Guard;
@@ -124,7 +125,8 @@ impl Reload {
 
 fn files(config: &Config) -> Vec<PathBuf> {
     let issuers = config.auth.issuers.iter();
-    issuers.flat_map(|issuer| issuer.jwks_file.iter().chain(&issuer.ca_file).cloned()).collect()
+    let tls = config.tls.iter().flat_map(|tls| [&tls.certificate, &tls.key]);
+    issuers.flat_map(|issuer| issuer.jwks_file.iter().chain(&issuer.ca_file)).chain(tls).cloned().collect()
 }
 
 fn live_settings(config: &Config, previous: Option<&LiveSettings>) -> anyhow::Result<LiveSettings> {
@@ -152,5 +154,6 @@ fn live_settings(config: &Config, previous: Option<&LiveSettings>) -> anyhow::Re
         config.organizations.clone(),
         destination,
     )?;
-    Ok(LiveSettings { delivery: Arc::new(delivery), ..live })
+    let tls = config.tls.as_ref().map(ListenerTls::read).transpose().map_err(anyhow::Error::msg).context("tls")?;
+    Ok(LiveSettings { delivery: Arc::new(delivery), tls: Arc::new(tls), ..live })
 }

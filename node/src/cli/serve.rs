@@ -32,7 +32,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Start a production server
 ///
-/// The server uses plain HTTP: add a reverse proxy for TLS. It accepts the access tokens of the issuers in the settings.
+/// For HTTPS, set `tls` or add a reverse proxy. The server accepts the access tokens of the issuers in the settings.
 /// With `cluster` settings, it creates a cluster with the other nodes, or rejoins it.
 #[derive(Args)]
 pub(super) struct Serve {

@@ -5,8 +5,9 @@ use serde_json::{Map, Value};
 use super::parse::is_within;
 
 /// These settings take effect without a restart.
-const LIVE: [&str; 10] = [
+const LIVE: [&str; 11] = [
     "auth",
+    "tls",
     "log.filter",
     "allowed_hosts",
     "allowed_origins",

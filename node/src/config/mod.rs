@@ -1,7 +1,7 @@
 //! Settings of `quorate serve`: a YAML or JSON file, overridden by `QUORATE_…` environment variables.
 //!
-//! All errors are reported at once. The file holds no secrets: it names the environment variables that hold them. A
-//! reverse proxy does TLS for clients; `cluster.tls` configures TLS between nodes.
+//! All errors are reported at once. The file holds no secrets: it names the environment variables that hold them. `tls`
+//! configures TLS for clients, and `cluster.tls` TLS between nodes.
 
 mod backup;
 mod changes;
@@ -12,6 +12,7 @@ mod notices;
 mod parse;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod validate;
 mod warnings;
 
@@ -30,6 +31,8 @@ pub use changes::need_restart;
 pub use cluster::{ClusterConfig, REPLICATION_FACTOR, UPGRADE_AFTER_S, validate_zone};
 pub use evaluator::{EvaluatorConfig, EvaluatorKind};
 pub use notices::{EmailConfig, NoticesConfig, OAuthConfig};
+pub(crate) use parse::read_file;
+pub use quorate_adapters::listener_tls::ListenerTlsFiles;
 pub use quorate_adapters::peers::ClusterTls;
 pub use quorate_adapters::telemetry::Tracing;
 pub use quorate_cluster::cluster::fitness::HealthLimits;
@@ -45,6 +48,8 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// Address for MCP and files.
     pub listen: SocketAddr,
+    /// TLS on `listen`. `None`: plain HTTP, for a reverse proxy.
+    pub tls: Option<ListenerTlsFiles>,
     /// Address for administration, health and metrics.
     pub admin_listen: SocketAddr,
     /// The URL where clients reach this server. File URLs start with it.
@@ -140,6 +145,7 @@ impl Default for Config {
         Self {
             data_dir: PathBuf::new(),
             listen: SocketAddr::from(([127, 0, 0, 1], 8080)),
+            tls: None,
             admin_listen: SocketAddr::from(([127, 0, 0, 1], 8081)),
             public_url: String::new(),
             shards: None,

@@ -25,7 +25,7 @@ pub(super) fn empty() -> Value {
 }
 
 /// Reads a YAML file, without checking its settings.
-pub(super) fn read_file(path: &Path) -> Result<Value, ConfigError> {
+pub(crate) fn read_file(path: &Path) -> Result<Value, ConfigError> {
     let error = |message: String| ConfigError::new(path.display().to_string(), message);
     let size = std::fs::metadata(path).map_err(|e| error(format!("cannot read the settings file: {e}")))?.len();
     if size > FILE_BYTES_MAX {

@@ -83,6 +83,7 @@ impl Config {
         if let Some(cluster) = &self.cluster {
             cluster.validate(&mut errors);
         }
+        self.validate_tls(&mut errors);
         self.validate_operated_by(&mut errors);
         self.validate_lists(&mut errors);
         validate_limits("limits", self.limits, &mut errors);

@@ -59,6 +59,7 @@ impl Config {
         if self.public_url.trim_end_matches('/').ends_with("/mcp") {
             warnings.add("public_url", "ends in /mcp, but the server adds /mcp itself; remove it");
         }
+        self.warn_about_tls(&mut warnings);
         self.warn_about_operators(&mut warnings);
         self.warn_about_operated_by(&mut warnings);
         self.warn_about_channels(&mut warnings);

@@ -23,7 +23,7 @@ use quorate_http::admin::{self, Admin};
 use quorate_http::http::health::public_health;
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
-use quorate_http::http::serve::{self, ConnectionLimits};
+use quorate_http::http::serve::{self, ConnectionLimits, Listener};
 use quorate_http::http::{Public, public};
 use quorate_proto::Refusal;
 use quorate_raft::raft::RaftGroups;
@@ -31,7 +31,6 @@ use quorate_service::api::HasMembers;
 use quorate_service::node::{Node, NodeOptions, Ports};
 use quorate_service::operations::HasSeenGroup;
 use quorate_web::{Web, pages};
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
@@ -60,11 +59,12 @@ impl Server {
     /// Returns once the node is ready for requests. Until then, its listeners respond with what it is waiting for.
     pub async fn start(options: Options) -> anyhow::Result<Self> {
         let ((public_listener, public_address), (admin_listener, admin_address)) =
-            listeners::bind(options.listen, options.admin_listen)?;
-        let (mcp_url, admin_url) = (format!("http://{public_address}/mcp"), format!("http://{admin_address}"));
+            listeners::bind(options.listen, options.admin_listen, &options.live)?;
+        let own_url = listeners::url(&public_listener, public_address);
+        let (mcp_url, admin_url) = (format!("{own_url}/mcp"), format!("http://{admin_address}"));
         let mut settings = options.settings;
         if settings.public_url.is_empty() {
-            settings.public_url = format!("http://{public_address}");
+            settings.public_url = own_url;
         }
         let (public_url, upload_bytes_max) = (settings.public_url.clone(), settings.upload_bytes_max);
         let live = options.live;
@@ -74,9 +74,9 @@ impl Server {
         let metrics = Arc::new(Metrics::default());
         let (closing, stop) = (CancellationToken::new(), CancellationToken::new());
         let mut tasks = Vec::new();
-        process_metrics::register(&metrics, options.trace_metrics);
+        process_metrics::register(&metrics, options.trace_metrics, public_listener.tls.clone());
         let limits = ConnectionLimits { connections_max: file_limit::connections_max(), ..ConnectionLimits::default() };
-        let mut serve_listener = |listener: TcpListener, limits: ConnectionLimits, starting: Router| {
+        let mut serve_listener = |listener: Listener, limits: ConnectionLimits, starting: Router| {
             let (router, tracker) = (StartupRouter::new(closing.clone()), TaskTracker::new());
             let (metrics, stop) = (Arc::clone(&metrics), Box::pin(stop.clone().cancelled_owned()));
             let served = serve::serve(listener, router.router(starting), limits, metrics, tracker.clone(), stop);

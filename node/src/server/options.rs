@@ -6,6 +6,7 @@ use std::sync::Arc;
 use agentprocess::time::Span;
 use anyhow::{Context as _, anyhow};
 use quorate_adapters::archive::Archive;
+use quorate_adapters::listener_tls::ListenerTls;
 use quorate_adapters::notices::Delivery;
 use quorate_adapters::outbox::Destination;
 use quorate_adapters::peers::{ClusterTls, GrpcNetwork};
@@ -73,6 +74,8 @@ pub struct Options {
 pub struct LiveSettings {
     pub authenticator: Arc<Authenticator>,
     pub guard: Arc<Guard>,
+    /// Of the public listener. `None`: plain HTTP.
+    pub tls: Arc<Option<ListenerTls>>,
     pub operated_by: OperatedBy,
     /// Optional settings by organization.
     pub organizations: Arc<BTreeMap<String, Organization>>,
@@ -104,6 +107,7 @@ impl LiveSettings {
         Ok(Self {
             authenticator: Arc::new(authenticator),
             guard: Arc::new(guard),
+            tls: Arc::default(),
             operated_by,
             organizations: Arc::new(organizations),
             destination: Arc::new(destination),

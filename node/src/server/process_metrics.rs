@@ -1,4 +1,4 @@
-//! Metrics of the process: its version, start, processor time, memory and open files.
+//! Metrics of the process: its version, start, processor time, memory, open files and certificate.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -8,8 +8,10 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
+use quorate_adapters::listener_tls::ListenerTls;
 use quorate_adapters::telemetry::TraceMetrics;
 use quorate_env::limit_metrics::LimitGauge;
+use quorate_env::live::Live;
 use quorate_http::http::observe::Metrics;
 use quorate_service::node::metrics::{encode_gauges, encode_metric, saturate};
 use rustix::process::{Resource, getrlimit};
@@ -49,10 +51,27 @@ impl Collector for ProcessMetrics {
     }
 }
 
+struct ListenerCertificate(Live<Option<ListenerTls>>);
+
+impl fmt::Debug for ListenerCertificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ListenerCertificate")
+    }
+}
+
+impl Collector for ListenerCertificate {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let Some(at) = self.0.get().as_ref().as_ref().and_then(ListenerTls::expiry) else { return Ok(()) };
+        let help = "When the certificate for clients expires, in seconds since 1970";
+        encode_metric(&mut encoder, "listener_certificate_expiry_seconds", help, None, &ConstGauge::new(saturate(at)))
+    }
+}
+
 /// Adds the metrics of this process to those of the node.
-pub(super) fn register(metrics: &Metrics, traces: Option<TraceMetrics>) {
+pub(super) fn register(metrics: &Metrics, traces: Option<TraceMetrics>, tls: Live<Option<ListenerTls>>) {
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     metrics.register(Box::new(BuildInfo));
+    metrics.register(Box::new(ListenerCertificate(tls)));
     metrics.register_with_prefix("process", Box::new(ProcessMetrics { start }));
     metrics.limits.add(open_files);
     if let Some(traces) = traces {

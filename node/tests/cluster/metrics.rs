@@ -57,6 +57,8 @@ fn use_tls(cluster: &Cluster, nodes: usize) {
         cluster.set(index, "cluster.insecure", &json!(false));
         cluster.set(index, "cluster.tls", &json!({ "certificate": certificate, "key": key, "authority": authority }));
     }
+    // The test calls only the first node's listener for clients.
+    cluster.set(nodes - 1, "tls", &json!({ "certificate": certificate, "key": key }));
 }
 
 async fn scrape(cluster: &Cluster, nodes: usize) -> (Metrics, String) {
@@ -96,6 +98,7 @@ async fn the_documentation_describes_all_metrics() {
     }
     // The first second of the year 2100.
     assert!(text.contains("quorate_certificate_expiry_seconds 4102444800"), "{text}");
+    assert!(text.contains("quorate_listener_certificate_expiry_seconds 4102444800"), "{text}");
 
     let reason = format!("reason=\"{}\"", AuthError::Unavailable.reason());
     assert!(include_str!("../../../deploy/monitoring/alerts.yaml").contains(&reason), "no alert for {reason}");

@@ -18,7 +18,11 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulConnection;
 use hyper_util::service::TowerToHyperService;
+use quorate_adapters::listener_tls::ListenerTls;
+use quorate_env::live::Live;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::ServiceExt as _;
@@ -63,9 +67,21 @@ const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 pub struct Stopping(pub CancellationToken);
 
+pub struct Listener {
+    pub tcp: TcpListener,
+    /// `None`: plain HTTP. A change applies to new connections.
+    pub tls: Live<Option<ListenerTls>>,
+}
+
+impl Listener {
+    pub fn plain(tcp: TcpListener) -> Self {
+        Self { tcp, tls: Live::fixed(None) }
+    }
+}
+
 /// Serves until `stop` resolves. Then accepts no more connections, and waits for running requests and the tasks of `tracker`.
 pub fn serve(
-    listener: TcpListener,
+    listener: Listener,
     router: Router,
     limits: ConnectionLimits,
     metrics: Arc<Metrics>,
@@ -76,7 +92,7 @@ pub fn serve(
 }
 
 async fn accept_connections(
-    listener: TcpListener,
+    listener: Listener,
     router: Router,
     limits: ConnectionLimits,
     metrics: Arc<Metrics>,
@@ -85,11 +101,11 @@ async fn accept_connections(
 ) {
     let connections = Connections::new(limits.connections_max, metrics.evicted_connections.clone());
     metrics.limits.add(connections.usage(limits.name));
-    let builder = builder();
+    let builder = Arc::new(builder());
     let stopping = CancellationToken::new();
     loop {
         let accepted = tokio::select! {
-            accepted = accept(&listener) => accepted,
+            accepted = accept(&listener.tcp) => accepted,
             () = &mut stop => break,
         };
         let Some((stream, client)) = accepted else { continue };
@@ -101,11 +117,18 @@ async fn accept_connections(
             request.extensions_mut().insert(Stopping(is_stopping.clone()));
             respond(router.clone(), Arc::clone(&activity), is_stopping.clone(), request)
         });
-        let http = builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service)).into_owned();
+        let (builder, tls) = (Arc::clone(&builder), listener.tls.get());
         let (open, stopping) = (metrics.connections.clone(), stopping.clone());
         open.inc();
         tracker.spawn(async move {
-            run(http, connection, limits.idle_timeout, stopping).await;
+            let stream = match &*tls {
+                Some(tls) => Box::pin(handshake(tls, stream, &connection, &stopping)).await.map(Either::Right),
+                None => Some(Either::Left(stream)),
+            };
+            if let Some(stream) = stream {
+                let http = builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
+                run(http.into_owned(), connection, limits.idle_timeout, stopping).await;
+            }
             open.dec();
         });
     }
@@ -144,6 +167,26 @@ pub(super) async fn accept(listener: &TcpListener) -> Option<(TcpStream, IpAddr)
             tokio::time::sleep(Duration::from_millis(100)).await;
             None
         }
+    }
+}
+
+/// During its handshake, a connection counts as idle.
+async fn handshake(
+    tls: &ListenerTls,
+    stream: TcpStream,
+    connection: &Connection,
+    stopping: &CancellationToken,
+) -> Option<Box<impl AsyncRead + AsyncWrite + Unpin + use<>>> {
+    let stopped = async {
+        stopping.cancelled().await;
+        tokio::time::sleep(LAST_REQUEST_TIMEOUT).await;
+    };
+    tokio::select! {
+        stream = tls.accept(stream) => {
+            stream.map(Box::new).inspect_err(|error| tracing::debug!(%error, "a TLS handshake failed")).ok()
+        }
+        () = connection.activity.evicted() => None,
+        () = stopped => None,
     }
 }
 

@@ -18,7 +18,7 @@ use futures_util::{StreamExt as _, stream};
 use quorate_model::outcome::Outcome;
 
 use super::config::File;
-use super::connection::read_token;
+use super::connection::{read_authorities, read_token};
 use crate::config::Config;
 use report::Report;
 use secrets::Secrets;
@@ -48,6 +48,9 @@ pub(super) struct Doctor {
     /// File with an access token of any agent or person, for calls through the public URL
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
+    /// PEM file with the authorities to trust for the public URL, instead of those of the system
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
     /// Time limit of each check
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3600))]
     timeout: u64,
@@ -83,6 +86,7 @@ impl<'a> Check<'a> {
 impl Doctor {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let token = self.token_file.as_deref().map(read_token).transpose()?;
+        let authorities = self.ca_file.as_deref().map(read_authorities).transpose()?;
         let loaded = self.file.load();
         let mut report = Report::new(Secrets::new(&loaded.settings, token.as_deref()), self.json);
         for warning in &loaded.warnings {
@@ -95,7 +99,8 @@ impl Doctor {
         if let Some(config) = &loaded.config {
             report.add("settings", "values", Outcome::works("they are valid"));
             let limit = Duration::from_secs(self.timeout);
-            let running = self.checks(config, token.as_deref()).into_iter().map(|check| check.run(limit));
+            let checks = self.checks(config, token.as_deref(), authorities.as_deref());
+            let running = checks.into_iter().map(|check| check.run(limit));
             let mut finished = stream::iter(running).buffered(CONCURRENT_MAX);
             while let Some((service, name, outcome)) = finished.next().await {
                 report.add(&service, name, outcome);
@@ -109,7 +114,7 @@ impl Doctor {
         Ok(())
     }
 
-    fn checks<'a>(&'a self, config: &'a Config, token: Option<&'a str>) -> Vec<Check<'a>> {
+    fn checks<'a>(&'a self, config: &'a Config, token: Option<&'a str>, authorities: Option<&[u8]>) -> Vec<Check<'a>> {
         let mut checks = issuers::checks(config);
         checks.extend(messages::mail(config, self.send_mail.as_ref()));
         checks.extend(messages::channels(config, self.send_test));
@@ -120,7 +125,7 @@ impl Doctor {
             let reason = "only a running server sends spans; see quorate_trace_spans_total";
             checks.push(Check::known("trace collector", "export", Outcome::not_tried(reason)));
         }
-        checks.extend(public_url::checks(config, token, Duration::from_secs(self.timeout)));
+        checks.extend(public_url::checks(config, token, authorities, Duration::from_secs(self.timeout)));
         checks
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_adapters::http_client::client;
+use quorate_adapters::http_client::{client, client_trusting};
 use quorate_model::outcome::Outcome;
 use reqwest::header::{self, HeaderMap, HeaderName};
 use reqwest::{Client, RequestBuilder, Url};
@@ -32,8 +32,15 @@ struct Response {
     body: String,
 }
 
-pub(super) fn checks<'a>(config: &'a Config, token: Option<&'a str>, timeout: Duration) -> Vec<Check<'a>> {
-    let site = match client(timeout) {
+/// `authorities`: the PEM certificates to trust instead of those of the system.
+pub(super) fn checks<'a>(
+    config: &'a Config,
+    token: Option<&'a str>,
+    authorities: Option<&[u8]>,
+    timeout: Duration,
+) -> Vec<Check<'a>> {
+    let trusting = authorities.and_then(|pem| client_trusting(pem, timeout).ok());
+    let site = match trusting.map_or_else(|| client(timeout), Ok) {
         Ok(client) => Site { client, url: config.public_url.trim_end_matches('/').to_owned() },
         Err(error) => return vec![Check::known(SERVICE, "MCP endpoint", no_response(error))],
     };

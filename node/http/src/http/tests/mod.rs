@@ -33,7 +33,7 @@ use tokio_util::task::TaskTracker;
 use super::guard::Guard;
 use super::observe::Metrics;
 use super::rate_limit::{FairSharing, RateLimit};
-use super::serve::{ConnectionLimits, serve};
+use super::serve::{ConnectionLimits, Listener, serve};
 use super::tools::Tools;
 use super::{Public, public};
 use crate::auth::Authenticator;
@@ -199,7 +199,8 @@ impl Server {
         let base = format!("http://{}", listener.local_addr().unwrap());
         let (stop, stopped) = oneshot::channel::<()>();
         let stopped = Box::pin(async move { drop(stopped.await) });
-        let ended = tokio::spawn(serve(listener, router, limits, Arc::clone(&metrics), tracker, stopped));
+        let ended =
+            tokio::spawn(serve(Listener::plain(listener), router, limits, Arc::clone(&metrics), tracker, stopped));
         let client = super::client::client(Duration::from_secs(10)).unwrap();
         Self { base, tools, metrics, issuer, client, stop: Some(stop), ended }
     }
