@@ -13,6 +13,7 @@ use quorate_model::admin::{
 use reqwest::Method;
 
 use super::client::{Client, Connection};
+use super::drill::Drill;
 use super::recover::Recover;
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(200);
@@ -28,6 +29,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(200);
 ///   quorate cluster resume 3
 ///   quorate cluster remove 3
 ///   quorate cluster recover --config FILE
+///   quorate cluster drill
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Cluster {
@@ -56,6 +58,7 @@ enum ClusterCommand {
         number: u16,
     },
     Recover(Recover),
+    Drill(Drill),
     /// Drain a node before maintenance: other nodes lead its groups until it is resumed, even after a restart
     Drain {
         /// Number of the node
@@ -90,6 +93,7 @@ impl Cluster {
                 recover.run().await
             }
             ClusterCommand::Status => status(&client()?).await,
+            ClusterCommand::Drill(drill) => Box::pin(drill.run(&self.connection)).await,
             ClusterCommand::Plan => {
                 client()?.run(Method::GET, "/cluster/plan", "", |plan| println!("{}", plan_text(plan))).await
             }

@@ -7,9 +7,10 @@ use quorate_adapters::peers::check_certificate;
 use quorate_http::auth::config::AuthConfig;
 use quorate_model::settings::ConfigError;
 
+use super::setup::{Certificate, Init};
 use crate::config::{self, LoadedConfig};
 
-/// Check the settings of `quorate serve`.
+/// Write and check the settings of `quorate serve`.
 #[derive(Args)]
 pub(super) struct Config {
     #[command(subcommand)]
@@ -23,6 +24,8 @@ enum ConfigCommand {
     /// Reads the settings file and the environment, where `QUORATE_LEASE_S` is `lease_s` and `QUORATE_LOG__FORMAT` is
     /// `log.format`.
     Check(File),
+    Init(Box<Init>),
+    Certificate(Certificate),
 }
 
 #[derive(Args)]
@@ -79,8 +82,10 @@ pub(super) fn take_config(loaded: &mut LoadedConfig) -> anyhow::Result<config::C
 }
 
 impl Config {
-    pub(super) fn run(self) -> anyhow::Result<()> {
+    pub(super) async fn run(self) -> anyhow::Result<()> {
         match self.command {
+            ConfigCommand::Init(init) => init.run().await,
+            ConfigCommand::Certificate(certificate) => certificate.run(),
             ConfigCommand::Check(file) => {
                 let config = file.read()?;
                 let data = config.data_dir.display();

@@ -22,6 +22,7 @@ mod dev;
 pub(crate) mod devcluster;
 mod devfile;
 mod doctor;
+mod drill;
 mod examples;
 mod fields;
 mod figures;
@@ -45,6 +46,7 @@ mod retention;
 mod run_view;
 mod runs;
 mod serve;
+mod setup;
 mod signal;
 mod terminal;
 mod token;
@@ -68,7 +70,8 @@ use tokio::runtime::{Builder, Runtime};
 ///   quorate login https://quorate.example.com
 ///   quorate work list
 ///
-/// For production, write a settings file, check it, and start the server:
+/// For production, write the settings, check them, and start each node:
+///   quorate config init --help
 ///   quorate config check --config quorate.yaml
 ///   quorate serve --config quorate.yaml
 #[derive(Parser)]
@@ -145,7 +148,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Restore(restore) => restore.run().await,
         Command::Limits(limits) => limits.run().await,
         Command::Keys(keys) => keys.run().await,
-        Command::Config(config) => config.run(),
+        Command::Config(config) => Box::pin(config.run()).await,
         Command::Doctor(doctor) => Box::pin(doctor.run()).await,
         Command::Debug(debug) => debug.run().await,
         Command::Auth(auth) => auth.run().await,

@@ -61,8 +61,9 @@ pub enum BootstrapError {
     #[error("{0}")]
     Failed(String),
     #[error(
-        "the data folder belongs to a single node, which cannot become part of a cluster. Start it without cluster settings, \
-         or use an empty data folder"
+        "the data folder belongs to a single node, which cannot become part of a cluster. To move its data to a cluster: start it \
+         without cluster settings and with the setting backup, run quorate backup now, and stop it. Then run quorate restore with the \
+         cluster settings and an empty data_dir. See docs/operators/cluster.md#from-a-single-node"
     )]
     SingleNode,
 }

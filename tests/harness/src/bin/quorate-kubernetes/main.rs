@@ -3,6 +3,7 @@
 //! Nobody helps the cluster here: each step does to Kubernetes what its users do, and then only waits.
 
 mod disasters;
+mod failover_drill;
 mod gitops;
 mod release;
 mod steps;

@@ -1,4 +1,5 @@
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use quorate_load::cli::QuorateCli;
@@ -109,6 +110,13 @@ impl Test {
     /// Runs an operator's command at the first pod.
     pub(crate) fn operate(&self, command: &[&str]) -> Result<String, Error> {
         self.cli.operate(&admin_url(0), command)
+    }
+
+    /// The binary with the token of an operator.
+    pub(crate) fn operator_command(&self) -> Command {
+        let mut command = Command::new(&self.cli.binary);
+        command.env("QUORATE_TOKEN", &self.operator_token);
+        command
     }
 
     /// `quorate backup now`. Returns the id of the cluster.

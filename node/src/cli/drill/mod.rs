@@ -1,0 +1,192 @@
+//! `quorate cluster drill`.
+//!
+//! The drill is an ordinary client. It starts one test run on each shard (`runs`), and sends numbered events to them through all nodes
+//! (`writers`), while it moves leaders and watches the cluster (`observer`). It notes each answer (`ledger`). Then it compares its notes
+//! with the records of the runs (`check`): an acknowledged event that is not there is lost, and one that is there twice is doubled.
+
+mod check;
+mod ledger;
+mod observer;
+mod page;
+mod report;
+mod runs;
+mod target;
+#[cfg(test)]
+mod tests;
+mod writers;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use clap::{Args, value_parser};
+use quorate_env::clock::system_time;
+use quorate_model::admin::ClusterStatus;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::connection::Connection;
+use super::signal::StopSignal;
+use ledger::Recorder;
+use report::{Report, Setup, Verdict};
+use runs::TestRuns;
+use target::Target;
+
+/// The ledger and the records of the runs are held in memory.
+const WRITES_MAX: u32 = 100_000;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// The exit status if nothing is known to be lost, but something was not checked or not undone.
+const INCOMPLETE: i32 = 3;
+
+/// Test failover: write through all nodes while leaders move or you break something, then check every answered write
+///
+/// Drains and resumes one node after another, unless you set --watch. Uses test runs, which notify nobody, and erases them at the end,
+/// also after Ctrl-C. Exits with status 1 if a write was lost or doubled, and with 3 if it could not check or undo everything.
+///
+///   quorate cluster drill
+///   quorate cluster drill --watch --seconds 120 --html drill.html
+///   quorate cluster drill --node https://10.0.0.1:8443 --node https://10.0.0.2:8443 --node https://10.0.0.3:8443
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+#[expect(clippy::doc_markdown, reason = "the help shows this text as it is")]
+pub(super) struct Drill {
+    /// Move no leaders. Kill, drain or isolate a node yourself while the drill writes
+    #[arg(long)]
+    watch: bool,
+    /// How long to write. Ctrl-C ends this time early
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = value_parser!(u32).range(1..=1800))]
+    seconds: u32,
+    /// Writes per second, for all shards together
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = value_parser!(u32).range(1..=1000))]
+    rate: u32,
+    /// URL of a node's listener for clients; repeat it for each node (default: the public URL, or all nodes of `quorate dev`)
+    #[arg(long = "node", value_name = "URL", value_delimiter = ',')]
+    nodes: Vec<String>,
+    /// Also exit with status 1 if a shard acknowledges no write for longer than this
+    #[arg(long, value_name = "MS")]
+    max_gap: Option<u64>,
+    /// How long to wait for the cluster in each step after the writes
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..=600))]
+    wait: u64,
+    /// Also write the report to this file, as a web page that needs no other files
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
+}
+
+impl Drill {
+    pub(super) async fn run(self, connection: &Connection) -> anyhow::Result<()> {
+        ensure!(
+            self.seconds * self.rate <= WRITES_MAX,
+            "--seconds times --rate must be at most {WRITES_MAX} writes; lower one of them"
+        );
+        if let Some(file) = &self.html {
+            check_writable(file)?;
+        }
+        let target = Target::open(connection.endpoints().await?, &self.nodes).await?;
+        let status: ClusterStatus = target.get("/cluster").await?;
+        observer::check_start(&status, self.watch)?;
+
+        // From here on, there is something to undo.
+        let (mut signal, stop) = (StopSignal::listen()?, CancellationToken::new());
+        let interrupted_twice = async {
+            signal.wait().await;
+            eprintln!("Stopping. The drill checks its writes and removes its runs. To skip that, press Ctrl-C again.");
+            stop.cancel();
+            signal.wait().await;
+        };
+        let report = tokio::select! {
+            report = Box::pin(self.drill(&target, &status, &stop)) => report?,
+            () = interrupted_twice => {
+                eprintln!(
+                    "Nothing was checked. The test runs end within an hour, and a later drill erases them. If quorate cluster status \
+                     shows a drained node, run quorate cluster resume."
+                );
+                std::process::exit(INCOMPLETE);
+            }
+        };
+        self.finish(&report, connection.json)
+    }
+
+    async fn drill(&self, target: &Target, status: &ClusterStatus, stop: &CancellationToken) -> anyhow::Result<Report> {
+        let wait = Duration::from_secs(self.wait);
+        let mut runs = TestRuns::new(target, wait);
+        if let Err(error) = runs.start(status).await {
+            for problem in runs.remove().await {
+                eprintln!("{problem}");
+            }
+            return Err(error.context("cannot start the test runs"));
+        }
+        let (started_at, recorder) = (system_time(), Recorder::new());
+        let duration = Duration::from_secs(self.seconds.into());
+        let advice = if self.watch { "Break something now." } else { "Each node is drained and resumed in turn." };
+        eprintln!("Writing for {} s. {advice} Ctrl-C ends the drill early.", self.seconds);
+        let move_leaders = async {
+            if self.watch { Vec::new() } else { observer::move_leaders(target, &recorder, duration, wait, stop).await }
+        };
+        let (mut problems, (), (), ()) = tokio::join!(
+            move_leaders,
+            writers::write(target, &recorder, &runs.runs, self.rate, wait, stop),
+            observer::watch(target, &recorder, status.clone(), stop),
+            keep_time(&recorder, duration, stop),
+        );
+
+        eprintln!("Checking the writes.");
+        let records = runs.records().await;
+        problems.extend(runs.remove().await);
+        let setup = Setup {
+            started_at,
+            cluster: status.cluster.clone(),
+            nodes: status.nodes.len(),
+            shards: status.groups.len().saturating_sub(1),
+            urls: target.nodes.iter().map(|node| node.name.clone()).collect(),
+            watch: self.watch,
+            rate: self.rate,
+            max_gap_ms: self.max_gap,
+        };
+        Ok(Report::new(setup, &recorder.into_ledger(), &runs.runs, &records, problems))
+    }
+
+    fn finish(&self, report: &Report, json: bool) -> anyhow::Result<()> {
+        println!("{}", if json { serde_json::to_string(report)? } else { report.text() });
+        let mut is_complete = report.verdict != Verdict::Incomplete;
+        if let Some(file) = &self.html
+            && let Err(error) = page::html(report).and_then(|html| Ok(std::fs::write(file, html)?))
+        {
+            eprintln!("quorate: cannot write --html {}: {error}", file.display());
+            is_complete = false;
+        }
+        ensure!(report.verdict != Verdict::Failed, "");
+        if !is_complete {
+            std::process::exit(INCOMPLETE);
+        }
+        Ok(())
+    }
+}
+
+/// An earlier report stays until the new one is ready.
+fn check_writable(file: &Path) -> anyhow::Result<()> {
+    let is_new = !file.exists();
+    let opened = std::fs::File::options().create(true).append(true).open(file);
+    opened.with_context(|| format!("cannot write --html {}", file.display()))?;
+    if is_new {
+        std::fs::remove_file(file)?;
+    }
+    Ok(())
+}
+
+/// Prints the progress, and cancels `stop` when the time is over.
+async fn keep_time(recorder: &Recorder, duration: Duration, stop: &CancellationToken) {
+    let progress = async {
+        loop {
+            sleep(PROGRESS_INTERVAL).await;
+            recorder.print_progress();
+        }
+    };
+    tokio::select! {
+        biased;
+        () = sleep(duration) => stop.cancel(),
+        () = stop.cancelled() => {}
+        () = progress => {}
+    }
+    recorder.end_writing();
+}
