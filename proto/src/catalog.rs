@@ -257,6 +257,9 @@ pub enum NodeCommand {
     },
     /// Adds the public key with which a node proves its number. It never changes.
     SetKey { node: u64, key: [u8; 32] },
+    /// Like `Remove`, and the node does not join again by itself (`cluster.rejoin`). It may have been removed already. Since
+    /// feature level 3.
+    RemoveFinally { node: u64 },
 }
 
 /// A node of the cluster.

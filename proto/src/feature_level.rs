@@ -35,6 +35,10 @@ impl FeatureLevels {
     pub const REPAIRS: u32 = 2;
     /// The first level at which group names can have spaces, and sessions can refer to groups in the catalog.
     pub const DIRECTORY_GROUPS: u32 = 2;
+    /// The first level at which the removal of a node can be final.
+    pub const FINAL_REMOVAL: u32 = 3;
+    /// The first level at which nodes report the snapshots that they send, and whether they join again after a removal.
+    pub const NODE_DETAILS: u32 = 3;
     /// The first level at which a claim can be given back, and its holder can report its model, tools and tokens.
     pub const GIVE_BACK: u32 = 3;
 

@@ -13,6 +13,7 @@ use quorate_model::admin::{
 use reqwest::Method;
 
 use super::client::{Client, Connection};
+use super::cluster_wait::Wait;
 use super::drill::Drill;
 use super::recover::Recover;
 
@@ -28,6 +29,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(200);
 ///   quorate cluster drain 3
 ///   quorate cluster resume 3
 ///   quorate cluster remove 3
+///   quorate cluster wait --can-stop 3
 ///   quorate cluster recover --config FILE
 ///   quorate cluster drill
 #[derive(Args)]
@@ -57,6 +59,7 @@ enum ClusterCommand {
         #[arg(value_parser = clap::value_parser!(u16).range(1..=64))]
         number: u16,
     },
+    Wait(Wait),
     Recover(Recover),
     Drill(Drill),
     /// Drain a node before maintenance: other nodes lead its groups until it is resumed, even after a restart
@@ -79,6 +82,9 @@ enum ClusterCommand {
         /// Do not ask before only one node is left
         #[arg(long)]
         yes: bool,
+        /// Keep the node out even if it has the setting cluster.rejoin. It may have been removed already
+        #[arg(long = "final")]
+        is_final: bool,
     },
 }
 
@@ -94,6 +100,7 @@ impl Cluster {
             }
             ClusterCommand::Status => status(&client()?).await,
             ClusterCommand::Drill(drill) => Box::pin(drill.run(&self.connection)).await,
+            ClusterCommand::Wait(wait) => wait.run(&self.connection).await,
             ClusterCommand::Plan => {
                 client()?.run(Method::GET, "/cluster/plan", "", |plan| println!("{}", plan_text(plan))).await
             }
@@ -114,15 +121,7 @@ impl Cluster {
                 let print_result = |_: &Drained| println!("Node {node} can lead groups again.");
                 client()?.run(Method::DELETE, &format!("/cluster/nodes/{node}/drain"), "", print_result).await
             }
-            ClusterCommand::Remove { node, yes } => {
-                let client = client()?;
-                let plan: ClusterPlan = client.get("/cluster/plan").await?;
-                if !yes {
-                    confirm_removal(&plan, node)?;
-                }
-                let print_result = |_: &Removed| println!("{}", removed_text(&plan, node));
-                client.run(Method::DELETE, &format!("/cluster/nodes/{node}"), "", print_result).await
-            }
+            ClusterCommand::Remove { node, yes, is_final } => remove(&client()?, node, yes, is_final).await,
         }
     }
 }
@@ -155,6 +154,28 @@ async fn drain(client: &Client, node: u64, wait: Duration) -> anyhow::Result<()>
     client.print(&drained, |_| println!("Node {node} is drained. To let it lead again: quorate cluster resume {node}"))
 }
 
+async fn remove(client: &Client, node: u64, yes: bool, is_final: bool) -> anyhow::Result<()> {
+    let plan: ClusterPlan = client.get("/cluster/plan").await?;
+    if !yes {
+        confirm_removal(&plan, node)?;
+    }
+    let status: ClusterStatus = client.get("/cluster").await?;
+    // An older server would ignore the option.
+    let knows_final = status.nodes.iter().any(|node| node.rejoins.is_some());
+    ensure!(knows_final || !is_final, "this server is too old for --final; nothing was removed");
+    let path = format!("/cluster/nodes/{node}{}", if is_final { "?final=true" } else { "" });
+    client.run(Method::DELETE, &path, "", |_: &Removed| println!("{}", removed_text(&plan, node))).await?;
+    let rejoins = status.nodes.iter().find(|status| status.node == node).and_then(|status| status.rejoins);
+    if !is_final && rejoins != Some(false) {
+        let has = if rejoins.is_some() { "has" } else { "may have" };
+        eprintln!(
+            "warning: node {node} {has} the setting cluster.rejoin, with which it joins again under a new number once its replicas have \
+             moved. To keep it out: quorate cluster remove {node} --final"
+        );
+    }
+    Ok(())
+}
+
 /// Asks before a removal that leaves only one node.
 fn confirm_removal(plan: &ClusterPlan, node: u64) -> anyhow::Result<()> {
     let [first, second] = plan.nodes.as_slice() else { return Ok(()) };
@@ -176,11 +197,11 @@ fn removed_text(plan: &ClusterPlan, node: u64) -> String {
     let stuck: Vec<_> = plan.shards.iter().filter(is_stuck).map(|shard| shard.shard.to_string()).collect();
     if stuck.is_empty() {
         return format!(
-            "Other nodes are taking over the replicas of node {node}. Stop it when quorate cluster status no longer lists it."
+            "Other nodes are taking over the replicas of node {node}. Keep it running until this returns: quorate cluster wait --can-stop {node}"
         );
     }
     format!(
-        "Node {node} was removed, but these shards have no leader and cannot replace its replicas: {}. See quorate cluster status.",
+        "Node {node} was removed, but these shards have no leader and cannot replace its replicas: {}. Keep its data folder, and see quorate cluster status.",
         stuck.join(", ")
     )
 }
@@ -253,7 +274,9 @@ fn status_text(status: &ClusterStatus) -> String {
         let _ = writeln!(
             text,
             "{:<6} {:<12} {:>6} {clock:>9} {free:>10} {flush:>8}  {version:<16} {zone:<12} {address}{levels}{reason}",
-            node.node, node.state, node.leads
+            node.node,
+            if node.removed { "leaving" } else { &node.state },
+            node.leads
         );
     }
     if let Some(feature_level) = &status.feature_level {
@@ -278,6 +301,18 @@ fn status_text(status: &ClusterStatus) -> String {
         };
         let replicas = group.replicas.iter().map(replica).collect::<Vec<_>>().join(", ");
         let _ = write!(text, "\n{:<8} {leader:>6} {:>6} {:>10}  {replicas}", group.group, group.term, group.last);
+    }
+    let copies = status.groups.iter().flat_map(|group| group.copies.iter().map(move |copy| (group, copy)));
+    for (index, (group, copy)) in copies.enumerate() {
+        let heading = if index == 0 { "\n\nCOPY OF  TO NODE  SECONDS  COPIED" } else { "" };
+        let _ = write!(
+            text,
+            "{heading}\n{:<8} {:>7} {:>8}  {}",
+            group.group,
+            copy.node,
+            copy.seconds,
+            copy.progress_text()
+        );
     }
     if !status.problems.is_empty() {
         let _ = write!(text, "\n\nPROBLEMS\n{}", status.problems.join("\n"));

@@ -81,6 +81,13 @@ impl Connection {
         Ok(Client { base_url: format!("{admin}/admin/v1"), token, json: self.json, http })
     }
 
+    /// For the probes of the administration listener.
+    pub(super) fn open_without_token(&self) -> anyhow::Result<Client> {
+        let admin = base_url(self.server.as_deref().context("--no-token needs --server with the administration URL")?)?;
+        let (token, http) = (Token::Fixed(String::new()), self.http(None)?);
+        Ok(Client { base_url: format!("{admin}/admin/v1"), token, json: self.json, http })
+    }
+
     /// For the tools of the protocol.
     pub(super) async fn tools(&self) -> anyhow::Result<Mcp> {
         let Endpoints { admin: Client { token, json, http, .. }, mut mcp, .. } = self.endpoints().await?;

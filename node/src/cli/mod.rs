@@ -11,6 +11,7 @@ mod backup_source;
 mod bind;
 mod client;
 mod cluster;
+mod cluster_wait;
 mod completions;
 mod config;
 mod conformance;

@@ -9,7 +9,7 @@ use quorate_adapters::data_folder::DataFolder;
 use quorate_adapters::peers::GrpcNetwork;
 use quorate_cluster::cluster::bootstrap::{BootstrapStage, Identity};
 use quorate_cluster::cluster::recovery::{
-    StoppedNode, StoredGroup, check_is_needed, create_new_cluster, open_folders, stored_groups,
+    StoppedNode, StoredGroup, check_is_needed, create_new_cluster, has_all_majorities, open_folders, stored_groups,
 };
 use quorate_cluster::peers::Connector;
 use quorate_env::engine::Engine;
@@ -19,7 +19,7 @@ use quorate_raft::raft::{self, StoredReplica};
 use super::config;
 use crate::config::ClusterConfig;
 
-/// Recover after a majority of the nodes was lost forever: turn one remaining node into a new cluster.
+/// Recover after a majority of the nodes was lost forever, or a group is stuck: turn one remaining node into a new cluster.
 ///
 /// Stop all nodes first. If other nodes remain, copy their data folders to this machine and name them with --from: each shard is
 /// recovered from the folder with its latest data. Without --accept-data-loss, this command only shows what would be recovered and
@@ -51,6 +51,12 @@ impl Recover {
         let reachable = reachable_nodes(own.engine.as_ref(), cluster, &own.identity).await?;
         print_groups(own, &groups, &reachable);
         check_is_needed(&folders, &groups, reachable.keys().copied())?;
+        if has_all_majorities(&groups, folders.iter().map(|folder| folder.identity.node)) {
+            println!(
+                "These folders are a majority of each group, so no acknowledged write is lost. Recover only if a group has no leader \
+                 although their nodes run."
+            );
+        }
         if !self.accept_data_loss {
             println!(
                 "\nNothing was changed. Add the data folders of all other remaining nodes with --from. Then make a copy of the data folder \
@@ -61,11 +67,10 @@ impl Recover {
         if let Some((node, address)) = reachable.first_key_value() {
             bail!("node {node} is running at {address}; stop it, and add a copy of its data folder with --from");
         }
-        create_new_cluster(own, &groups, |change| println!("{change}")).await?;
+        let node = create_new_cluster(own, &groups, |change| println!("{change}")).await?;
         println!(
-            "\nNode {} is now a cluster of its own. Start it, and let new nodes join (quorate cluster join-token). Never start another \
-             node with a data folder of the old cluster.",
-            own.identity.node
+            "\nNode {node} is now a cluster of its own. Start it, and let new nodes join (quorate cluster join-token). Never start another \
+             node with a data folder of the old cluster."
         );
         Ok(())
     }

@@ -52,8 +52,7 @@ async fn a_dead_node_is_removed_and_replaced() {
     cluster.wait_until_settled(0, &others).await;
     cluster.assert_has_run(0, &run).await;
     cluster.start(3);
-    let readiness = cluster.wait_for_readiness(3, &["was removed from the cluster"]).await;
-    assert!(readiness.contains("start it with an empty data folder to add it as a new node"), "{readiness}");
+    cluster.wait_for_readiness(3, &["start it with an empty data folder to add it as a new node"]).await;
 }
 
 /// Nobody removes the nodes that leave.

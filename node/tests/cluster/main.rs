@@ -24,6 +24,7 @@ mod metrics;
 mod problems;
 mod recover;
 mod remove;
+mod replacing;
 mod retention;
 mod returning;
 mod scrub;

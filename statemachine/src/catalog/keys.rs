@@ -9,6 +9,7 @@
 //! | `n` | number | [`NodeRow`](super::rows::NodeRow), also of removed nodes |
 //! | `q` | number | [`DrainRow`](super::rows::DrainRow) of a drained node |
 //! | `i` | number | the public key of a node, 32 bytes |
+//! | `F` | number | nothing; exists if the removal of this node is final; since feature level 3 |
 //! | `f` | | the replication factor (`u16`) |
 //! | `p` | shard | the nodes that should have a replica (`BTreeSet<u64>`) |
 //! | `g` | shard | the initial voters of a shard that was added later (`BTreeSet<u64>`) |
@@ -45,6 +46,7 @@ pub enum Key<'a> {
     Node(u64),
     Drain(u64),
     NodeKey(u64),
+    FinalRemoval(u64),
     ReplicationFactor,
     Placement(u16),
     InitialVoters(u16),
@@ -77,6 +79,7 @@ impl Key<'_> {
             Self::Node(number) => Writer::new(b'n').u64(number),
             Self::Drain(number) => Writer::new(b'q').u64(number),
             Self::NodeKey(number) => Writer::new(b'i').u64(number),
+            Self::FinalRemoval(number) => Writer::new(b'F').u64(number),
             Self::ReplicationFactor => Writer::new(b'f'),
             Self::Placement(shard) => Writer::new(b'p').u16(shard),
             Self::InitialVoters(shard) => Writer::new(b'g').u16(shard),

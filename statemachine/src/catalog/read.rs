@@ -61,6 +61,12 @@ pub fn node_keys(store: &dyn Read) -> Result<BTreeMap<u64, [u8; 32]>, Fatal> {
     rows.into_iter().map(|(key, row)| Ok((u64::from_be_bytes(suffix(&key)?), codec::decode(&row)?))).collect()
 }
 
+/// The removed nodes that must not join again by themselves.
+pub fn final_removals(store: &dyn Read) -> Result<BTreeSet<u64>, Fatal> {
+    let rows = store.scan(keys::all(b'F'), false, usize::MAX)?;
+    rows.into_iter().map(|(key, _)| Ok(u64::from_be_bytes(suffix(&key)?))).collect()
+}
+
 /// The drained nodes by number.
 pub fn drained(store: &dyn Read) -> Result<BTreeMap<u64, DrainRow>, Fatal> {
     let rows = store.scan(keys::all(b'q'), false, usize::MAX)?;

@@ -15,13 +15,16 @@ use quorate_env::volume::Volume;
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
-use quorate_raft::raft::{NodeHealth, RaftGroups, ReplicaStats};
+use quorate_raft::raft::{MemberChange, NodeHealth, RaftGroups, ReplicaStats};
 
-use super::bootstrap::{BootstrapSettings, BootstrapStage, Identity};
+use super::bootstrap::{BootstrapSettings, Identity};
 use super::decide::{Action, Observed, decide};
 use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, Unfit, UnfitReason, candidacy, judge_clock};
+use super::joining::check_joining;
+use super::leaving::{LEAVING, RefusalAdvice, release_a_node};
 use super::placement::{self, Move, NodeSet, PlannerStep};
 use super::removal::node_to_remove;
+use super::survey::read_topology;
 use super::topology::Topology;
 use crate::cluster::fitness::HealthLimits;
 use crate::peers::{Connector, Peers};
@@ -41,11 +44,6 @@ const LEADERLESS_LIMIT: Duration = Duration::from_secs(3);
 const SLOW_ANSWER: Duration = Duration::from_millis(100);
 /// The candidate and the voters flush the vote, and again when it has won.
 const ANSWERS_PER_ELECTION: u32 = 5;
-/// What operators read about a removed node while it still has replicas.
-const LEAVING: &str = "it was removed from the cluster; keep it running until other nodes have its replicas";
-/// What they read once its peers refuse this node.
-const REFUSED: &str =
-    "it was removed from the cluster; stop it, or start it with an empty data folder to add it as a new node";
 
 /// This node as a member of a cluster.
 #[derive(Clone)]
@@ -89,6 +87,7 @@ struct LoopState {
     disconnected_since: BTreeMap<u64, Instant>,
     /// When the planner was last due.
     planned_at: Option<Instant>,
+    refusal_advice: Arc<RefusalAdvice>,
 }
 
 impl Control {
@@ -112,12 +111,16 @@ impl Control {
             for (group, leader) in observed.exited_leaders() {
                 control.groups.replace_leader(group, leader, is_candidate(group)).await;
             }
-            if !observed.disconnected_for.is_empty() && !control.groups.is_refused() {
+            if !observed.disconnected_for.is_empty() {
                 let (control, topology) = (Arc::clone(&control), observed.topology.clone());
+                let advice = Arc::clone(&state.refusal_advice);
                 run_if_idle(&mut search, async move {
-                    if let Some(member) = &control.member {
-                        member.find_moved_nodes(&topology).await;
+                    match &control.member {
+                        Some(member) if control.groups.is_refused() => advice.update(member).await,
+                        Some(member) => member.find_moved_nodes(&topology).await,
+                        None => {}
                     }
+                    tokio::time::sleep(ACTIONS_PAUSE).await;
                 });
             }
             let (control, planner_is_due) = (Arc::clone(&control), observed.planner_is_due);
@@ -177,6 +180,7 @@ impl Control {
             topology,
             unfit,
             stopping: self.groups.is_stopping(),
+            is_joining: self.groups.why_joining().is_some(),
             groups,
             without_heartbeat,
             exited,
@@ -214,10 +218,10 @@ impl Control {
         let peers = self.member.as_ref().map(|member| &member.peers);
         let removed = match peers {
             // A node that was away cannot know it from its catalog.
-            Some(peers) if peers.is_refused() => Some(REFUSED),
-            _ => state.topology.is_removed(node).then_some(LEAVING),
+            Some(peers) if peers.is_refused() => Some(state.refusal_advice.text()),
+            _ => state.topology.is_removed(node).then(|| LEAVING.to_owned()),
         };
-        add(UnfitReason::Removed, removed.map(str::to_owned));
+        add(UnfitReason::Removed, removed);
         add(UnfitReason::Clock, peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock)));
         unfit
     }
@@ -304,7 +308,9 @@ impl Control {
             },
             Action::TransferLeaderToAny(group) => self.groups.transfer_leader_to_any(group).await,
             Action::TransferLeader(group, to) => self.groups.transfer_leader(group, to).await,
-            Action::ChangeMembers(group, change) => self.groups.change_members(group, change).await,
+            Action::ChangeMembers(group, change) => self.change_members(group, change).await,
+            Action::ReleaseNode(nodes) => release_a_node(&self.groups, nodes).await,
+            Action::CheckJoining => check_joining(&self.groups).await,
             Action::DeleteReplica(group) => self.groups.delete_replica(group).await,
             Action::PlanReplicas => self.plan_replicas(topology).await,
             Action::RemoveDeadNode(dead) => self.remove_dead_node(topology, dead).await,
@@ -317,6 +323,17 @@ impl Control {
                 self.change_catalog(NodeCommand::RaiseFeatureLevel { level, nodes }).await;
             }
         }
+    }
+
+    /// The local plan can be outdated. A node that was removed since then may already have been stopped, so it must get no vote.
+    async fn change_members(&self, group: GroupId, change: MemberChange) {
+        if let (GroupId::Shard(shard), MemberChange::Promote(node)) = (group, change) {
+            let Ok(latest) = read_topology(&self.groups).await else { return };
+            if !latest.placement.get(&shard).is_some_and(|planned| planned.contains(&node)) {
+                return;
+            }
+        }
+        self.groups.change_members(group, change).await;
     }
 
     /// Removes the first of these nodes if nothing is lost.
@@ -383,43 +400,5 @@ impl ClusterMember {
             }
             Some(_) | None => None,
         }
-    }
-
-    /// Adds new nodes. Deletes removed nodes that are no longer members of any group. Known nodes report new addresses themselves.
-    fn update_address_book(&self, topology: &Topology, groups: &RaftGroups) {
-        let members: BTreeSet<_> =
-            groups.all_stats().into_iter().flat_map(|group| group.voters.into_iter().chain(group.learners)).collect();
-        for (number, row) in &topology.nodes {
-            if row.removed {
-                if !members.contains(number) && !topology.is_placed(*number) {
-                    self.peers.remove(*number);
-                }
-            } else if !self.peers.knows(*number) {
-                self.peers.put(*number, &row.node.address);
-            }
-        }
-    }
-
-    /// Finds nodes whose addresses changed while this one was not connected to them. Tries all other addresses in the
-    /// catalog and the settings.
-    async fn find_moved_nodes(&self, topology: &Topology) {
-        let peers = self.peers.stats().into_iter();
-        let connected: BTreeSet<_> =
-            peers.filter(|peer| peer.disconnected.is_none()).map(|peer| peer.address).collect();
-        let in_catalog = topology.nodes.iter().filter(|(_, row)| !row.removed).map(|(_, row)| &row.node.address);
-        let addresses: BTreeSet<_> = self.settings.join.iter().chain(in_catalog).collect();
-        let others =
-            addresses.into_iter().filter(|address| **address != self.settings.address && !connected.contains(*address));
-        let asked = others.map(async |address| {
-            if let Some(other) = self.connector.node_info(address).await
-                && let BootstrapStage::Member { cluster, node } = other.stage
-                && cluster == self.identity.cluster
-                && self.peers.knows(node)
-            {
-                self.peers.put(node, &other.node.address);
-            }
-        });
-        join_all(asked).await;
-        tokio::time::sleep(ACTIONS_PAUSE).await;
     }
 }

@@ -19,6 +19,7 @@ const ABSENT_AFTER: Duration = Duration::from_secs(10);
 
 /// The input of [`decide`].
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent observations")]
 pub struct Observed {
     /// This node's number.
     pub node: u64,
@@ -27,6 +28,8 @@ pub struct Observed {
     pub unfit: Unfit,
     /// Whether this node is about to stop, and lets others lead.
     pub stopping: bool,
+    /// Whether this node began with an empty data folder, and does not count as a replica yet.
+    pub is_joining: bool,
     /// This node's replica of each group.
     pub groups: Vec<ReplicaStats>,
     /// Groups in which this node has received no heartbeat for a while, also those that it leads. Filled only for
@@ -59,6 +62,10 @@ pub enum Action {
     /// Let this voter lead the group.
     TransferLeader(GroupId, u64),
     ChangeMembers(GroupId, MemberChange),
+    /// Take one of these removed nodes out of the catalog group, if all shards confirm that it has left them.
+    ReleaseNode(NodeSet),
+    /// Ask all groups whether this new node counts as a replica now.
+    CheckJoining,
     /// Delete the rows of a replica that was moved to another node.
     DeleteReplica(GroupId),
     /// Ask all nodes for their status and take the planner's next step.
@@ -98,7 +105,8 @@ impl Observed {
     }
 
     /// The shards to add, so that there is one for each node. Shards stay for ever, so none is added while a node is away or drained:
-    /// the new node may replace it.
+    /// the new node may replace it. The old shards spread first: new, empty shards would balance the numbers of replicas, and leave
+    /// all data on the old disks.
     fn missing_shards(&self) -> Option<Range<u16>> {
         let Self { topology, releases, .. } = self;
         let nodes = topology.zones();
@@ -106,7 +114,7 @@ impl Observed {
         // Before that level, the initial shards would still be on the path of all writes.
         let may_add = self.adds_shards && all_serve && topology.feature_level >= FeatureLevels::MOVING_HOMES;
         let missing = topology.shards?..u16::try_from(nodes.len()).ok()?;
-        (may_add && !missing.is_empty()).then_some(missing)
+        (may_add && !missing.is_empty() && topology.is_placement_optimal()).then_some(missing)
     }
 
     fn is_absent(&self, node: u64) -> bool {
@@ -134,7 +142,7 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
         actions.push(Action::OpenShards);
     }
     let Some(catalog) = groups.iter().find(|group| group.group == GroupId::Catalog) else { return actions };
-    let members = topology.planned_members(observed.catalog_voters(catalog));
+    let members = topology.planned_members(observed.catalog_voters(catalog), &catalog.members());
     let leaders = topology.planned_leaders(catalog.voters.clone());
     let may_lead = unfit.is_empty() && !stopping;
     for group in groups.iter().filter(|group| group.leads) {
@@ -160,6 +168,15 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
             actions.push(Action::DeleteReplica(group.group));
         }
     }
+    // A group makes one change of its members at a time.
+    let changes_catalog = actions.iter().any(|action| matches!(action, Action::ChangeMembers(GroupId::Catalog, _)));
+    if catalog.leads && !changes_catalog {
+        let learners = catalog.learners.difference(&catalog.voters).copied();
+        let leaving: NodeSet =
+            learners.filter(|node| topology.is_removed(*node) && !topology.is_placed(*node)).collect();
+        actions.extend((!leaving.is_empty()).then_some(Action::ReleaseNode(leaving)));
+    }
+    actions.extend(observed.is_joining.then_some(Action::CheckJoining));
     if catalog.leads && (observed.planner_is_due || !topology.is_placement_optimal()) {
         actions.push(Action::PlanReplicas);
     }
@@ -348,6 +365,19 @@ mod tests {
     }
 
     #[test]
+    fn a_removed_node_leaves_the_catalog_group_only_after_the_shards() {
+        let actions = |voters: &[u64], placed: &[u64]| {
+            let mut observed = catalog(&[1, 2, 3, 4], voters, &[]);
+            observed.topology.nodes[3].1.removed = true;
+            observed.topology.placement.insert(0, set(placed));
+            decide(&observed)
+        };
+        assert_eq!(actions(&[1, 2, 3, 4], &[1, 2, 3]), [Action::ChangeMembers(CATALOG, MemberChange::Demote(4))]);
+        assert_eq!(actions(&[1, 2, 3], &[1, 2, 4]), [Action::PlanReplicas]);
+        assert_eq!(actions(&[1, 2, 3], &[1, 2, 3]), [Action::ReleaseNode(set(&[4]))]);
+    }
+
+    #[test]
     fn groups_whose_leader_has_exited() {
         let mut observed = observed(&[1, 2, 3], &[1, 2, 3]);
         observed.groups[0].leader = Some(2);
@@ -387,7 +417,16 @@ mod tests {
             decide(&observed).into_iter().find(|action| matches!(action, Action::AddShards(_)))
         };
         assert_eq!(added(|_| {}), Some(Action::AddShards(1..3)));
-        assert_eq!(added(|observed| observed.topology.nodes[2].1.removed = true), Some(Action::AddShards(1..2)));
+        let remove_third = |observed: &mut Observed| {
+            observed.topology.nodes[2].1.removed = true;
+            observed.topology.placement.insert(0, set(&[1, 2]));
+        };
+        assert_eq!(added(remove_third), Some(Action::AddShards(1..2)));
+        assert_eq!(
+            added(|observed| drop(observed.topology.placement.insert(0, set(&[1])))),
+            None,
+            "replicas move first"
+        );
         assert_eq!(added(|observed| observed.topology.shards = Some(3)), None);
         assert_eq!(added(|observed| observed.adds_shards = false), None);
         assert_eq!(added(|observed| observed.topology.feature_level = 1), None);

@@ -1,4 +1,5 @@
-//! Adds a new node to the catalog. It can take the place of a node whose data folder is lost.
+//! Adds a new node to the catalog, and keeps it unready until it has its replicas. It can take the place of a node whose data folder
+//! is lost.
 
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, Node, NodeCommand};
 use quorate_proto::{Command, GroupId, Refusal, Reply};
@@ -8,6 +9,7 @@ use quorate_raft::raft::RaftGroups;
 use super::bootstrap::JoinError;
 use super::placement::NodeSet;
 use super::removal::check_groups;
+use super::survey::Survey;
 use super::topology::Topology;
 use crate::peers::Connector;
 
@@ -60,4 +62,20 @@ async fn check_replacement(
         return Err(other("and is still connected"));
     }
     check_groups(&topology.removal_input(NodeSet::new(), &reports))
+}
+
+/// On the new node: ends its joining if it counts as a replica now, or else says what it waits for.
+pub(super) async fn check_joining(groups: &RaftGroups) {
+    let node = groups.node();
+    let waiting_for = match Survey::collect(groups).await {
+        Ok(survey) => survey.check(groups, |survey| survey.why_new(node)).await,
+        Err(unavailable) => vec![unavailable.0],
+    };
+    if let Some(first) = waiting_for.first() {
+        return groups.set_joining(first);
+    }
+    match groups.finish_joining().await {
+        Ok(()) => tracing::info!("this node votes in its planned groups now"),
+        Err(e) => tracing::error!(reason = %e, "cannot record that this node has its replicas"),
+    }
 }

@@ -10,9 +10,11 @@
 //! - [`placement`]: on which nodes the replicas of each shard belong.
 //! - [`catalog_voters`]: which nodes vote in the catalog group.
 //! - [`removal`]: when a node can be removed.
+//! - [`gate`]: when the cluster has settled, a node can be stopped, and a new node is ready. They read a [`survey`] of all groups.
 //! - [`upgrade`]: when the cluster uses the next feature level.
 //! - [`members`]: how a Raft group gets its planned members, one change at a time.
 
+mod address_book;
 pub mod bootstrap;
 pub mod catalog_voters;
 pub mod control;
@@ -20,6 +22,9 @@ pub mod control;
 mod control_tests;
 pub mod decide;
 pub mod fitness;
+pub mod gate;
+#[cfg(test)]
+mod gate_tests;
 pub mod joining;
 pub mod leaving;
 pub mod members;
@@ -28,5 +33,6 @@ pub mod placement;
 mod placement_tests;
 pub mod recovery;
 pub mod removal;
+pub mod survey;
 pub mod topology;
 pub mod upgrade;

@@ -10,6 +10,7 @@
 //! zones or balance waits until the Raft groups have carried out the previous ones. Shards whose moves cannot go on do
 //! not delay the others.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -31,6 +32,10 @@ pub struct PlannerInput {
     pub placement: BTreeMap<u16, NodeSet>,
     /// The present voters of each shard's group, from its leader. Shards without a leader are missing.
     pub voters: BTreeMap<u16, NodeSet>,
+    /// The removed nodes that answer, and whose replicas run.
+    pub leaving: NodeSet,
+    /// The free disk space of the nodes that report it.
+    pub free_bytes: BTreeMap<u64, u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,8 +69,7 @@ pub struct Move {
 
 pub fn next_step(input: &PlannerInput) -> PlannerStep {
     let mut step = next_change(input);
-    // The only replica of a shard stays planned until it is copied. Otherwise no other node knows that its node is still needed, and
-    // all refuse it once it is removed.
+    // The only replica of a shard stays planned until it is copied. Otherwise calls would go to a node without the data.
     if let PlannerStep::Move(Move { from, to, .. }) = &mut step
         && from.is_disjoint(to)
     {
@@ -176,13 +180,18 @@ fn unfinished_move(input: &PlannerInput, shard: u16) -> Option<UnfinishedMove> {
 }
 
 /// Moves a replica away from a removed node. Drops it if the shard has enough others, or if no node is left for it.
+///
+/// The plan must not run away from the group, because calls and the status look for a shard on its planned nodes. So it stays as it
+/// is while the shard has no leader, and a working voter is replaced only after the previous move has ended.
 fn replace_removed_node(input: &PlannerInput, shard: u16) -> Option<PlannerStep> {
-    let from = input.placement.get(&shard)?;
-    let votes = |node: &u64| input.voters.get(&shard).is_some_and(|voters| voters.contains(node));
-    let removed = *from.iter().filter(|node| !input.nodes.contains_key(node)).min_by_key(|node| votes(node))?;
+    let (from, voters) = (input.placement.get(&shard)?, input.voters.get(&shard)?);
+    let has_vote = |node: &u64| voters.contains(node);
+    let can_wait = |node: &u64| from != voters && has_vote(node) && input.leaving.contains(node);
+    let candidates = from.iter().filter(|node| !input.nodes.contains_key(node) && !can_wait(node));
+    let removed = *candidates.min_by_key(|node| has_vote(node))?;
     let mut to = from.clone();
     to.remove(&removed);
-    if input.replication_factor == 1 && !to.is_empty() && !to.iter().any(votes) {
+    if input.replication_factor == 1 && !to.is_empty() && !to.iter().any(has_vote) {
         return Some(PlannerStep::Wait(format!(
             "the removed node {removed} may have the only replica of shard {shard}"
         )));
@@ -211,7 +220,8 @@ fn keep_old_replica(input: &PlannerInput, shard: u16) -> Option<PlannerStep> {
     let mut to = from.clone();
     to.remove(&stopped);
     to.insert(old);
-    Some(replica_move(shard, from, to, format!("node {stopped} is unreachable, and node {old} still has its replica")))
+    let state = if input.nodes.contains_key(&stopped) { "is unreachable" } else { "was removed" };
+    Some(replica_move(shard, from, to, format!("node {stopped} {state}, and node {old} still has its replica")))
 }
 
 /// Adds or removes a replica, up to the number of nodes.
@@ -252,9 +262,10 @@ fn separate_zones(input: &PlannerInput, shard: u16) -> Option<Move> {
     Some(Move { shard, from: from.clone(), to, why })
 }
 
-/// Moves a replica to a node that has at least two less, unless more replicas of the shard would share a zone.
+/// Moves a replica to a node that has at least two less, unless more replicas of the shard would share a zone. Among equal
+/// moves, it takes the oldest shard from the fullest disk.
 fn balance(input: &PlannerInput, can_start: impl Fn(&u16) -> bool) -> Option<Move> {
-    let mut best: Option<(usize, Move)> = None;
+    let mut best: Option<((usize, Reverse<u64>), Move)> = None;
     let counts: BTreeMap<_, _> = input.nodes.keys().map(|node| (*node, replica_count(input, *node))).collect();
     let count = |node: u64| counts.get(&node).copied().unwrap_or(0);
     for (shard, from) in input.placement.iter().filter(|(shard, _)| can_start(shard)) {
@@ -262,12 +273,13 @@ fn balance(input: &PlannerInput, can_start: impl Fn(&u16) -> bool) -> Option<Mov
         for (old, new, to) in possible_moves(input, from) {
             let (most, least) = (count(old), count(new));
             let difference = most.saturating_sub(least);
+            let benefit = (difference, Reverse(input.free_bytes.get(&old).copied().unwrap_or(u64::MAX)));
             if difference >= 2
                 && pairs_in_same_zone(input, &to) <= pairs
-                && best.as_ref().is_none_or(|(best, _)| difference > *best)
+                && best.as_ref().is_none_or(|(best, _)| benefit > *best)
             {
                 let why = format!("node {old} has {most} replicas and node {new} has {least}");
-                best = Some((difference, Move { shard: *shard, from: from.clone(), to, why }));
+                best = Some((benefit, Move { shard: *shard, from: from.clone(), to, why }));
             }
         }
     }

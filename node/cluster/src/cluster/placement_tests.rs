@@ -31,7 +31,8 @@ fn zones(text: &str) -> BTreeMap<u64, Option<String>> {
 /// Each shard should have three replicas. The groups have their planned voters.
 fn input(nodes_text: &str, placement: &[&[u64]]) -> PlannerInput {
     let placement: BTreeMap<u16, NodeSet> = (0..).zip(placement.iter().map(|nodes| set(nodes))).collect();
-    PlannerInput { nodes: nodes(nodes_text), replication_factor: 3, voters: placement.clone(), placement }
+    let (nodes, voters) = (nodes(nodes_text), placement.clone());
+    PlannerInput { nodes, replication_factor: 3, voters, placement, ..PlannerInput::default() }
 }
 
 /// The moved shard with its new nodes, if any, and the reason.
@@ -111,6 +112,29 @@ fn the_only_replica_of_a_shard_stays_planned_until_it_is_copied() {
     assert_eq!(step("2", &[2, 4], &[2, 4]), Some(vec![2]));
     // So was the node that should get the replica.
     assert_eq!(step("2", &[4, 5], &[4]), Some(vec![4]));
+}
+
+/// The nodes 1 to 3 were removed at once.
+#[test]
+fn the_plan_waits_for_the_group_while_removed_nodes_work() {
+    let step = |planned: &[u64], voters: Option<&[u64]>, leaving: &[u64]| {
+        let voters = voters.map(|voters| (0, set(voters))).into_iter().collect();
+        parts(next_step(&PlannerInput { voters, leaving: set(leaving), ..input("4 5 6", &[planned]) }))
+    };
+    let (old, wait) = (&[1, 2, 3][..], |why: &str| (None, why.to_owned()));
+    assert_eq!(step(old, Some(old), old).0, Some((0, vec![2, 3, 4])));
+    assert_eq!(step(&[2, 3, 4], Some(old), old), wait("shard 0 is adding node 4"));
+    assert_eq!(step(&[2, 3, 4], Some(&[1, 2, 3, 4]), old), wait("shard 0 is removing node 1"));
+    assert_eq!(step(&[2, 3, 4], Some(&[2, 3, 4]), old).0, Some((0, vec![3, 4, 5])));
+    assert_eq!(step(old, None, old), wait("shard 0 has no leader"));
+    // Node 2 has died, so the group keeps node 1 until it has another voter.
+    assert_eq!(step(&[2, 3, 4], Some(&[1, 2, 3, 4]), &[1, 3]).0, Some((0, vec![3, 4, 5])));
+}
+
+#[test]
+fn an_added_node_takes_the_oldest_shard_from_the_fullest_disk() {
+    let input = PlannerInput { free_bytes: [(1, 9), (2, 5), (3, 7)].into(), ..input("1 2 3 4", &[&[1, 2, 3][..]; 3]) };
+    assert_eq!(parts(next_step(&input)).0, Some((0, vec![1, 3, 4])));
 }
 
 #[test]
@@ -204,7 +228,7 @@ fn the_initial_placement_needs_no_moves() {
             let used_zones: BTreeSet<_> = replicas.iter().map(|node| zones(text)[node].clone()).collect();
             assert!(used_zones.len() == 3 || !text.contains('a'), "{text}: {placement:?}");
         }
-        let input = PlannerInput { nodes: nodes(text), replication_factor: 3, voters: placement.clone(), placement };
+        let input = PlannerInput { voters: placement.clone(), placement, ..input(text, &[]) };
         assert_eq!(next_step(&input), PlannerStep::Nothing, "{text}: {:?}", input.placement);
     }
 }
@@ -225,7 +249,8 @@ proptest! {
         };
         let nodes = (1..).zip(zones.into_iter().map(node)).collect();
         let placement: BTreeMap<u16, NodeSet> = (0..).zip(placement).collect();
-        let mut input = PlannerInput { nodes, replication_factor, voters: placement.clone(), placement };
+        let voters = placement.clone();
+        let mut input = PlannerInput { nodes, replication_factor, placement, voters, ..PlannerInput::default() };
         let mut moves = 0;
         loop {
             match next_step(&input) {
@@ -252,8 +277,7 @@ proptest! {
 #[test]
 fn new_shards_go_where_room_is() {
     let placement = (0..4).map(|shard| (shard, set(&[1, 2, 3]))).collect();
-    let mut input =
-        PlannerInput { nodes: nodes("1 2 3 4 5 6-"), replication_factor: 3, placement, voters: BTreeMap::new() };
+    let mut input = PlannerInput { placement, ..input("1 2 3 4 5 6-", &[]) };
     place_new_shards(&mut input, 4..6);
     assert_eq!((&input.placement[&4], &input.placement[&5]), (&[1, 4, 5].into(), &[2, 4, 5].into()));
 }

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use quorate_env::clock::Clock;
 use quorate_env::engine::{Batch, Engine, EngineError, flush};
 use quorate_env::volume::{Store, Volume};
-use quorate_proto::catalog::{CatalogCommand, NodeCommand};
-use quorate_proto::{Command, GroupId};
+use quorate_proto::catalog::{CatalogCommand, CatalogReply, Node, NodeCommand};
+use quorate_proto::{Command, FeatureLevels, GroupId, Reply};
 use quorate_raft::groups::Groups as _;
-use quorate_raft::raft::{self, NoPeers, RaftGroups, StoredReplica};
+use quorate_raft::raft::{self, NoPeers, RaftGroups, StoreInfo, StoredReplica};
 use quorate_statemachine::catalog::read::{drained, nodes, placement};
 
 use crate::cluster::bootstrap::{self, Identity};
@@ -45,13 +45,15 @@ impl StoppedNode {
         let identity = bootstrap::load_identity(engine.as_ref())?;
         let identity = identity.with_context(|| format!("{data} does not belong to a node of a cluster"))?;
         let replicas = raft::stored_replicas(&engine).await?;
-        let is_only_voter = replicas
-            .values()
-            .all(|replica| replica.as_ref().is_some_and(|replica| replica.voters == [identity.node].into()));
+        let is_only_voter = is_only_voter(identity.node, &replicas);
         let has_others =
             raft::known_nodes(engine.as_ref())?.iter().any(|(node, row)| *node != identity.node && !row.removed);
         Ok(Self { identity, engine, replicas, is_half_recovered: is_only_voter && has_others })
     }
+}
+
+fn is_only_voter(node: u64, replicas: &BTreeMap<GroupId, Option<StoredReplica>>) -> bool {
+    replicas.values().all(|replica| replica.as_ref().is_some_and(|replica| replica.voters == [node].into()))
 }
 
 /// The first folder is that of the node that continues.
@@ -61,7 +63,7 @@ pub async fn open_folders(volumes: &[&dyn Volume]) -> anyhow::Result<Vec<Stopped
         let other = StoppedNode::open(*volume).await?;
         let known = folders.iter().any(|folder| folder.identity.node == other.identity.node);
         let same_cluster = folders.iter().all(|folder| folder.identity.cluster == other.identity.cluster);
-        if !same_cluster && folders[0].is_half_recovered {
+        if !same_cluster && is_only_voter(folders[0].identity.node, &folders[0].replicas) {
             // The first try has copied its groups.
             continue;
         }
@@ -71,20 +73,27 @@ pub async fn open_folders(volumes: &[&dyn Volume]) -> anyhow::Result<Vec<Stopped
     Ok(folders)
 }
 
-/// Refuses if each group has a majority in these folders and on the `reachable` nodes.
+/// Refuses if the first node and the `reachable` ones are a majority of each group. The folders of stopped nodes do not count: a group
+/// can be stuck although all of them exist.
 pub fn check_is_needed(
     folders: &[StoppedNode],
     groups: &BTreeMap<GroupId, StoredGroup>,
     reachable: impl IntoIterator<Item = u64>,
 ) -> anyhow::Result<()> {
-    let present: BTreeSet<_> = folders.iter().map(|folder| folder.identity.node).chain(reachable).collect();
-    let has_majority = |group: &StoredGroup| group.voters.intersection(&present).count() > group.voters.len() / 2;
+    let own = folders.first().context("no data folder")?;
     let voters: BTreeSet<_> = groups.values().flat_map(|group| &group.voters).collect();
     ensure!(
-        folders.first().is_some_and(|own| own.is_half_recovered) || !groups.values().all(has_majority),
-        "refused: a majority of the nodes {voters:?} is still available; start them instead"
+        own.is_half_recovered || !has_all_majorities(groups, reachable.into_iter().chain([own.identity.node])),
+        "refused: a majority of the nodes {voters:?} is still available; start them instead. If a group then has no leader for \
+         minutes, stop all nodes, and add their data folders with --from"
     );
     Ok(())
+}
+
+/// Whether these nodes are a majority of each group. Then their folders have all acknowledged writes.
+pub fn has_all_majorities(groups: &BTreeMap<GroupId, StoredGroup>, nodes: impl IntoIterator<Item = u64>) -> bool {
+    let nodes: BTreeSet<_> = nodes.into_iter().collect();
+    groups.values().all(|group| group.voters.intersection(&nodes).count() > group.voters.len() / 2)
 }
 
 pub fn stored_groups(folders: &[StoppedNode]) -> anyhow::Result<BTreeMap<GroupId, StoredGroup<'_>>> {
@@ -106,12 +115,12 @@ pub fn stored_groups(folders: &[StoppedNode]) -> anyhow::Result<BTreeMap<GroupId
     Ok(groups)
 }
 
-/// `report` gets a sentence for each change of the nodes.
+/// Returns the number of the node in the new cluster. `report` gets a sentence for each change of the nodes.
 pub async fn create_new_cluster(
     own: &StoppedNode,
     groups: &BTreeMap<GroupId, StoredGroup<'_>>,
     report: impl Fn(String),
-) -> anyhow::Result<()> {
+) -> anyhow::Result<u64> {
     let (identity, engine) = (&own.identity, Arc::clone(&own.engine));
     for (group, stored) in groups {
         if let Some((folder, _)) = stored.best
@@ -127,31 +136,65 @@ pub async fn create_new_cluster(
     engine.write(batch)?;
     flush(engine.as_ref()).await?;
 
-    let options = raft::Options::alone(identity.shards, Arc::new(Clock::system()), engine);
-    let options = raft::Options { node: identity.node, transport: Arc::new(NoPeers), ..options };
-    let groups = RaftGroups::start(options).await?;
+    let (mut node, mut groups) = (identity.node, start_alone(own, identity.node).await?);
+    let known = nodes(&groups.state(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?)?;
+    if let Some((_, row)) = known.into_iter().find(|(number, row)| *number == node && row.removed) {
+        node = take_new_number(own, &groups, row.node).await?;
+        groups = start_alone(own, node).await?;
+        report(format!("Node {} was removed before, so it continues as node {node}.", identity.node));
+    }
+    remove_other_nodes(&groups, report).await?;
+    groups.shutdown().await;
+    Ok(node)
+}
+
+async fn start_alone(own: &StoppedNode, node: u64) -> anyhow::Result<Arc<RaftGroups>> {
+    let options = raft::Options::alone(own.identity.shards, Arc::new(Clock::system()), Arc::clone(&own.engine));
+    Ok(RaftGroups::start(raft::Options { node, transport: Arc::new(NoPeers), ..options }).await?)
+}
+
+/// A removed node can have the only copies, but its number is never used again. Stops the groups.
+async fn take_new_number(own: &StoppedNode, groups: &RaftGroups, old: Node) -> anyhow::Result<u64> {
+    let new = Node { instance: bootstrap::random_id(), ..old };
+    let Reply::Catalog(CatalogReply::Node { node }) = change_nodes(groups, NodeCommand::Join(new.clone())).await?
+    else {
+        bail!("unexpected reply to a join command");
+    };
+    let all: Vec<_> = groups.all_stats().into_iter().map(|replica| replica.group).collect();
+    groups.stop_groups().await;
+    let (engine, mut batch) = (own.engine.as_ref(), Batch::default());
+    raft::force_single_voter(&own.engine, node, all, &mut batch).await?;
+    let store = StoreInfo::read(engine, FeatureLevels::SUPPORTED)?.context("the data folder is empty")?;
+    StoreInfo { node, ..store }.put(&mut batch);
+    bootstrap::renumber(engine, node, new, &mut batch)?;
+    engine.write(batch)?;
+    flush(engine).await?;
+    Ok(node)
+}
+
+async fn remove_other_nodes(groups: &RaftGroups, report: impl Fn(String)) -> anyhow::Result<()> {
+    let own = groups.node();
     let catalog = groups.state(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?;
     let (nodes, drained, placement) = (nodes(&catalog)?, drained(&catalog)?, placement(&catalog)?);
     // First, because the catalog refuses to remove the last node that is not drained.
-    if drained.contains_key(&identity.node) {
-        change_nodes(&groups, NodeCommand::Resume { node: identity.node }).await?;
-        report(format!("Resumed node {}, which was drained.", identity.node));
+    if drained.contains_key(&own) {
+        change_nodes(groups, NodeCommand::Resume { node: own }).await?;
+        report(format!("Resumed node {own}, which was drained."));
     }
     // The node now has replicas of all shards. It would delete those that belong on other nodes.
-    for (shard, from) in placement.into_iter().filter(|(_, from)| !from.contains(&identity.node)) {
-        let to = from.iter().skip(1).copied().chain([identity.node]).collect();
-        change_nodes(&groups, NodeCommand::SetPlacement { shard, from, to }).await?;
+    for (shard, from) in placement.into_iter().filter(|(_, from)| !from.contains(&own)) {
+        let to = from.iter().skip(1).copied().chain([own]).collect();
+        change_nodes(groups, NodeCommand::SetPlacement { shard, from, to }).await?;
     }
-    for (node, _) in nodes.into_iter().filter(|(node, row)| *node != identity.node && !row.removed) {
-        change_nodes(&groups, NodeCommand::Remove { node }).await?;
+    for (node, _) in nodes.into_iter().filter(|(node, row)| *node != own && !row.removed) {
+        change_nodes(groups, NodeCommand::Remove { node }).await?;
         report(format!("Removed node {node}."));
     }
-    groups.shutdown().await;
     Ok(())
 }
 
-async fn change_nodes(groups: &RaftGroups, command: NodeCommand) -> anyhow::Result<()> {
+async fn change_nodes(groups: &RaftGroups, command: NodeCommand) -> anyhow::Result<Reply> {
     let command = Command::Catalog(CatalogCommand::Node(command));
     let result = groups.propose(GroupId::Catalog, command).await.map_err(|e| anyhow!(e.0))?;
-    result.map(drop).map_err(|refusal| anyhow!(refusal.message))
+    result.map_err(|refusal| anyhow!(refusal.message))
 }

@@ -1,4 +1,4 @@
-//! When a node can be removed from the cluster without a risk for data, and when a removed node can go. Pure functions.
+//! When a node can be removed from the cluster without a risk for data. Pure functions.
 
 use std::collections::BTreeMap;
 
@@ -61,20 +61,6 @@ pub fn check_groups(input: &RemovalInput) -> Result<(), String> {
         group.check_majority(name)?;
         if let Some(removed) = group.voters.difference(&input.nodes).next() {
             return Err(format!("{name} is still replacing node {removed}, which was removed before"));
-        }
-    }
-    Ok(())
-}
-
-/// Why the cluster still needs the replicas of a removed node, if it does. Otherwise, its data can be deleted.
-pub fn check_unneeded(input: &RemovalInput, node: u64) -> Result<(), String> {
-    if input.nodes.contains(&node) {
-        return Err(format!("node {node} is a member of the cluster"));
-    }
-    for (name, group) in &input.groups {
-        group.check_majority(name)?;
-        if group.voters.contains(&node) {
-            return Err(format!("other nodes are still taking over its replica of {name}"));
         }
     }
     Ok(())
@@ -159,27 +145,6 @@ mod tests {
                 groups: [("the catalog".to_owned(), catalog), ("shard 0".to_owned(), shard)].into(),
             };
             assert_eq!(node_to_remove(&input), expected.map_err(str::to_owned), "{what}");
-        }
-    }
-
-    #[test]
-    fn a_removed_node_goes_once_no_group_needs_it() {
-        for (what, node, voters, in_sync, expected) in [
-            ("it was replaced", 5, &[1, 2, 3][..], &[1, 2, 3][..], Ok(())),
-            (
-                "it still votes",
-                5,
-                &[1, 2, 5],
-                &[1, 2, 5],
-                Err("other nodes are still taking over its replica of shard 0"),
-            ),
-            ("another shard may need its data", 5, &[], &[], Err("shard 0 has no majority")),
-            ("it was not removed", 3, &[1, 2, 3], &[1, 2, 3], Err("node 3 is a member of the cluster")),
-        ] {
-            let shard = GroupHealth { voters: set(voters), in_sync: set(in_sync) };
-            let groups = [("shard 0".to_owned(), shard)].into();
-            let input = RemovalInput { nodes: set(&[1, 2, 3]), groups, ..RemovalInput::default() };
-            assert_eq!(check_unneeded(&input, node), expected.map_err(str::to_owned), "{what}");
         }
     }
 

@@ -30,6 +30,8 @@ pub struct Topology {
     /// The nodes of each shard's replicas.
     pub placement: BTreeMap<u16, NodeSet>,
     pub drained: BTreeMap<u64, DrainRow>,
+    /// The removed nodes that must not join again by themselves.
+    pub final_removals: NodeSet,
     /// Number of shards. `None` on a single node.
     pub shards: Option<u16>,
     /// The feature level of the cluster. 0 if the catalog is still empty.
@@ -53,6 +55,7 @@ impl Topology {
             replication_factor: read::replication_factor(state)?.unwrap_or(0),
             placement: read::placement(state)?,
             drained: read::drained(state)?,
+            final_removals: read::final_removals(state)?,
             shards: read::shards(state)?,
             feature_level: read::feature_level(state)?,
             keys: read::node_keys(state)?,
@@ -103,15 +106,27 @@ impl Topology {
         catalog_voters(&self.zones().into_iter().map(candidate).collect())
     }
 
-    /// The members that each group should have. A removed node stays a learner of the catalog while it has replicas of
-    /// shards, since it must learn which nodes replace it.
-    pub fn planned_members(&self, catalog_voters: NodeSet) -> BTreeMap<GroupId, Members> {
+    /// The members that each group should have. `catalog_members`: those that the catalog group has now.
+    ///
+    /// A removed node stays a learner of the catalog until the shards confirm that it has left them ([`super::leaving`]). The plan
+    /// cannot tell that, because it drops a node before the group does.
+    pub fn planned_members(&self, catalog_voters: NodeSet, catalog_members: &NodeSet) -> BTreeMap<GroupId, Members> {
         let (zones, voters) = (self.zones(), catalog_voters);
-        let leaving = self.nodes.iter().map(|(node, _)| *node).filter(|node| self.is_placed(*node));
+        let leaving = self
+            .nodes
+            .iter()
+            .map(|(node, _)| *node)
+            .filter(|node| self.is_placed(*node) || catalog_members.contains(node));
         let learners = zones.keys().copied().chain(leaving).filter(|node| !voters.contains(node)).collect();
         let all_vote = |replicas: &NodeSet| Members { voters: replicas.clone(), learners: NodeSet::new() };
         let shards = self.hosts().map(|(group, replicas)| (group, all_vote(replicas)));
         std::iter::once((GroupId::Catalog, Members { voters, learners })).chain(shards).collect()
+    }
+
+    /// How many replicas a shard with these voters lacks. A removed node counts while it answers.
+    pub fn missing_replicas(&self, voters: impl IntoIterator<Item = u64>, answers: impl Fn(u64) -> bool) -> usize {
+        let replicas = voters.into_iter().filter(|node| !self.is_removed(*node) || answers(*node)).count();
+        usize::from(self.replication_factor).saturating_sub(replicas)
     }
 
     /// Why a node should lead nothing, if it is drained.
@@ -123,7 +138,7 @@ impl Topology {
     /// The node that should lead each group if all nodes are healthy.
     pub fn planned_leaders(&self, catalog_voters: NodeSet) -> BTreeMap<GroupId, u64> {
         let may_lead = |node: &u64| !self.is_removed(*node) && !self.drained.contains_key(node);
-        let voters = self.planned_members(catalog_voters).into_iter();
+        let voters = self.planned_members(catalog_voters, &NodeSet::new()).into_iter();
         placement::balanced_leaders(
             &voters.map(|(group, members)| (group, members.voters.into_iter().filter(may_lead).collect())).collect(),
         )
@@ -133,6 +148,13 @@ impl Topology {
         let mut input = self.healthy_planner_input();
         for (node, state) in &mut input.nodes {
             state.reachable = reports.iter().any(|(number, report)| number == node && report.is_ok());
+        }
+        for (node, report) in reports {
+            let Ok(report) = report else { continue };
+            input.free_bytes.extend(report.disk_free_bytes.map(|free| (*node, free)));
+            if self.is_removed(*node) && report.groups.iter().all(|replica| replica.stopped.is_none()) {
+                input.leaving.insert(*node);
+            }
         }
         let voters = |(group, (_, leader)): (GroupId, (u64, &ReplicaStats))| match group {
             GroupId::Catalog => None,
@@ -186,6 +208,7 @@ impl Topology {
             replication_factor: usize::from(self.replication_factor),
             placement: self.placement.clone(),
             voters: self.placement.clone(),
+            ..PlannerInput::default()
         }
     }
 }

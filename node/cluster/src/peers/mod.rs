@@ -94,10 +94,7 @@ impl Peers {
             && hello.cluster == self.local.cluster
             && self.removed.borrow().contains(&hello.node)
         {
-            return Err(format!(
-                "node {} {REMOVED}; start it with an empty data folder to add it as a new node",
-                hello.node
-            ));
+            return Err(format!("node {} {REMOVED}", hello.node));
         }
         let hello = self.local.check_hello(hello, None, session)?;
         if let Some(running) = lock(&self.address_book).get(&hello.node) {
@@ -141,7 +138,17 @@ impl Peers {
     /// Removes a node from the address book, and refuses it from now on.
     pub fn remove(&self, node: u64) {
         self.removed.send_if_modified(|removed| removed.insert(node));
+        self.forget(node);
+    }
+
+    /// Removes a node from the address book. It can still connect to this one.
+    pub fn forget(&self, node: u64) {
         lock(&self.address_book).remove(&node);
+    }
+
+    /// Accepts a node again after [`Self::remove`].
+    pub fn accept(&self, node: u64) {
+        self.removed.send_if_modified(|removed| removed.remove(&node));
     }
 
     /// The peers without a connection.

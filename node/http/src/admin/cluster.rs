@@ -2,16 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::get;
+use axum::{Json, Router};
 use quorate_model::admin::{
-    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, ErrorBody, JoinToken, JoinTokenRequest, Removed, ShardCount,
+    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, ErrorBody, Gate, GateQuery, JoinToken, JoinTokenRequest,
+    RemoveQuery, Removed, ShardCount,
 };
-use quorate_service::operations::ServerOperator;
+use quorate_service::operations::{CheckGate, ServerOperator};
+use tokio::sync::Mutex;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Allowed, EmptyChange, JsonChange, PathParams};
+use super::extract::{Allowed, EmptyChange, JsonChange, PathParams, QueryParams};
 
 /// Shows on which nodes the replicas of the shards belong, and the planner's next step. Any node can answer.
 #[utoipa::path(
@@ -38,6 +42,38 @@ pub(super) async fn status(
     Allowed(caller): Allowed<ServerOperator>,
 ) -> Json<ClusterStatus> {
     Json(admin.operations.cluster_status(&caller).await)
+}
+
+/// Checks whether the cluster has settled, or whether nodes can be stopped. It answers at once: repeat the request until the gate is
+/// open. `GET /gatez` gives the same answer without a token, with status 503 while the gate is closed.
+#[utoipa::path(
+    get, path = "/admin/v1/cluster/gate", tag = "cluster", params(GateQuery),
+    responses(
+        (status = 200, body = Gate),
+        (status = 404, body = ErrorBody, description = "There is no such node"),
+        (status = 409, body = ErrorBody, description = "This server is a single node, or was removed"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn gate(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<ServerOperator>,
+    QueryParams(query): QueryParams<GateQuery>,
+) -> Result<Json<Gate>, AdminError> {
+    Ok(Json(admin.operations.cluster_gate(&caller, query).await?))
+}
+
+/// For hooks and probes, which have no token. Like `/readyz`, it tells nothing about runs. A check asks all nodes, so only one runs
+/// at a time.
+pub(super) fn gate_probe(check: CheckGate) -> Router {
+    let turn = Arc::new(Mutex::new(()));
+    let probe = move |QueryParams(query): QueryParams<GateQuery>| async move {
+        let _turn = turn.lock().await;
+        let gate = check(query).await?;
+        let status = if gate.open { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        Ok::<_, AdminError>((status, Json(gate)))
+    };
+    Router::new().route("/gatez", get(probe))
 }
 
 /// Creates a token with which new nodes can join the cluster until it expires.
@@ -71,10 +107,10 @@ pub(super) async fn add_shards(
 }
 
 /// Removes a node from the cluster. Other nodes take over its replicas, one after another. The node cannot return with
-/// its data folder.
+/// its data folder. Keep it running until `GET /admin/v1/cluster/gate` says that it can stop.
 #[utoipa::path(
     delete, path = "/admin/v1/cluster/nodes/{node}", tag = "cluster",
-    params(("node" = u64, Path, description = "Number of the node")),
+    params(("node" = u64, Path, description = "Number of the node"), RemoveQuery),
     responses(
         (status = 200, body = Removed),
         (status = 404, body = ErrorBody),
@@ -86,7 +122,11 @@ pub(super) async fn remove(
     Allowed(caller): Allowed<ServerOperator>,
     EmptyChange(id): EmptyChange,
     PathParams(node): PathParams<u64>,
+    QueryParams(query): QueryParams<RemoveQuery>,
 ) -> Result<Json<Removed>, AdminError> {
+    if query.is_final {
+        return Ok(Json(admin.operations.remove_node_finally(&caller, id, node).await?));
+    }
     Ok(Json(admin.operations.remove_node(&caller, id, node).await?))
 }
 

@@ -116,6 +116,7 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(runs::remind))
         .routes(routes!(cluster::status))
         .routes(routes!(cluster::plan))
+        .routes(routes!(cluster::gate))
         .routes(routes!(cluster::join_token))
         .routes(routes!(cluster::add_shards))
         .routes(routes!(cluster::remove))
@@ -136,7 +137,7 @@ async fn run_to_completion(State(tracker): State<TaskTracker>, request: Request,
     })
 }
 
-/// All routes of the administration listener: `/admin/v1/…`, `/livez`, `/readyz`, `/metrics`.
+/// All routes of the administration listener: `/admin/v1/…`, `/livez`, `/readyz`, `/gatez`, `/metrics`.
 pub fn admin(admin: &Arc<Admin>) -> Router {
     let auth = BearerAuth {
         authenticator: admin.authenticator.clone(),
@@ -151,7 +152,8 @@ pub fn admin(admin: &Arc<Admin>) -> Router {
     // Probes and scrapers use a node's current address as Host. `/livez`, `/readyz` and `/metrics` have no data of
     // runs, so DNS rebinding reveals nothing secret here.
     let any_host = from_fn_with_state(admin.guard.map(|guard| Arc::new(guard.for_any_host())), guard::check);
-    let health = health(Arc::clone(&admin.metrics), Arc::clone(&admin.readiness)).layer(any_host);
+    let health = health(Arc::clone(&admin.metrics), Arc::clone(&admin.readiness));
+    let health = health.merge(cluster::gate_probe(Arc::clone(&admin.operations.gate))).layer(any_host);
     Router::new()
         .merge(routes.layer(from_fn_with_state(Arc::new(auth), bearer::check)))
         .route("/admin/v1/openapi.json", get(move || std::future::ready(document.clone())))

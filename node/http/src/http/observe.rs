@@ -176,7 +176,7 @@ pub struct ToolOutcome {
 }
 
 /// Probes and scrapers call these all the time.
-const NOT_TRACED: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+const NOT_TRACED: [&str; 4] = ["/livez", "/readyz", "/gatez", "/metrics"];
 
 /// The span of a request in its trace. It continues that of the client, if it has one.
 fn trace_span(request: &Request, route: &str) -> Span {

@@ -3,7 +3,9 @@
 //! A server always sends the deprecated fields. They are `None` only where a command reads an answer of release 896ce22.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
+
+use super::size_text;
 
 /// The cluster, as the node that answers the request sees it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -62,6 +64,11 @@ pub struct NodeStatus {
     pub zone: Option<String>,
     /// `ready`, `not_ready` or `unreachable`. A drained node is `draining` while it leads groups, then `drained`.
     pub state: String,
+    /// A removed node is listed until it is a member of no group. Keep it running until then.
+    #[serde(default)]
+    pub removed: bool,
+    /// Whether it joins again as a new node after a removal (`cluster.rejoin`). `null` if that is unknown.
+    pub rejoins: Option<bool>,
     /// What is wrong on the node. A ready node can have such a reason, too, for example a slow disk.
     pub reason: Option<String>,
     /// When the node was drained (RFC 3339).
@@ -116,6 +123,61 @@ pub struct GroupStatus {
     pub last: u64,
     /// The replicas on reachable nodes.
     pub replicas: Vec<ReplicaStatus>,
+    /// The snapshots that the leader is sending.
+    #[serde(default)]
+    pub copies: Vec<CopyStatus>,
+    /// How many replicas a shard lacks to reach the replication factor.
+    #[serde(default)]
+    pub missing_replicas: usize,
+}
+
+/// The progress of a snapshot on its way to a node.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CopyStatus {
+    /// The receiving node.
+    pub node: u64,
+    pub copied_bytes: u64,
+    /// An estimate from the size of the shard's runs and files. `null` if there is none, or the copy has passed it.
+    pub total_bytes: Option<u64>,
+    /// How long the snapshot has been on its way.
+    pub seconds: u64,
+}
+
+impl CopyStatus {
+    /// Such as `120.0 MiB of about 500.0 MiB`.
+    pub fn progress_text(&self) -> String {
+        let total = self.total_bytes.map(|total| format!(" of about {}", size_text(total)));
+        size_text(self.copied_bytes) + &total.unwrap_or_default()
+    }
+}
+
+/// What to wait for. Without `canStop`, it is a settled cluster.
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct GateQuery {
+    /// The cluster must have settled with exactly this number of nodes, which may be below the replication factor.
+    pub nodes: Option<u16>,
+    /// Numbers of nodes, separated by commas. It must be safe to stop them together, and to empty their data folders.
+    pub can_stop: Option<String>,
+}
+
+/// Whether it is safe to go on.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Gate {
+    pub open: bool,
+    /// Why the gate is closed: at most 20 reasons.
+    pub waiting_for: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct RemoveQuery {
+    /// The node does not join again by itself, even with `cluster.rejoin`. It may have been removed already.
+    #[serde(default, rename = "final")]
+    pub is_final: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

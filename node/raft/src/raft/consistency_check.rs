@@ -34,7 +34,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 const SEND_ATTEMPTS: usize = 3;
 /// What operators should do with a corrupt replica.
-pub(super) const REPLACE: &str = "replace this node (see \"Damage\" in the guide)";
+pub(super) const REPLACE: &str =
+    "replace this node once quorate cluster wait --can-stop allows it (see \"Damage\" in the guide)";
 
 /// The digest of a replica's state as of the log entry `index`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

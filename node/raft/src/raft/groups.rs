@@ -55,6 +55,10 @@ pub struct RaftGroups {
     /// Whether this node shuts down, and accepts no leadership.
     pub(super) stopping: AtomicBool,
     pub(super) health: RwLock<NodeHealth>,
+    /// See [`Self::why_joining`].
+    pub(super) joining: Mutex<Option<String>>,
+    /// See [`Self::announce_rejoin`].
+    pub(super) rejoins: AtomicBool,
     /// Wakes the waiters of [`Groups::removed`].
     pub(super) removed: Notify,
     pub(super) backup_requested: Notify,
@@ -98,8 +102,8 @@ impl RaftGroups {
         self.group(group)
     }
 
-    /// Stops all groups, and flushes and closes the store. Later calls fail.
-    pub async fn shutdown(&self) {
+    /// Stops all groups. Later calls fail. The store stays open.
+    pub async fn stop_groups(&self) {
         for group in self.all() {
             if let Err(e) = group.raft().shutdown().await {
                 tracing::error!(group = %name(group.id), error = %e, "cannot stop a replica");
@@ -107,6 +111,11 @@ impl RaftGroups {
             group.incoming_snapshot.clear();
             group.shared.drop_views();
         }
+    }
+
+    /// Stops all groups, and flushes and closes the store. Later calls fail.
+    pub async fn shutdown(&self) {
+        self.stop_groups().await;
         // This blocks until all views of the store are dropped.
         let engine = Arc::clone(&self.context.engine);
         match Runtime::spawn_blocking(move || engine.close()).await {
@@ -240,7 +249,7 @@ impl RaftGroups {
         }
     }
 
-    async fn ask_leader(&self, group: &Group, node: u64, request: &LeaderRequest) -> LeaderResponse {
+    pub(super) async fn ask_leader(&self, group: &Group, node: u64, request: &LeaderRequest) -> LeaderResponse {
         let changes = matches!(request, LeaderRequest::Propose(_));
         let asked = call_peer(self.context.transport.as_ref(), node, group.id, &Request::Leader(request.clone()));
         match self.until_leader_changes(group, node, asked).await {

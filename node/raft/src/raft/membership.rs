@@ -1,6 +1,7 @@
 //! Changes the members of groups. [`quorate_cluster::cluster::control`] decides about them.
 
 use std::collections::BTreeSet;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use openraft::ChangeMembers;
@@ -11,10 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use super::group::Group;
 use super::groups::RaftGroups;
-use super::message::{LeaderResponse, ReadIndex};
+use super::message::{LeaderRequest, LeaderResponse, ReadIndex};
 use super::type_config::{Vote, name};
 
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChange {
@@ -44,6 +46,33 @@ impl RaftGroups {
                 group.set_hosts(hosts, self.context.node);
             }
         }
+    }
+
+    /// Why this node, which began with an empty data folder, does not count as a replica yet. It is not ready until then.
+    pub fn why_joining(&self) -> Option<String> {
+        self.joining.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The node stays unready until [`Self::finish_joining`].
+    pub fn set_joining(&self, waiting_for: &str) {
+        let why = format!("this node is new, and does not have its replicas yet: {waiting_for}");
+        *self.joining.lock().unwrap_or_else(PoisonError::into_inner) = Some(why);
+    }
+
+    /// The voters and learners of a group, if a majority confirms that `leader` leads it, and their last change is committed.
+    pub async fn committed_members(&self, group: GroupId, leader: u64) -> Option<BTreeSet<u64>> {
+        let group = self.group(group).ok()?;
+        let asked = async {
+            if leader == self.context.node {
+                self.handle_as_leader(&group, LeaderRequest::Members).await
+            } else {
+                self.ask_leader(&group, leader, &LeaderRequest::Members).await
+            }
+        };
+        let Ok(LeaderResponse::Members(confirmed)) = tokio::time::timeout(CONFIRM_TIMEOUT, asked).await else {
+            return None;
+        };
+        Some(confirmed.members)
     }
 
     /// Changes the members of a group that this node leads.

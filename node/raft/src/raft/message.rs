@@ -9,6 +9,7 @@ use quorate_proto::{Command, Outcome};
 use serde::{Deserialize, Serialize};
 
 use super::consistency_check::StateDigest;
+use super::details::NodeDetails;
 use super::membership::ConfirmedMembers;
 use super::status::NodeStats;
 use super::type_config::{LogId, SnapshotMeta, TypeConfig, Vote};
@@ -47,6 +48,8 @@ pub(super) enum Request {
     },
     /// Makes the node back up the groups that it leads now.
     BackUp,
+    /// Since feature level 3.
+    Details,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,6 +69,7 @@ pub(super) enum Response {
     Api(Vec<u8>),
     /// The replica cannot handle the request.
     Failed(String),
+    Details(NodeDetails),
 }
 
 /// A request that only the leader can handle.
@@ -110,7 +114,7 @@ pub fn request_kind(request: &[u8]) -> Option<&'static str> {
         Request::Leader(LeaderRequest::Propose(_)) => "propose",
         Request::Leader(LeaderRequest::ReadIndex) => "read",
         Request::Leader(LeaderRequest::Members) => "members",
-        Request::Status => "status",
+        Request::Status | Request::Details => "status",
         Request::Digest(_) => "digest",
         Request::Acknowledged { .. } => "acknowledged",
         Request::BackUp => "backup",

@@ -27,7 +27,7 @@
 //! | `snapshot`, `snapshot_sender` | Receiving and sending snapshots |
 //! | `transport`, `message`, `network`, `serve` | Requests between nodes, and `RaftNetworkV2` |
 //! | `recent_changes` | Changes for clients that wait for them |
-//! | `leadership`, `membership`, `status` | Operations for the control loop, and what it observes |
+//! | `leadership`, `membership`, `status`, `details` | Operations for the control loop, and what it observes |
 //! | `consistency_check` | Stops replicas with a wrong state |
 //! | `lost_entries` | Stops a node with an older copy of its data folder |
 //! | `divergence` | Stops a node with writes that the others have lost |
@@ -39,6 +39,7 @@
 mod archive;
 mod confirmations;
 mod consistency_check;
+mod details;
 mod divergence;
 mod group;
 mod groups;
@@ -71,6 +72,7 @@ mod transport;
 mod type_config;
 
 pub use archive::{ArchivedEntry, StateAtEntry};
+pub use details::{NodeDetails, SnapshotCopy};
 pub use group::PurgePolicy;
 pub use groups::{ApiHandler, RaftGroups};
 pub use leadership::NodeHealth;

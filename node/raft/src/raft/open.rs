@@ -100,6 +100,11 @@ impl Options {
     fn is_initial_voter(&self, group: GroupId) -> bool {
         self.initial_voters_of(group).contains(&self.node)
     }
+
+    /// `false` for a node that has joined an existing cluster.
+    fn is_initial_node(&self) -> bool {
+        !self.default_initial_voters.is_empty() || !self.initial_voters.is_empty()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -126,8 +131,8 @@ pub struct StoreInfo {
     pub node: u64,
     /// Number of initial shards. Shards that were added later are in the catalog.
     pub shards: u16,
-    /// Whether the catalog and all groups with this node as an initial voter were created. From then on, an empty log
-    /// means data loss, and the group is not created again.
+    /// Whether the node has got its first replicas: an initial node has created them, and a later one has voted in its planned
+    /// groups. From then on, an empty log means data loss, and the group is not created again.
     pub created: bool,
 }
 
@@ -159,7 +164,10 @@ impl RaftGroups {
             .iter()
             .filter(|group| group.id == GroupId::Catalog || options.is_initial_voter(group.id))
             .map(is_initialized);
-        if !store.created && try_join_all(created).await?.into_iter().all(|created| created) {
+        if !store.created
+            && options.is_initial_node()
+            && try_join_all(created).await?.into_iter().all(|created| created)
+        {
             write_store_info(options.engine.as_ref(), StoreInfo { created: true, ..store })?;
             flush(options.engine.as_ref()).await?;
         }
@@ -174,6 +182,8 @@ impl RaftGroups {
             groups: RwLock::new(groups.into_iter().map(Arc::new).collect()),
             stopping: AtomicBool::new(false),
             health: RwLock::default(),
+            joining: Mutex::default(),
+            rejoins: AtomicBool::new(false),
             removed: Notify::new(),
             backup_requested: Notify::new(),
             api: OnceLock::new(),
@@ -203,6 +213,17 @@ impl RaftGroups {
             flush(engine).await?;
         }
         self.feature_level.store(feature_level, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Records in the data folder that this node has got its first replicas. Never call it during [`Self::set_feature_level`].
+    pub async fn finish_joining(&self) -> Result<(), OpenError> {
+        let engine = self.context.engine.as_ref();
+        if let Some(store) = StoreInfo::read(engine, self.context.machine.levels)? {
+            write_store_info(engine, StoreInfo { created: true, ..store })?;
+            flush(engine).await?;
+        }
+        *self.joining.lock().unwrap_or_else(PoisonError::into_inner) = None;
         Ok(())
     }
 
@@ -251,8 +272,7 @@ impl StoreInfo {
         let release = Release { levels, since: options.clock.now() };
         let Some(stored) = Self::read(engine, levels)? else {
             // The nodes of a new cluster all support the same levels. An existing cluster tells its level later.
-            let is_new_cluster = !options.default_initial_voters.is_empty() || !options.initial_voters.is_empty();
-            let feature_level = if is_new_cluster { levels.newest } else { levels.oldest };
+            let feature_level = if options.is_initial_node() { levels.newest } else { levels.oldest };
             let new = Self { feature_level, release, node: options.node, shards, created: false };
             write_store_info(engine, new)?;
             return Ok(new);

@@ -12,7 +12,6 @@
 //!   existed. This also applies to the node itself when it gets a new replica.
 
 use std::sync::{Arc, PoisonError};
-use std::time::Duration;
 
 use openraft::RaftLogReader as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -25,15 +24,13 @@ use quorate_proto::{GroupId, codec};
 use super::group::{Group, Replica};
 use super::groups::RaftGroups;
 use super::log_store::LogStore;
-use super::membership::ConfirmedMembers;
+use super::membership::{CONFIRM_TIMEOUT, ConfirmedMembers};
 use super::message::{LeaderRequest, LeaderResponse};
 use super::open::open_replica;
 use super::scrub::mark_deletion;
 use super::state_rows::AppliedState;
 use super::stored;
 use super::type_config::{LogId, TypeConfig, name};
-
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl RaftGroups {
     /// Deletes the log and the state of a group if this node should have no replica and is not a member.

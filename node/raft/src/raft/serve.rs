@@ -85,6 +85,7 @@ impl RaftGroups {
             Request::Leader(request) => Response::Leader(self.handle_as_leader(group, request).await),
             Request::AcceptsLeadership => Response::AcceptsLeadership(self.accepts_leadership(group)),
             Request::Status => Response::Status(self.status().await),
+            Request::Details => Response::Details(self.own_details()),
             Request::Digest(digest) => {
                 self.receive_digest(group, digest).await;
                 Response::Done

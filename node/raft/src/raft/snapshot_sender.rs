@@ -5,8 +5,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use openraft::RPCTypes;
+use quorate_proto::GroupId;
+use quorate_statemachine::shard::usage;
 use quorate_statemachine::transfer::{self, Position};
 
+use super::details::SnapshotCopy;
 use super::message::{Request, Response};
 use super::network::{PeerClient, RpcError, network_error};
 use super::snapshot::{CHUNK_BYTES, SnapshotData};
@@ -63,6 +66,21 @@ impl OutgoingSnapshot {
 
     pub(super) fn get(&self) -> Option<(SnapshotMeta, StateRows)> {
         self.lock().as_ref().map(|outgoing| (outgoing.meta.clone(), outgoing.rows.clone()))
+    }
+
+    /// How far each peer is.
+    pub(super) fn copies(&self, group: GroupId) -> Vec<SnapshotCopy> {
+        let outgoing = self.lock();
+        let Some(outgoing) = outgoing.as_ref() else { return Vec::new() };
+        let used = if group == GroupId::Catalog { Vec::new() } else { usage::all(&outgoing.rows).unwrap_or_default() };
+        let copy = |(node, [start, _]): (&u64, &[Position; 2])| SnapshotCopy {
+            group,
+            node: *node,
+            copied_bytes: start.exported_bytes(),
+            estimated_bytes: used.iter().map(|(_, used)| used.stored_bytes).sum(),
+            seconds: outgoing.started.elapsed().as_secs(),
+        };
+        outgoing.peers.iter().map(copy).collect()
     }
 
     pub(super) fn is_active(&self) -> bool {

@@ -15,7 +15,7 @@ use super::message::{Request, Response};
 use super::transport::call_peer;
 use super::type_config::{LogId, name};
 
-const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// An election takes less time. A shard without a leader for longer has lost the majority of its voters.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
 
@@ -87,6 +87,11 @@ impl ReplicaStats {
         &self.voters - &self.learners
     }
 
+    /// The voters and learners.
+    pub fn members(&self) -> BTreeSet<u64> {
+        &self.voters | &self.learners
+    }
+
     /// Whether the replica has a log or a state.
     pub fn has_rows(&self) -> bool {
         self.last > 0 || self.applied > 0
@@ -145,6 +150,7 @@ impl RaftGroups {
             Some(why) => problems.blocking.push(why),
             None => problems.warnings.extend(health.unfit),
         }
+        problems.blocking.extend(self.why_joining());
         let (mut shards_with_leader, mut leaderless) = (0, Vec::new());
         for group in self.all().iter().filter(|group| group.is_host(self.context.node)) {
             if let Err(why) = group.running() {
@@ -177,9 +183,11 @@ impl RaftGroups {
         problems
     }
 
-    /// The replicas that are planned for this node, and those that lead.
+    /// The replicas that are planned for this node, and those that still lead or vote.
     pub fn stats(&self) -> Vec<ReplicaStats> {
-        let here = |group: &&Arc<Group>| group.is_host(self.context.node) || group.leads();
+        let node = self.context.node;
+        let votes = |group: &Group| group.voters().contains(&node) && group.running().is_ok();
+        let here = |group: &&Arc<Group>| group.is_host(node) || group.leads() || votes(group);
         self.all().iter().filter(here).map(|group| group.stats()).collect()
     }
 

@@ -83,6 +83,9 @@ impl ClusterNode {
         }
         let options = raft::Options { transport: Arc::clone(&peers) as _, ..options };
         let groups = RaftGroups::start(options).await.map_err(explain)?;
+        if !identity.is_initial && !store.created {
+            groups.set_joining("it has not asked the other nodes yet");
+        }
         // The catalog of a new cluster has no placement yet.
         groups.set_hosts(
             initial_voters

@@ -11,6 +11,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 use quorate_cluster::cluster::control::SharedUnfit;
 use quorate_cluster::cluster::fitness::UnfitReason;
+use quorate_cluster::cluster::topology::Topology;
 use quorate_cluster::peers::{PeerStats, Peers};
 use quorate_env::live::Live;
 use quorate_proto::GroupId;
@@ -82,6 +83,16 @@ impl NodeMetrics {
             settings_problems,
         }
     }
+
+    fn missing_replicas(&self, replicas: &[ReplicaStats]) -> Vec<(String, i64)> {
+        let topology = Topology::read_local(&self.groups).unwrap_or_default();
+        let connected = self.peers.as_ref().map(|peers| peers.releases()).unwrap_or_default();
+        let missing = |shard: &ReplicaStats| {
+            let missing = topology.missing_replicas(shard.agreed_voters(), |node| connected.contains_key(&node));
+            (group_name(shard.group), i64::try_from(missing).unwrap_or(i64::MAX))
+        };
+        replicas.iter().filter(|replica| replica.leads && replica.group != GroupId::Catalog).map(missing).collect()
+    }
 }
 
 impl fmt::Debug for NodeMetrics {
@@ -106,6 +117,8 @@ impl Collector for NodeMetrics {
         let behind = self.groups.largest_lags().into_iter().map(|(group, lag)| (group_name(group), saturate(lag)));
         let help = "Log entries that the slowest replica lacks, by group that this node leads";
         encode_gauges(encoder, "group_lag_entries", help, "group", behind)?;
+        let help = "Replicas that the shard lacks to reach the replication factor, by shard that this node leads";
+        encode_gauges(encoder, "group_replicas_missing", help, "group", self.missing_replicas(&groups))?;
         let (store, seconds) = (self.groups.store_health(), Some(&Unit::Seconds));
         encode_metric(
             encoder,

@@ -3,6 +3,7 @@
 mod backlog_metrics;
 mod backup;
 mod cluster_node;
+mod gate;
 mod key_ring;
 pub mod metrics;
 mod options;
@@ -152,6 +153,7 @@ impl Node {
                 limits.behind_entries_max,
             ),
             plan: status::plan(Arc::clone(&groups)),
+            gate: gate::gate(Arc::clone(&groups), cluster.is_some()),
             backup: backup.map(|backup| backup as _),
         };
         Ok(Self {

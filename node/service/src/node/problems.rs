@@ -16,7 +16,26 @@ pub(super) fn problems(status: &ClusterStatus, behind_max: u64) -> Vec<String> {
     let replicas = status.groups.iter().flat_map(|group| {
         group.replicas.iter().filter_map(|replica| replica_problem(&group_name(&group.group), replica, behind_max))
     });
-    nodes.chain(groups).chain(replicas).collect()
+    nodes.chain(groups).chain(replicas).chain(missing_replicas(status)).collect()
+}
+
+/// One problem for all shards, since they usually lack the same node.
+fn missing_replicas(status: &ClusterStatus) -> Option<String> {
+    const NAMES_MAX: usize = 10;
+    let shards: Vec<_> = status.groups.iter().filter(|group| group.missing_replicas > 0).collect();
+    let most = shards.iter().map(|shard| shard.missing_replicas).max()?;
+    let mut names: Vec<_> = shards.iter().take(NAMES_MAX).map(|shard| shard.group.clone()).collect();
+    names.extend((shards.len() > NAMES_MAX).then(|| format!("and {} more", shards.len() - NAMES_MAX)));
+    let nodes = status.nodes.iter().filter(|node| !node.removed).count();
+    let is_removed = |voter: &&u64| status.nodes.iter().any(|node| node.node == **voter && node.removed);
+    let has_all_nodes = |shard: &&GroupStatus| shard.voters.iter().filter(|voter| !is_removed(voter)).count() >= nodes;
+    let advice = if shards.iter().any(has_all_nodes) {
+        "Add nodes (see \"Change the nodes\" in the guide)."
+    } else {
+        "Other nodes get the missing ones; keep all nodes running, and see quorate cluster plan."
+    };
+    let names = names.join(", ");
+    Some(format!("These shards have fewer replicas than replication_factor, by up to {most}: {names}. {advice}"))
 }
 
 fn node_problem(status: &NodeStatus, majority_lost: bool) -> Option<String> {
@@ -24,6 +43,10 @@ fn node_problem(status: &NodeStatus, majority_lost: bool) -> Option<String> {
     match status.state.as_str() {
         // A group without a majority cannot replace a removed node.
         "unreachable" if majority_lost => Some(unreachable_node(node, reason, "see \"A lost majority\" in the guide")),
+        "unreachable" if status.removed => Some(format!(
+            "Node {node} was removed, and is unreachable: {reason}. If it still has its data folder, keep that until the status no \
+             longer lists the node."
+        )),
         "unreachable" => {
             let replace = format!("add a new node, and then run: quorate cluster remove {node}");
             Some(unreachable_node(node, reason, &replace))
@@ -108,8 +131,7 @@ fn voters(group: &GroupStatus) -> &[u64] {
     if group.voters.is_empty() { &group.planned_voters } else { &group.voters }
 }
 
-/// The unreachable voters of a group that has no leader because of them. A removed node that is still a voter may be
-/// missing in the list of nodes.
+/// The unreachable voters of a group that has no leader because of them.
 fn lost_majority(group: &GroupStatus, reachable: &BTreeSet<u64>) -> Option<Vec<u64>> {
     let (others, lost): (Vec<u64>, Vec<u64>) = voters(group).iter().partition(|voter| reachable.contains(voter));
     (group.leader.is_none() && !lost.is_empty() && lost.len() >= others.len()).then_some(lost)
@@ -121,7 +143,10 @@ fn leader_problem(group: &GroupStatus, reachable: &BTreeSet<u64>) -> Option<Stri
     }
     let name = group_name(&group.group);
     let Some(lost) = lost_majority(group, reachable) else {
-        return Some(format!("There is no leader of {name} at the moment. Its nodes elect one within a few seconds."));
+        return Some(format!(
+            "There is no leader of {name} at the moment. An election takes a few seconds. If this lasts for minutes, keep all data \
+             folders, and see \"A lost majority\" in the guide."
+        ));
     };
     Some(no_majority(&name, voters(group).len(), &lost))
 }
@@ -216,6 +241,18 @@ mod tests {
             missing_logs(3, &[(1, Err("no answer within 1s".to_owned())), follower]),
             ["node 1 has not confirmed yet that this node has the log of shard 0"]
         );
+    }
+
+    #[test]
+    fn too_few_replicas_are_a_problem() {
+        let mut group = shard(Some(1), &json!([]));
+        group["missingReplicas"] = json!(1);
+        let mut nodes = vec![node(1, "ready", None), node(2, "ready", None), node(3, "unreachable", Some("no answer"))];
+        nodes[2]["removed"] = json!(true);
+        let removed = "Node 3 was removed, and is unreachable";
+        check(&nodes, &group, &[removed, "fewer replicas than replication_factor, by up to 1: 1. Add nodes"]);
+        nodes.push(node(4, "ready", None));
+        check(&nodes, &group, &[removed, "Other nodes get the missing ones"]);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_cluster::cluster::leaving::LEAVING;
 use quorate_cluster::cluster::topology::Topology;
 use quorate_cluster::peers::Peers;
 use quorate_env::clock::Clock;
@@ -35,6 +36,9 @@ pub(super) fn readiness(
         let caught_up = Arc::clone(&caught_up);
         Box::pin(async move {
             let mut problems = groups.problems().await;
+            if problems.blocking == [LEAVING] && !is_any_node_ready(&groups).await {
+                problems.warnings.append(&mut problems.blocking);
+            }
             if problems.blocking.is_empty()
                 && !matches!(tokio::time::timeout(CATALOG_READ_LIMIT, groups.state(GroupId::Catalog)).await, Ok(Ok(_)))
             {
@@ -58,4 +62,10 @@ pub(super) fn readiness(
             problems
         })
     })
+}
+
+/// If all old nodes are removed before a new one has its replicas, the old ones must go on serving.
+async fn is_any_node_ready(groups: &RaftGroups) -> bool {
+    let reports = groups.statuses([]).await;
+    reports.iter().any(|(_, report)| report.as_ref().is_ok_and(|report| report.problems.blocking.is_empty()))
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_cluster::cluster::leaving::{check_this_node_is_replaceable, remove_this_node};
+use quorate_cluster::cluster::leaving::{Removal, check_this_node_is_replaceable, remove_this_node};
 use quorate_env::pod_set::PodSet;
 use quorate_env::volume::{Store, Volume};
 use quorate_proto::{Code, Refusal};
@@ -68,13 +68,22 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until this node has been removed from the cluster or is damaged, and no other node needs its data.
+    /// Waits until this node has been removed from the cluster or is damaged, and no other node needs its data. The caller then lets
+    /// it join again, so this never returns after a final removal.
     pub async fn wait_until_unneeded(&self) {
         let Some(cluster) = &self.cluster else { return std::future::pending().await };
+        self.groups.announce_rejoin();
         let mut progress = Progress::default();
         loop {
             if self.groups.is_refused() {
-                let Err(reason) = cluster.member.ask_if_unneeded().await else { return };
+                let reason = match cluster.member.ask_if_unneeded().await {
+                    Ok(Removal::MayRejoin) => return,
+                    Ok(Removal::Final) => {
+                        tracing::warn!("the removal of this node is final, so it does not join again; stop it");
+                        return std::future::pending().await;
+                    }
+                    Err(reason) => reason,
+                };
                 progress.wait("this node was removed from the cluster, but its data is still needed", reason).await;
             } else if self.groups.store_health().damage.is_some() && self.groups.health().unavailable.is_some() {
                 let Err(reason) = check_this_node_is_replaceable(&self.groups).await else { return };

@@ -11,12 +11,12 @@ use quorate_cluster::cluster::upgrade::NextLevel;
 use quorate_cluster::peers::{Build, Peers};
 use quorate_env::clock::Clock;
 use quorate_model::admin::{
-    ClusterPlan, ClusterStatus, FeatureLevelStatus, GroupStatus, NextStep, NodePlan, NodeStatus, ReplicaStatus,
-    ShardPlan,
+    ClusterPlan, ClusterStatus, CopyStatus, FeatureLevelStatus, GroupStatus, NextStep, NodePlan, NodeStatus,
+    ReplicaStatus, ShardPlan,
 };
 use quorate_proto::{GroupId, Release};
 use quorate_raft::groups::{Groups as _, Unavailable};
-use quorate_raft::raft::{NodeStats, Problems, RaftGroups, ReplicaStats};
+use quorate_raft::raft::{NodeDetails, NodeStats, Problems, RaftGroups, ReplicaStats};
 
 use super::metrics::group_name;
 use super::problems::problems;
@@ -59,7 +59,12 @@ async fn ask_all_nodes(
     } else {
         groups.statuses(topology.iter().flat_map(Topology::replica_nodes)).await
     };
+    let reached: Vec<_> = reports.iter().filter(|(_, report)| report.is_ok()).map(|(node, _)| *node).collect();
     let mut status = cluster_status(groups.node(), reports, peers.as_deref(), topology.as_ref());
+    if let Some(topology) = &topology {
+        add_removals(&mut status, topology, &reached);
+    }
+    add_details(&mut status, &groups.details(reached).await);
     let mut builds = peers.as_deref().map(Peers::builds).unwrap_or_default();
     builds.insert(groups.node(), build);
     let releases = peers.map_or_else(|| [(groups.node(), groups.release())].into(), |peers| peers.releases());
@@ -71,6 +76,38 @@ async fn ask_all_nodes(
     status.feature_level = topology.map(|topology| feature_level(&topology, &releases, upgrade_after));
     status.problems = problems(&status, behind_max);
     status
+}
+
+/// Lists a removed node while a group has it, or should have it.
+fn add_removals(status: &mut ClusterStatus, topology: &Topology, reached: &[u64]) {
+    let members = status.groups.iter().flat_map(|group| [&group.voters, &group.learners, &group.planned_voters]);
+    let needed: BTreeSet<_> = members.flatten().copied().chain([status.answered_by]).collect();
+    status.nodes.retain_mut(|node| {
+        node.removed = topology.is_removed(node.node);
+        !node.removed || needed.contains(&node.node)
+    });
+    for shard in status.groups.iter_mut().filter(|group| group.group != "catalog" && !group.voters.is_empty()) {
+        shard.missing_replicas =
+            topology.missing_replicas(shard.voters.iter().copied(), |node| reached.contains(&node));
+    }
+}
+
+fn add_details(status: &mut ClusterStatus, details: &BTreeMap<u64, NodeDetails>) {
+    for node in &mut status.nodes {
+        node.rejoins = details.get(&node.node).map(|details| details.rejoins);
+    }
+    for group in &mut status.groups {
+        let Some(leader) = group.leader.and_then(|leader| details.get(&leader)) else { continue };
+        let copies = leader.copies.iter().filter(|copy| group_name(copy.group) == group.group);
+        let copies = copies.filter(|copy| group.voters.contains(&copy.node) || group.learners.contains(&copy.node));
+        let copies = copies.map(|copy| CopyStatus {
+            node: copy.node,
+            copied_bytes: copy.copied_bytes,
+            total_bytes: Some(copy.estimated_bytes).filter(|total| *total > copy.copied_bytes),
+            seconds: copy.seconds,
+        });
+        group.copies = copies.collect();
+    }
 }
 
 fn feature_level(topology: &Topology, releases: &BTreeMap<u64, Release>, upgrade_after: Span) -> FeatureLevelStatus {
@@ -89,8 +126,8 @@ fn cluster_status(
     topology: Option<&Topology>,
 ) -> ClusterStatus {
     let zones = topology.map(Topology::zones).unwrap_or_default();
-    let planned =
-        topology.map(|topology| topology.planned_members(catalog_voters(topology, &reports))).unwrap_or_default();
+    let planned = |topology: &Topology| topology.planned_members(catalog_voters(topology, &reports), &BTreeSet::new());
+    let planned = topology.map(planned).unwrap_or_default();
     let links = peers.map(Peers::stats).unwrap_or_default();
     let addresses: BTreeMap<u64, String> = links.into_iter().map(|link| (link.peer, link.address)).collect();
     let skews = peers.map(Peers::skews).unwrap_or_default();
@@ -121,6 +158,8 @@ fn cluster_status(
             address: addresses.get(&node).cloned(),
             zone: zones.get(&node).cloned().flatten(),
             state: state.to_owned(),
+            removed: false,
+            rejoins: None,
             reason: reason.or_else(|| topology?.why_drained(node)),
             drained_since: drained.map(|drained| drained.at.to_string()),
             drained_by: drained.map(|drained| drained.by.clone()),
@@ -184,6 +223,8 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
         planned_voters,
         last,
         replicas: replicas.iter().map(replica).collect(),
+        copies: Vec::new(),
+        missing_replicas: 0,
     }
 }
 
@@ -222,6 +263,13 @@ fn next_step(input: &PlannerInput) -> NextStep {
     let no_move = |kind: &str, why: String| NextStep { kind: kind.to_owned(), why, shard: None, add: None, drop: None };
     match placement::next_step(input) {
         PlannerStep::Nothing if input.nodes.is_empty() => no_move("nothing", "this is a single node".to_owned()),
+        PlannerStep::Nothing if input.nodes.len() < input.replication_factor => {
+            let (nodes, factor) = (input.nodes.len(), input.replication_factor);
+            no_move(
+                "nothing",
+                format!("each shard has only {nodes} of {factor} replicas, because there are no more nodes"),
+            )
+        }
         PlannerStep::Nothing => no_move("nothing", "all replicas are in the right place".to_owned()),
         PlannerStep::Wait(why) => no_move("wait", why),
         PlannerStep::Move(Move { shard, from, to, why }) => NextStep {

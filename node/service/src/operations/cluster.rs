@@ -7,11 +7,11 @@ use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::topology::Topology;
 use quorate_env::engine::keys::SHARDS_MAX;
 use quorate_model::admin::{
-    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, JoinToken, JoinTokenRequest, NodeDiagnostics, Removed,
-    ShardCount,
+    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, Gate, GateQuery, JoinToken, JoinTokenRequest,
+    NodeDiagnostics, Removed, ShardCount,
 };
 use quorate_proto::catalog::{CatalogCommand, ChangeId, NodeCommand};
-use quorate_proto::{Caller, Code};
+use quorate_proto::{Caller, Code, FeatureLevels};
 use quorate_raft::groups::Unavailable;
 
 use super::{OperationError, Operations, ServerOperator};
@@ -27,7 +27,20 @@ pub type Cluster = Arc<dyn Fn() -> BoxFuture<'static, ClusterStatus> + Send + Sy
 /// Returns the planned placement of the shards.
 pub type Plan = Arc<dyn Fn() -> BoxFuture<'static, Result<ClusterPlan, Unavailable>> + Send + Sync>;
 
+/// Checks once whether it is safe to go on.
+pub type CheckGate = Arc<dyn Fn(GateQuery) -> BoxFuture<'static, Result<Gate, OperationError>> + Send + Sync>;
+
+/// The end of the catalog's refusal to change a removed node. Refusals are stored, so all releases must write the same text.
+const STORED_ADVICE: &str = "To add it again, start it with an empty data folder.";
+/// What operators read instead, since a group may still need that folder.
+const SAFE_ADVICE: &str = "Keep its data folder until quorate cluster wait --can-stop allows you to stop it.";
+
 impl Operations {
+    /// Checks whether the cluster has settled, or whether nodes can be stopped. All groups confirm an open gate with a majority.
+    pub async fn cluster_gate(&self, _: &ServerOperator, query: GateQuery) -> Result<Gate, OperationError> {
+        (self.gate)(query).await
+    }
+
     /// Shows on which nodes the replicas of the shards belong, and the planner's next step.
     pub async fn cluster_plan(&self, _: &ServerOperator) -> Result<ClusterPlan, OperationError> {
         Ok((self.plan)().await?)
@@ -96,6 +109,26 @@ impl Operations {
         Ok(Removed { node })
     }
 
+    /// Removes a node so that it does not join again by itself. It may have been removed already.
+    pub async fn remove_node_finally(
+        &self,
+        caller: &ServerOperator,
+        id: ChangeId,
+        node: u64,
+    ) -> Result<Removed, OperationError> {
+        self.refuse_single_node("It has no other node to remove.").await?;
+        if self.api.groups().feature_level() < FeatureLevels::FINAL_REMOVAL {
+            let message = "A final removal is possible once the upgrade of the cluster is complete (see quorate cluster status). \
+                           Until then, restart the node without cluster.rejoin before you remove it.";
+            return Err(OperationError::new(Code::Conflict, message));
+        }
+        // Both removals have the same route and no body, but one key must not stand for both.
+        let id = ChangeId { body: id.body.map(|byte| !byte), ..id };
+        self.change_cluster(id, caller, NodeCommand::RemoveFinally { node }).await?;
+        tracing::warn!(node, by = caller.id, org = caller.org, "removed a node from the cluster for good");
+        Ok(Removed { node })
+    }
+
     /// Drains a node before maintenance: other nodes take over the groups that it leads.
     pub async fn drain_node(
         &self,
@@ -137,6 +170,10 @@ impl Operations {
     /// Changes the cluster, and adds the change to the record.
     async fn change_cluster(&self, id: ChangeId, caller: &Caller, command: NodeCommand) -> Result<(), OperationError> {
         let (org, by) = (caller.org.clone(), caller.id.clone());
-        self.change_catalog(caller, id, CatalogCommand::NodeByOperator { org, by, command }).await.map(drop)
+        let mut result = self.change_catalog(caller, id, CatalogCommand::NodeByOperator { org, by, command }).await;
+        if let Err(OperationError::Refused(refusal)) = &mut result {
+            refusal.message = refusal.message.replace(STORED_ADVICE, SAFE_ADVICE);
+        }
+        result.map(drop)
     }
 }

@@ -46,7 +46,7 @@ use quorate_statemachine::store::Fatal;
 
 pub use access::{Human, OperatedBy, Operator, ServerOperator};
 pub use backup::ClusterBackup;
-pub use cluster::{Cluster, Plan};
+pub use cluster::{CheckGate, Cluster, Plan};
 pub use drafts::{PROFILES, profiles};
 pub use error::OperationError;
 pub use search::typed;
@@ -82,6 +82,7 @@ pub struct Operations {
     pub read_process: ReadProcess,
     pub status: Cluster,
     pub plan: Plan,
+    pub gate: CheckGate,
     pub diagnostics: Diagnose,
     /// `None`: the cluster has no backup.
     pub backup: Option<Arc<dyn ClusterBackup>>,

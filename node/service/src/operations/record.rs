@@ -99,7 +99,7 @@ fn cluster_change(command: &NodeCommand) -> (&'static str, Option<u64>, Option<u
     match command {
         NodeCommand::Drain { node, .. } => ("drained", Some(*node), None),
         NodeCommand::Resume { node } => ("resumed", Some(*node), None),
-        NodeCommand::Remove { node } => ("removed", Some(*node), None),
+        NodeCommand::Remove { node } | NodeCommand::RemoveFinally { node } => ("removed", Some(*node), None),
         NodeCommand::AddShards { from, placement } => {
             let shards = u16::try_from(placement.len()).ok().and_then(|added| from.checked_add(added));
             ("shards_added", None, shards)

@@ -92,6 +92,7 @@ fn spare_replicas(group: &GroupStatus, nodes: &[NodeStatus]) -> usize {
 impl Node {
     fn new(node: &NodeStatus, is_cluster: bool) -> Self {
         let (state, mark) = match &*node.state {
+            _ if node.removed => ("Leaving", ("wait", "waiting")),
             "ready" => ("Ready", ("now", "done")),
             "not_ready" => ("Not ready", ("wait", "waiting")),
             "draining" => ("Draining", ("wait", "waiting")),
@@ -112,7 +113,7 @@ impl Node {
             disk: node.disk_free_bytes.map_or_else(unknown, size_text),
             flush: node.flush_us.map_or_else(unknown, |us| format!("{}.{} ms", us / 1000, us % 1000 / 100)),
             address: node.address.clone().unwrap_or_else(|| "this node".to_owned()),
-            actions: if is_cluster { vec![drain, ("remove", "Remove")] } else { Vec::new() },
+            actions: if is_cluster && !node.removed { vec![drain, ("remove", "Remove")] } else { Vec::new() },
         }
     }
 }
@@ -129,6 +130,9 @@ impl Group {
 
 impl Replica {
     fn new(group: &GroupStatus, node: u64) -> Option<Self> {
+        if let Some(copy) = group.copies.iter().find(|copy| copy.node == node) {
+            return Some(Self { class: "learns", text: format!("Copying: {}", copy.progress_text()) });
+        }
         let is_voter = group.voters.contains(&node);
         let Some(replica) = group.replicas.iter().find(|replica| replica.node == node) else {
             let is_missing = is_voter || group.learners.contains(&node);
@@ -157,6 +161,8 @@ mod tests {
             address: None,
             zone: None,
             state: state.to_owned(),
+            removed: false,
+            rejoins: None,
             reason: None,
             drained_since: None,
             drained_by: None,
@@ -187,6 +193,8 @@ mod tests {
             wanted: None,
             last: 9,
             replicas: reached.map(replica).collect(),
+            copies: Vec::new(),
+            missing_replicas: 0,
         };
         ClusterStatus {
             cluster: None,

@@ -61,12 +61,13 @@ impl Action {
         match self {
             Self::Drain => vec![
                 "Other nodes take over the shards that it leads. Nobody notices.",
-                "Then you can stop it for maintenance. It leads nothing until you resume it, even after a restart.",
+                "Stop it once quorate cluster wait --can-stop allows that. It leads nothing until you resume it, even after a restart.",
             ],
             Self::Resume => vec!["It can lead shards again."],
             Self::Remove => vec![
                 "Other nodes take over its replicas, one after another. Stop it when this page no longer lists it.",
                 "It cannot come back with its data folder. For maintenance, drain it instead.",
+                "With the setting cluster.rejoin, it joins again as a new node. To keep it out, use quorate cluster remove --final.",
             ],
         }
     }

@@ -66,6 +66,7 @@ pub(in crate::catalog) fn apply(
         NodeCommand::AddShards { from, placement } => add_shards(store, &nodes, *from, placement)?,
         NodeCommand::Remove { .. }
         | NodeCommand::RemoveChecked { .. }
+        | NodeCommand::RemoveFinally { .. }
         | NodeCommand::Drain { .. }
         | NodeCommand::Resume { .. }
             if nodes.is_empty() =>
@@ -76,6 +77,7 @@ pub(in crate::catalog) fn apply(
             remove_checked(store, &nodes, *node, members, successor.as_ref())?
         }
         NodeCommand::Remove { node } => remove(store, &nodes, *node)?,
+        NodeCommand::RemoveFinally { node } => remove_finally(store, &nodes, *node)?,
         NodeCommand::Drain { node, by, catalog } => {
             drain(store, &nodes, *node, &DrainRow { at, by: by.clone() }, catalog)?
         }
@@ -91,10 +93,10 @@ pub(in crate::catalog) fn apply(
 }
 
 /// The rows that operators can change.
-type OperatedRows = (Vec<(u64, NodeRow)>, BTreeMap<u64, DrainRow>, Option<u16>);
+type OperatedRows = (Vec<(u64, NodeRow)>, BTreeMap<u64, DrainRow>, Option<u16>, BTreeSet<u64>);
 
 pub(in crate::catalog) fn operated_rows(store: &dyn Read) -> Result<OperatedRows, Fatal> {
-    Ok((read::nodes(store)?, read::drained(store)?, read::shards(store)?))
+    Ok((read::nodes(store)?, read::drained(store)?, read::shards(store)?, read::final_removals(store)?))
 }
 
 fn remove(store: &mut dyn Store, nodes: &[(u64, NodeRow)], node: u64) -> Result<CommandResult, Fatal> {
@@ -109,6 +111,15 @@ fn remove(store: &mut dyn Store, nodes: &[(u64, NodeRow)], node: u64) -> Result<
     let removed = change(store, nodes, node, |row| row.removed = true);
     if removed.is_ok() {
         store.delete(Key::Drain(node).encode());
+    }
+    Ok(removed)
+}
+
+fn remove_finally(store: &mut dyn Store, nodes: &[(u64, NodeRow)], node: u64) -> Result<CommandResult, Fatal> {
+    let is_removed = nodes.iter().any(|(number, row)| *number == node && row.removed);
+    let removed = if is_removed { Ok(CatalogReply::Node { node }) } else { remove(store, nodes, node)? };
+    if removed.is_ok() {
+        store.put(Key::FinalRemoval(node).encode(), Vec::new());
     }
     Ok(removed)
 }

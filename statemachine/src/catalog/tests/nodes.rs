@@ -69,6 +69,21 @@ fn a_checked_removal_is_refused_if_the_nodes_have_changed() {
 }
 
 #[test]
+fn a_removal_can_be_final_at_once_or_later() {
+    let mut world = World::default();
+    assert_eq!(run(&mut world, NodeCommand::RemoveFinally { node: 1 }), Err(Code::Retry));
+    run(&mut world, add_initial_nodes(&[1, 2, 3, 4])).unwrap();
+    for node in [3, 4] {
+        run(&mut world, NodeCommand::Remove { node }).unwrap();
+    }
+    for (node, expected) in [(2, Ok(2)), (3, Ok(3)), (1, Err(Code::Conflict)), (9, Err(Code::NotFound))] {
+        assert_eq!(run(&mut world, NodeCommand::RemoveFinally { node }), expected);
+    }
+    assert_eq!(read::final_removals(&world.state).unwrap(), [2, 3].into());
+    assert!(list_nodes(&world).iter().all(|(node, _, removed)| *removed == (*node != 1)));
+}
+
+#[test]
 fn the_key_of_a_node_never_changes() {
     let mut world = World::default();
     run(&mut world, add_initial_nodes(&[1, 2])).unwrap();

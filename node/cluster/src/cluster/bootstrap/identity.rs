@@ -110,6 +110,17 @@ pub fn leave_for_new_cluster(engine: &dyn Engine, batch: &mut Batch) -> Result<(
     Ok(())
 }
 
+/// Gives a node that is a cluster of its own another number and instance id.
+pub fn renumber(engine: &dyn Engine, number: u64, node: Node, batch: &mut Batch) -> Result<(), BootstrapError> {
+    let mut record = BootstrapRecord::load(engine)?;
+    record.instance = node.instance;
+    if let Some(identity) = &mut record.identity {
+        (identity.node, identity.nodes) = (number, [(number, node)].into());
+    }
+    record.put(batch);
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

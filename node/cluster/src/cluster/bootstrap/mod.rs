@@ -24,7 +24,7 @@ use crate::peers::Connector;
 pub use crate::peers::{BootstrapStage, Identity, InstanceId, JoinError, NodeInfo};
 use agreement::{Answers, BootstrapStep, ClusterProposal, next_step};
 use identity::BootstrapRecord;
-pub use identity::{create_restored_cluster, is_cluster_node, leave_for_new_cluster, load_identity};
+pub use identity::{create_restored_cluster, is_cluster_node, leave_for_new_cluster, load_identity, renumber};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The members of a cluster call each of its addresses within this time.
@@ -155,7 +155,7 @@ pub async fn join_or_create_cluster<F: Future<Output = Option<String>>>(
 }
 
 /// For a new cluster or data folder.
-fn random_id() -> [u8; 16] {
+pub(super) fn random_id() -> [u8; 16] {
     let mut bytes = [0; 16];
     quorate_env::random::fill(&mut bytes).expect("the system has random bytes");
     uuid::Builder::from_random_bytes(bytes).into_uuid().into_bytes()

@@ -80,6 +80,7 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "GET /backup",
             "POST /backup",
             "GET /cluster",
+            "GET /cluster/gate",
             "POST /cluster/join-tokens",
             "DELETE /cluster/nodes/{node}",
             "PUT /cluster/nodes/{node}/drain",

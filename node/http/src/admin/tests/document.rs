@@ -17,6 +17,7 @@ async fn the_document_describes_every_route() {
         "/admin/v1/audit/keys",
         "/admin/v1/backup",
         "/admin/v1/cluster",
+        "/admin/v1/cluster/gate",
         "/admin/v1/cluster/join-tokens",
         "/admin/v1/cluster/nodes/{node}",
         "/admin/v1/cluster/nodes/{node}/drain",

@@ -71,6 +71,7 @@ pub(crate) fn operations(api: &Arc<Api>) -> Operations {
         read_process: quorate_workflow::read_process,
         status: Arc::new(move || Box::pin(std::future::ready(status.clone()))),
         plan: Arc::new(|| Box::pin(std::future::ready(Err(Unavailable("no catalog".to_owned()))))),
+        gate: Arc::new(|_| Box::pin(std::future::ready(Err(Unavailable("no catalog".to_owned()).into())))),
         diagnostics: Arc::new(|| Diagnostics::default().report("unknown")),
         backup: None,
     }

@@ -10,6 +10,7 @@ use quorate_proto::{Code, Entry, Refusal, codec};
 use quorate_testing::samples::{Sample, check_messages};
 
 use super::super::consistency_check::StateDigest;
+use super::super::details::{NodeDetails, SnapshotCopy};
 use super::super::membership::ConfirmedMembers;
 use super::super::message::{LeaderRequest, LeaderResponse, ReadIndex, Request, Response};
 use super::super::status::{NodeStats, Problems, ReplicaStats};
@@ -53,6 +54,7 @@ fn requests() -> Vec<(&'static str, Request)> {
         ("Api", Request::Api(vec![7])),
         ("Acknowledged", Request::Acknowledged { vote: vote(), last: log_id() }),
         ("BackUp", Request::BackUp),
+        ("Details", Request::Details),
     ]
 }
 
@@ -66,6 +68,7 @@ fn responses() -> Vec<(&'static str, Response)> {
         disk_free_bytes: Some(1 << 30),
         flush_us: 300,
     };
+    let copy = SnapshotCopy { group: SHARD, node: 4, copied_bytes: 5, estimated_bytes: 6, seconds: 7 };
     let leader = Response::Leader;
     vec![
         ("AppendEntries", Response::AppendEntries(AppendEntriesResponse::Success)),
@@ -88,6 +91,7 @@ fn responses() -> Vec<(&'static str, Response)> {
         ("Status", Response::Status(status)),
         ("Api", Response::Api(vec![7])),
         ("Failed", Response::Failed("why".to_owned())),
+        ("Details", Response::Details(NodeDetails { rejoins: true, copies: vec![copy] })),
     ]
 }
 

@@ -70,13 +70,13 @@ kinds! {
         ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
         RetireVersion SetDeputy;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
-        RaiseFeatureLevel RemoveChecked SetKey;
+        RaiseFeatureLevel RemoveChecked SetKey RemoveFinally;
     KeyChange: Rotate Withdraw;
 }
 
 catalog_keys! {
     Clock, FeatureLevel, SigningKey(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
-    InitialVoters(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
+    InitialVoters(0), FinalRemoval(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
     Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Deletion, Name("", ""), Address("", ""),
     RetiredVersion("", "", 0), Absence("", false, ""), NameCount("")
 }

@@ -115,6 +115,7 @@ fn node_commands() -> Vec<NodeCommand> {
         NodeCommand::RaiseFeatureLevel { level: FeatureLevels::SUPPORTED.newest, nodes: [1, 3, 4].into() },
         NodeCommand::RemoveChecked { node: 4, members: [1, 3, 4].into(), successor: Some(node(5)) },
         NodeCommand::SetKey { node: 5, key: [5; 32] },
+        NodeCommand::RemoveFinally { node: 4 },
     ]
 }
 
