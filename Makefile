@@ -86,6 +86,9 @@ upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a
 failover: setup ## Measure how long writes stop when a leader is killed, and compare with etcd
 	@$(call harness,faults) --failover 10
 
+replace-proof: setup ## Replace all machines of a loaded cluster by the guide, singly and at once, and check all writes (MIB=500)
+	@$(call harness,faults) --replace-machines $(or $(MIB),500) --agents 8 --pause-ms 100
+
 week: setup ## Operate a loaded cluster through a busy week, and check all writes (LIMIT_S=600)
 	@$(call harness,week) --seconds $(WEEK_S) $(ARGS)
 

@@ -2,6 +2,7 @@
 
 mod failover;
 mod injection;
+mod replacement;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
@@ -48,6 +49,9 @@ struct Options {
     /// The feature level that the cluster must reach after the upgrade [default: the level before it]
     #[arg(long, value_name = "LEVEL", requires = "upgrade")]
     upgrade_level: Option<u64>,
+    /// Instead upload this much, and replace all three machines twice by the guide: one after another, and all at once
+    #[arg(long, value_name = "MIB", conflicts_with_all = ["only", "seconds", "kills", "failover", "upgrade"])]
+    replace_machines: Option<u32>,
     /// Keep the servers' data and logs
     #[arg(long)]
     keep: bool,
@@ -66,6 +70,9 @@ async fn run(options: &Options, data: &Path) -> Result<usize, Error> {
     }
     if let Some(next) = &options.upgrade {
         return upgrade::run(options, next, data).await;
+    }
+    if let Some(mib) = options.replace_machines {
+        return replacement::run(options, mib, data).await;
     }
     let mut report = Report::default();
     for nodes in &options.nodes {
