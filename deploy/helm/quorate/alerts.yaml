@@ -113,6 +113,14 @@ groups:
             {{- else }}The node at {{ $labels.instance }} reports no metrics{{ end }}
           runbook_url: docs/operators/runbooks.md#a-node-is-down
 
+      - alert: QuorateReplicasMissing
+        expr: max by (namespace, job) (quorate_group_replicas_missing) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A shard lacks {{ $value }} of the replicas that replication_factor asks for
+          runbook_url: docs/operators/runbooks.md#replicas-are-missing
+
       - alert: QuorateReplicaDamaged
         expr: quorate_group_stopped == 1 or quorate_group_state_mismatch == 1 or quorate_node_unfit{reason="damaged"} == 1
         for: 1m

@@ -101,6 +101,21 @@ tests:
               summary: The backup fails, and has stored nothing in the last hour
               runbook_url: docs/operators/runbooks.md#the-backup-fails
 
+  - name: Missing replicas cause one alert, also while the leader changes
+    interval: 1m
+    input_series:
+      - { series: 'quorate_group_replicas_missing{job="q", instance="a", group="0"}', values: 1x9 stale }
+      - { series: 'quorate_group_replicas_missing{job="q", instance="b", group="0"}', values: _x10 1x10 }
+      - { series: 'quorate_group_replicas_missing{job="well", instance="c", group="0"}', values: 1x5 0x15 }
+    alert_rule_test:
+      - alertname: QuorateReplicasMissing
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: q }
+            exp_annotations:
+              summary: A shard lacks 1 of the replicas that replication_factor asks for
+              runbook_url: docs/operators/runbooks.md#replicas-are-missing
+
   - name: A dead node causes one alert, and the targets of other jobs cause none
     interval: 1m
     input_series:

@@ -129,6 +129,27 @@ def node_is_killed(experiment: Experiment) -> None:
     experiment.wait_until_quiet()
 
 
+@cases.add(Onset.LATER, "QuorateReplicasMissing")
+def dead_node_is_removed(experiment: Experiment) -> None:
+    # With this name, the dead node's target causes no alert.
+    cluster = experiment.cluster(3, job="other")
+    experiment.start_healthy()
+    number, _ = groups(cluster, 2)
+    cluster.nodes[2].kill()
+    cluster.output("cluster", "remove", str(number))
+    experiment.wait_for_alerts()
+    wait_for_text(cluster.status, "fewer replicas than replication_factor")
+
+
+@cases.add(Onset.AT_START, "QuorateReplicasMissing")
+def cluster_has_one_node(experiment: Experiment) -> None:
+    cluster = experiment.cluster(1)
+    cluster.set_initial_nodes(1)
+    experiment.start()
+    experiment.wait_for_alerts()
+    wait_for_text(cluster.status, "Add nodes")
+
+
 @cases.add(Onset.LATER, "QuorateGroupWithoutLeader", "QuorateNodeDown")
 def shard_loses_all_replicas(experiment: Experiment) -> None:
     cluster = experiment.cluster(3)
@@ -159,7 +180,7 @@ def node_starts_without_its_peers(experiment: Experiment) -> None:
 @cases.add(Onset.AT_START, "QuorateNodeDown")
 def new_nodes_never_join(experiment: Experiment) -> None:
     cluster = experiment.cluster(3, job="release-quorate-nodes")
-    cluster.set_initial_nodes(1)
+    cluster.set_initial_nodes(1, replication_factor=1)
     first, waiting, absent = cluster.nodes
     waiting.settings["watch"]["disk_free_bytes_min"] = 1 << 50
     experiment.start_prometheus()

@@ -91,7 +91,7 @@ def use_tls(cluster: Cluster, days: int) -> None:
     renew_certificate(cluster, days)
     files = {"certificate": "node.pem", "key": "node.key", "authority": "ca.pem"}
     tls = {setting: str(cluster.folder / name) for setting, name in files.items()}
-    cluster.set_initial_nodes(len(cluster.nodes), insecure=False, tls=tls)
+    cluster.set_initial_nodes(len(cluster.nodes), replication_factor=len(cluster.nodes), insecure=False, tls=tls)
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-{{- /* `helm test`: each node can serve calls, and the Service reaches one. */}}
+{{- /* `helm test`: each node can serve calls, the Service reaches one, and the cluster has settled. */}}
 {{- $name := include "quorate.name" . }}
 apiVersion: v1
 kind: Pod
@@ -30,6 +30,20 @@ spec:
         {{- range until (int .Values.replicaCount) }}
         - http://{{ $name }}-{{ . }}.{{ include "quorate.domain" $ }}:8081
         {{- end }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: { drop: [ALL] }
+    - name: settled
+      image: {{ include "quorate.image" . | quote }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      workingDir: /
+      args:
+        - cluster
+        - wait
+        - --nodes={{ .Values.replicaCount }}
+        - --no-token
+        - --server=http://{{ include "quorate.adminService" . }}:8081
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
