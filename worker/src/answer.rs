@@ -1,6 +1,7 @@
 //! The result of a try, in the same form for scripts, models and workflows.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde::Deserialize;
@@ -14,10 +15,15 @@ const MAX_FILES: usize = 100;
 const DOUBLE_DIGITS: usize = 17;
 
 /// Why a try did not complete the step.
+#[derive(Debug)]
 pub enum Failure {
     /// Another try gets these issues.
     Retry(Vec<String>),
-    /// A person gets this note.
+    /// A service is down or busy, so the step waits. `pause` is the time that the service has asked for.
+    Temporary { note: String, pause: Option<Duration> },
+    /// No step can succeed on this worker until something is repaired. The text names the cause and the repair.
+    Broken(String),
+    /// The step is hopeless. A person gets this note.
     Escalate(String),
     /// The claim is gone.
     Lost(CallError),
@@ -26,6 +32,10 @@ pub enum Failure {
 impl Failure {
     pub fn retry(issue: impl Into<String>) -> Self {
         Self::Retry(vec![issue.into()])
+    }
+
+    pub fn temporary(note: impl Into<String>) -> Self {
+        Self::Temporary { note: note.into(), pause: None }
     }
 }
 

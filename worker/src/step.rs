@@ -133,7 +133,7 @@ impl Step<'_> {
         match self.work(executor, task).await {
             Ok(outcome) => Ok(outcome),
             Err(Failure::Lost(error)) => Err(error),
-            Err(Failure::Escalate(note)) => self.escalate(&note).await,
+            Err(Failure::Escalate(note) | Failure::Broken(note) | Failure::Temporary { note, .. }) => self.escalate(&note).await,
             Err(Failure::Retry(issues)) => {
                 let tries = self.worker.args.limits.tries;
                 self.escalate(&format!("The worker gave up after try {tries}:\n{}", issues.join("\n"))).await

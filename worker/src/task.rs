@@ -1,5 +1,6 @@
 //! A step as the server hands it out, and as a script, model or workflow gets it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -70,12 +71,40 @@ pub struct Task {
     /// The private folder of this try.
     #[serde(skip)]
     pub folder: PathBuf,
+    /// The files of the run's inputs and of earlier steps.
+    #[serde(skip)]
+    pub files: Vec<EarlierFile>,
+}
+
+/// A file of the run, which the worker has downloaded.
+#[derive(Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EarlierFile {
+    /// As the run's data cites it.
+    pub id: String,
+    /// `None` for an input of the run.
+    pub step: Option<String>,
+    pub name: String,
+    pub content_type: String,
+    pub bytes: u64,
+    pub path: PathBuf,
+}
+
+/// What a model has used for one claim.
+#[derive(Clone, Default)]
+pub struct Usage {
+    pub model: String,
+    /// The number of calls of each tool, as `SERVER/TOOL`.
+    pub tools: BTreeMap<String, u32>,
+    pub turns: u32,
+    pub input_tokens: u64,
+    pub output_tokens: u64,
 }
 
 impl Task {
     pub fn new(ready: ReadyStep, claim: Claim) -> Self {
         let key = format!("{}-{}-{}", ready.run_id, ready.step_id, completions(&claim.data, &ready.step_id) + 1);
-        Self { ready, claim, key, try_number: 1, issues: Vec::new(), folder: PathBuf::new() }
+        Self { ready, claim, key, try_number: 1, issues: Vec::new(), folder: PathBuf::new(), files: Vec::new() }
     }
 
     /// An unknown mode gets no live tools either.
