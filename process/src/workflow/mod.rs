@@ -2,6 +2,7 @@
 //!
 //! Nothing here executes a workflow. A document is valid if agentd would load it, given the servers and models that it names.
 
+mod claim;
 mod combinations;
 mod document;
 mod expressions;

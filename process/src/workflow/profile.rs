@@ -2,7 +2,7 @@
 
 use super::kinds::{Kind, all_steps};
 use super::place::Place;
-use super::{CelSyntax, Workflows, document, warnings};
+use super::{CelSyntax, Workflows, claim, document, warnings};
 use crate::issues::{Issues, child_path};
 use crate::json::{Object, Value};
 use crate::model::Issue;
@@ -26,22 +26,24 @@ pub fn profile_issues(workflow: &Object) -> Vec<Issue> {
     issues.into_vec()
 }
 
-/// The key `workflow` of each agent step that has one, with the step's id.
-fn places(frontmatter: &Value) -> Vec<(&str, Place<'_>)> {
+/// The key `workflow` of each agent step that has one, after its step.
+fn places(frontmatter: &Value) -> Vec<(Place<'_>, Place<'_>)> {
     let steps = Place::root(frontmatter).get("steps").map(|steps| steps.items()).unwrap_or_default();
     let agents = steps.iter().filter(|step| step.has("agent"));
-    agents.filter_map(|step| Some((step.text("id").unwrap_or_default(), step.get("workflow")?))).collect()
+    agents.filter_map(|step| Some((step.clone(), step.get("workflow")?))).collect()
 }
 
 pub(crate) fn workflows_in(frontmatter: &Value) -> Workflows {
     let all = places(frontmatter).into_iter();
-    all.filter_map(|(id, workflow)| Some((id.to_owned(), workflow.value.as_object()?.clone()))).collect()
+    let id = |step: Place| step.text("id").unwrap_or_default().to_owned();
+    all.filter_map(|(step, workflow)| Some((id(step), workflow.value.as_object()?.clone()))).collect()
 }
 
 /// Validates all workflows of a process. `None`: the reader does not support the profile.
 pub(crate) fn check_process(frontmatter: &Value, cel: Option<CelSyntax>, warnings: &mut Issues) -> Issues {
     let (mut issues, mut bytes) = (Issues::default(), 0);
-    for (_, workflow) in places(frontmatter) {
+    let data = claim::RunData::of(&Place::root(frontmatter));
+    for (step, workflow) in places(frontmatter) {
         let Some(cel) = cel else {
             issues.add(workflow.path, "needs profile workflow-1, which this program does not support");
             continue;
@@ -56,6 +58,7 @@ pub(crate) fn check_process(frontmatter: &Value, cel: Option<CelSyntax>, warning
         document::check(&workflow, cel, &mut invalid);
         issues.add_consequences(invalid);
         warnings::add(&workflow, cel, warnings);
+        claim::add_warnings(&step, &workflow, &data, warnings);
         if issues.is_full() {
             break;
         }

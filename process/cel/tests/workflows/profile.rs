@@ -82,5 +82,44 @@ fn the_example_of_the_profile_is_valid() {
     let steps = page.split("```").find_map(|block| block.strip_prefix("yaml")).unwrap();
     let file =
         format!("---\nname: p\ndescription: d\ninputs: {{ name: string }}{steps}  - {{ id: z, finish: ok }}\n---\n");
-    assert_eq!(read_process(None, file.as_bytes()).unwrap().1.len(), 1);
+    let (document, workflows) = read_process(None, file.as_bytes()).unwrap();
+    assert_eq!((document.warnings, workflows.len()), (vec![], 1));
+}
+
+#[test]
+fn a_workflow_that_does_not_fit_its_step_gets_a_warning() {
+    let name = "{{inputs.data.inputs.vendorName}}";
+    let cases: [(&str, &str, &[&str]); 16] = [
+        (
+            name,
+            "{{inputs.vendorName}}",
+            &["inputs.vendorName does not exist; did you mean inputs.data.inputs.vendorName?"],
+        ),
+        (name, "{{ /inputs/data/inputs/vendorNam | x }}", &["vendorNam does not exist; did you mean vendorName?"]),
+        (name, "{{inputs.data.vendorName}}", &["inputs.data.vendorName does not exist"]),
+        (name, "{{inputs.runid}}", &["did you mean runId?"]),
+        (name, "{{inputs.data.steps.aprove.note}}", &["did you mean approve?"]),
+        (name, "{{inputs.data.steps.check_vendor.output.clear}}", &["did you mean cleared?"]),
+        (name, "{{inputs}} {{inputs.key}} {{inputs.data.steps.approve.note}} inputs.amount", &[]),
+        ("!(inputs.data.inputs.vendorName", "!(inputs.amount", &["did you mean inputs.data.inputs.amount?"]),
+        ("!(inputs.data.inputs.vendorName", "inputs.data.inputs.size() > 0 && !('inputs.amount'", &[]),
+        ("{ cleared: \"{{", "{ claered: \"{{", &["no such field; did you mean cleared?", "output.cleared is missing"]),
+        ("   summary: \"", "   sumary: \"", &["did you mean summary?", "summary is missing"]),
+        ("   summary: \"", "   retry: \"", &[]),
+        ("{{steps.route.output}}", "aprove", &["no route to aprove; did you mean approve?"]),
+        ("   reason: \"", "   # \"", &["reason is missing"]),
+        ("evidence: [file]", "evidence: [file, link]", &["links is missing"]),
+        ("{ cleared: \"{{steps.cleared.output}}\" }", "\"{{steps.cleared.output}}\"", &[]),
+    ];
+    for (old, new, expected) in cases {
+        assert!(EXAMPLE.contains(old), "{old}");
+        let warnings = read_process(None, EXAMPLE.replacen(old, new, 1).as_bytes()).unwrap().0.warnings;
+        assert_eq!(warnings.len(), expected.len(), "{new}: {warnings:?}");
+        for part in expected {
+            let found = warnings.iter().any(|warning| warning.message.contains(part) && warning.line.is_some());
+            assert!(found, "{new}: {warnings:?}");
+        }
+    }
+    let bare = process("{ name: w, steps: { s: { kind: manual }, e: { kind: finish, depends_on: [s] } } }");
+    assert!(read_process(None, bare.as_bytes()).unwrap().0.warnings[0].message.contains("has no result"));
 }
