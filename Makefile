@@ -95,6 +95,9 @@ week: setup ## Operate a loaded cluster through a busy week, and check all write
 worker-faults: setup ## Let eight workers do 2,000 steps while workers and nodes are killed
 	@tests/services/worker-proof faults
 
+worker-outages: setup ## Let 200 steps wait through outages of two minutes, and stop a worker ten times in mid-step
+	@tests/services/worker-proof outages
+
 ##@ Benchmarks
 
 bench-figures: ## Measure the figures of a process: their page, and their cost for a write (ARGS="--runs 100000 --rounds 7")

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use crate::answer::{Answer, Failure};
 use crate::args::AgentdArgs;
 use crate::child::{self, Children, Output};
+use crate::exact;
 use crate::folder::WorkDir;
 use crate::log::shorten;
 use crate::task::Task;
@@ -74,25 +75,35 @@ impl Agentd {
     }
 
     /// A failure is not tried again: a workflow declares its own retries.
-    pub async fn execute(&self, workflow: &Value, task: &Task, children: &Children) -> Result<Answer, Failure> {
+    pub async fn execute(
+        &self,
+        workflow: &Value,
+        task: &Task,
+        children: &Children,
+        result: &mut String,
+    ) -> Result<Answer, Failure> {
+        let unfinished = |error: anyhow::Error| format!("The workflow did not finish: {error:#}");
+        check_profile(workflow).map_err(|error| Failure::Escalate(unfinished(error)))?;
         let ending = self.run_workflow(workflow, task, children).await;
-        let ending = ending.map_err(|error| Failure::Escalate(format!("The workflow did not finish: {error:#}")))?;
+        let ending = ending.map_err(|error| Failure::crashed(unfinished(error)))?;
         let reason = ending["error"].as_str().filter(|text| !text.trim().is_empty());
         let reason = reason.unwrap_or("The workflow gave no reason.");
         match (ending["status"].as_str(), &ending["output"]) {
-            (Some("completed"), Value::Object(fields)) => Answer::from_json(fields.clone()),
+            (Some("completed"), Value::Object(fields)) => {
+                *result = exact::to_string(&ending["output"]);
+                Answer::from_json(fields.clone())
+            }
             (Some("completed"), other) => Err(Failure::Escalate(format!(
                 "The workflow must finish with an object that has output and summary, not with: {}",
                 shorten(&other.to_string(), 300)
             ))),
             (Some("refused"), _) => Err(Failure::Escalate(reason.to_owned())),
-            _ => Err(Failure::Escalate(format!("The workflow failed: {reason}"))),
+            _ => Err(Failure::crashed(format!("The workflow failed: {reason}"))),
         }
     }
 
     /// Returns `{status, output, error}`. The exit status of agentd is not reliable: it depends on words in error texts.
     async fn run_workflow(&self, workflow: &Value, task: &Task, children: &Children) -> anyhow::Result<Value> {
-        check_profile(workflow)?;
         let config = if task.is_test() { &self.test } else { &self.live };
         let mut workflow = workflow.clone();
         if self.allow_private {
@@ -100,7 +111,9 @@ impl Agentd {
         }
         let config = with_workflow(config, &workflow, &first_inputs(task).await?);
         let output = self.run(&config, &task.folder, &[], children).await.context("agentd")?;
-        let ending = serde_json::from_slice::<Value>(&output.stdout).ok().filter(|ending| ending["status"].is_string());
+        let ending = exact::parse::<Value>(&String::from_utf8_lossy(&output.stdout))
+            .ok()
+            .filter(|ending| ending["status"].is_string());
         ending.with_context(|| format!("agentd {}", output.failure()))
     }
 

@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
+use crate::exact;
 use crate::log::shorten;
 use crate::server::CallError;
 
 const MAX_FILES: usize = 100;
-/// A double keeps no more significant digits.
-const DOUBLE_DIGITS: usize = 17;
 
 /// Why a try did not complete the step.
 #[derive(Debug)]
@@ -25,11 +24,27 @@ pub enum Failure {
     Broken(String),
     /// The step is hopeless. A person gets this note.
     Escalate(String),
+    /// The work failed without saying whether the step or the worker is at fault.
+    Crashed(Crash),
+    /// The work has succeeded, but the server cannot take its result. Doing the work again would repeat its effects.
+    Undeliverable(String),
     /// The claim is gone.
     Lost(CallError),
 }
 
+#[derive(Debug)]
+pub struct Crash {
+    /// One line, by which operators see escalations grouped.
+    pub cause: String,
+    /// The issue for another try. `None` if the work gets none.
+    pub issue: Option<String>,
+}
+
 impl Failure {
+    pub fn crashed(cause: String) -> Self {
+        Self::Crashed(Crash { cause, issue: None })
+    }
+
     pub fn retry(issue: impl Into<String>) -> Self {
         Self::Retry(vec![issue.into()])
     }
@@ -50,6 +65,7 @@ pub struct Answer {
     pub files: Vec<File>,
     pub links: Vec<String>,
     escalate: Option<String>,
+    retry: Option<Value>,
 }
 
 impl Answer {
@@ -60,48 +76,78 @@ impl Answer {
         if let Some(note) = answer.escalate.take().filter(|note| !note.trim().is_empty()) {
             return Err(Failure::Escalate(note));
         }
+        if let Some(retry) = answer.retry.take().filter(|retry| *retry != false) {
+            return Err(answer.wait(&retry));
+        }
         if answer.files.len() > MAX_FILES {
-            return Err(Failure::retry(format!("files: at most {MAX_FILES} are allowed")));
+            return Err(Failure::Undeliverable(format!("files: at most {MAX_FILES} are allowed")));
         }
         // The protocol has no null, but most languages write an absent value so.
         answer.output.retain(|_, value| !value.is_null());
         Ok(answer)
     }
+
+    fn wait(self, retry: &Value) -> Failure {
+        let seconds = retry.as_f64().or_else(|| retry.as_str()?.parse().ok());
+        let pause = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let pause = pause.or_else(|| humantime::parse_duration(retry.as_str()?).ok());
+        if pause.is_none() && *retry != true {
+            return Failure::retry("retry: expected a duration such as \"5m\", or a number of seconds");
+        }
+        if !self.output.is_empty() {
+            return Failure::retry("retry: a result has either retry or output");
+        }
+        let reason = self.reason.unwrap_or(self.summary);
+        let note = if reason.trim().is_empty() { "the step asked to be tried later".to_owned() } else { reason };
+        Failure::Temporary { note, pause }
+    }
+
+    /// The arguments of `submit`, with the ids of the uploaded files.
+    pub fn submission(&self, uploads: &[String]) -> Value {
+        let files = uploads.iter().map(|id| json!({ "kind": "file", "ref": id }));
+        let links = self.links.iter().map(|link| json!({ "kind": "link", "ref": link }));
+        let evidence: Vec<_> = files.chain(links).collect();
+        let mut submission = json!({ "output": self.output, "summary": self.summary, "evidence": evidence });
+        for (name, value) in [("next", &self.next), ("reason", &self.reason)] {
+            if let Some(value) = value {
+                submission[name] = value.as_str().into();
+            }
+        }
+        submission
+    }
+
+    /// Leaves out empty files, such as a log without lines: the protocol has none.
+    pub async fn drop_empty_files(&mut self, folder: &Path, step: &Value) -> Result<(), Failure> {
+        let cited = std::mem::take(&mut self.files);
+        let first = cited.first().map(|file| file.name().to_owned());
+        for file in cited {
+            if !file.is_empty(folder).await {
+                self.files.push(file);
+            }
+        }
+        match first.filter(|_| self.files.is_empty() && needs_evidence(step, "file")) {
+            Some(name) => Err(Failure::Undeliverable(format!("files: {name} is empty, and the step needs a file"))),
+            None => Ok(()),
+        }
+    }
 }
 
+pub fn needs_evidence(step: &Value, kind: &str) -> bool {
+    step["evidence"].as_array().is_some_and(|kinds| kinds.iter().any(|needed| needed == kind))
+}
+
+/// Numbers keep all their digits: see [`exact`].
 pub fn parse_object(text: &str) -> Result<Map<String, Value>, Failure> {
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() {
         return Err(Failure::retry("the result is empty; it must be one JSON object"));
     }
-    let object = serde_json::from_str(text).map_err(|error| {
+    exact::parse(text).map_err(|error| {
         Failure::retry(format!(
             "the result is not one JSON object ({}): {}",
             shorten(&error.to_string(), 200),
             shorten(text, 300)
         ))
-    })?;
-    match rounded_number(text) {
-        None => Ok(object),
-        Some(number) => Err(Failure::retry(format!(
-            "the number {} would be rounded; use at most {DOUBLE_DIGITS} digits, or a string",
-            shorten(number, 60)
-        ))),
-    }
-}
-
-/// rmcp sends numbers as 64-bit integers or doubles. Finds one in valid JSON that fits neither.
-fn rounded_number(json: &str) -> Option<&str> {
-    let (mut in_string, mut escaped) = (false, false);
-    let mut literals = json.split(move |c: char| {
-        in_string ^= c == '"' && !escaped;
-        escaped = c == '\\' && !escaped;
-        in_string || !matches!(c, '0'..='9' | '-' | '+' | '.' | 'e' | 'E')
-    });
-    literals.find(|literal| {
-        let mantissa = literal.split(['e', 'E']).next().unwrap_or_default().trim_matches(['-', '0', '.']);
-        let is_long = mantissa.bytes().filter(u8::is_ascii_digit).count() > DOUBLE_DIGITS;
-        is_long && literal.parse::<i64>().is_err() && literal.parse::<u64>().is_err()
     })
 }
 
@@ -134,12 +180,21 @@ impl File {
         }
     }
 
+    async fn is_empty(&self, folder: &Path) -> bool {
+        match self {
+            Self::Path(path) => {
+                tokio::fs::metadata(folder.join(path)).await.is_ok_and(|file| file.is_file() && file.len() == 0)
+            }
+            Self::Text { text, .. } => text.is_empty(),
+        }
+    }
+
     pub async fn read(&self, folder: &Path, limit: u64) -> Result<Vec<u8>, Failure> {
         let bytes = match self {
             Self::Path(path) => read_inside(folder, path, limit).await,
             Self::Text { text, .. } => check_size(text.len() as u64, limit).map(|()| text.clone().into_bytes()),
         };
-        bytes.map_err(|error| Failure::retry(format!("files: {}: {error}", self.name())))
+        bytes.map_err(|error| Failure::Undeliverable(format!("files: {}: {error}", self.name())))
     }
 }
 

@@ -5,17 +5,18 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{ArgGroup, value_parser};
+use clap::{ArgGroup, ValueEnum, value_parser};
 use reqwest::Url;
 
 /// Do agent steps with a script, a model or agentd
 ///
-/// Claims ready steps, renews their leases, uploads files and submits the results. Escalates a step that it cannot finish.
-/// Next to a running quorate dev, it needs no connection options.
+/// Claims ready steps, renews their leases, uploads files and submits the results. Waits while a service is down, and
+/// escalates a step that it cannot finish. Next to a running quorate dev, it needs no connection options.
 ///
-///   quorate worker --process supplier-onboarding -- examples/screen
-///   quorate worker --model qwen3 --base-url http://127.0.0.1:11434/v1 --mcp-config mcp.json
-///   quorate worker --process supplier-screening --agentd
+///   quorate worker --mode live --process supplier-onboarding -- examples/screen
+///   quorate worker --mode live --model qwen3 --base-url http://127.0.0.1:11434/v1 --mcp-config mcp.json
+///   quorate worker --mode live --process supplier-screening --agentd
+///   quorate worker --sample claim.json -- ./script
 #[derive(clap::Args)]
 #[command(verbatim_doc_comment)]
 #[command(override_usage = "quorate worker [OPTIONS] <--model <NAME> | --agentd | -- <PROGRAM>...>")]
@@ -31,13 +32,19 @@ pub struct Args {
     /// Only steps with this id; repeat it for several
     #[arg(long, value_name = "ID")]
     pub(crate) step: Vec<String>,
-    /// Exit when no step is ready
+    /// Only steps of live runs, or of test runs (default: all, with a warning)
+    #[arg(long, value_name = "MODE", env = "QUORATE_WORKER_MODE")]
+    pub(crate) mode: Option<Mode>,
+    /// Exit when no step is ready, with status 1 if the worker is broken. Never waits for the end of a pause
     #[arg(long)]
     pub(crate) once: bool,
+    /// Run the program once on the claim in this JSON file, without a server, and check its result
+    #[arg(long, value_name = "FILE", requires = "command", conflicts_with_all = ["model", "agentd"])]
+    pub(crate) sample: Option<PathBuf>,
     /// Folder for the private folders of steps (default: in the temporary folder)
     #[arg(long, value_name = "DIR")]
     pub(crate) work_dir: Option<PathBuf>,
-    /// Serve /metrics and /livez at this address, such as 127.0.0.1:9090
+    /// Serve /metrics, /livez and /readyz at this address, such as 127.0.0.1:9090
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) metrics_listen: Option<SocketAddr>,
     /// Supervise the program for the worker with this process id
@@ -56,12 +63,35 @@ pub struct Args {
     pub(crate) agentd: AgentdArgs,
 }
 
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Mode {
+    Live,
+    Test,
+    All,
+}
+
+impl Mode {
+    pub fn includes(self, mode: &str) -> bool {
+        match self {
+            Self::Live => mode == "live",
+            Self::Test => mode == "test",
+            Self::All => true,
+        }
+    }
+}
+
 #[derive(clap::Args)]
 #[command(next_help_heading = "Limits")]
 pub(crate) struct Limits {
     /// Number of steps at the same time
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = value_parser!(u16).range(1..=1000))]
     pub concurrency: u16,
+    /// Start at most this many tries in this time, such as 10/30s or 5/s
+    #[arg(long, value_name = "N/SPAN", value_parser = rate)]
+    pub rate: Option<(u32, Duration)>,
+    /// Escalate a step that has waited this long for a service, or for a broken worker
+    #[arg(long, value_name = "SPAN", default_value = "24h", value_parser = duration)]
+    pub escalate_after: Duration,
     /// Time limit for all tries of a step
     #[arg(long, value_name = "SPAN", default_value = "30m", value_parser = duration)]
     pub timeout: Duration,
@@ -74,7 +104,7 @@ pub(crate) struct Limits {
     /// Limit for the standard output of one try, and for its standard error
     #[arg(long, value_name = "BYTES", default_value_t = 16 << 20, value_parser = value_parser!(u64).range(1..=1 << 30))]
     pub max_output: u64,
-    /// How long running steps may continue after SIGTERM or Ctrl-C
+    /// How long running steps may continue after SIGTERM or Ctrl-C, before the worker gives them back
     #[arg(long, value_name = "SPAN", default_value = "25s", value_parser = duration)]
     pub drain: Duration,
 }
@@ -167,6 +197,15 @@ fn duration(text: &str) -> Result<Duration, &'static str> {
     let allowed = Duration::from_millis(1)..=Duration::from_hours(30 * 24);
     let parsed = humantime::parse_duration(text).ok().filter(|duration| allowed.contains(duration));
     parsed.ok_or("must be a duration between 1ms and 30d, such as 90s, 10m or 2h")
+}
+
+fn rate(text: &str) -> Result<(u32, Duration), &'static str> {
+    let parsed = text.split_once('/').and_then(|(count, span)| {
+        let count = count.parse().ok().filter(|count| (1..=1_000_000).contains(count))?;
+        let span = if span.starts_with(char::is_alphabetic) { duration(&format!("1{span}")) } else { duration(span) };
+        Some((count, span.ok()?))
+    });
+    parsed.ok_or("must be a number from 1 to 1000000 and a duration, such as 10/30s or 5/s")
 }
 
 pub(crate) fn url(text: &str) -> Result<Url, &'static str> {

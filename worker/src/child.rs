@@ -21,7 +21,7 @@ use crate::task::Progress;
 const TAIL_LINES: usize = 10;
 const TAIL_LINE_CHARS: usize = 300;
 /// Longer lines are split.
-const LINE_BYTES: u64 = 64 << 10;
+const LINE_BYTES: usize = 64 << 10;
 
 /// The absolute path of a program, found as a shell finds it.
 pub fn find_program(name: &OsStr) -> anyhow::Result<PathBuf> {
@@ -85,13 +85,23 @@ pub struct Output {
 impl Output {
     /// Completes a sentence that starts with the program.
     pub fn failure(&self) -> String {
-        let ending = match self.status.code() {
+        let (ending, tail) = (self.ending(), Vec::from(self.tail.clone()).join("\n"));
+        if tail.is_empty() { ending } else { format!("{ending}. Its last messages:\n{tail}") }
+    }
+
+    /// The same in one line.
+    pub fn cause(&self) -> String {
+        // Node.js ends a stack trace with its version, and package managers with the path of their log.
+        let error = self.tail.iter().rfind(|line| line.contains("Error") || line.contains("error:"));
+        error.or(self.tail.back()).map_or_else(|| self.ending(), |line| format!("{}: {line}", self.ending()))
+    }
+
+    fn ending(&self) -> String {
+        match self.status.code() {
             Some(code @ 129..=192) => format!("was killed by signal {}", code - 128),
             Some(code) => format!("exited with status {code}"),
             None => format!("ended with {}", self.status),
-        };
-        let tail = Vec::from(self.tail.clone()).join("\n");
-        if tail.is_empty() { ending } else { format!("{ending}. Its last messages:\n{tail}") }
+        }
     }
 }
 
@@ -153,6 +163,15 @@ impl Children {
             let (mut lines, mut tail) = (Lines::new(stderr), VecDeque::new());
             while let Some(line) = lines.next().await {
                 ensure!(lines.bytes <= limit, too_much("standard error"));
+                let line = match line {
+                    Line::Final(line) => line,
+                    Line::Redrawn(line) => {
+                        if let Some(line) = progress_of(line).filter(|line| !line.is_empty()) {
+                            self.progress.set(&line);
+                        }
+                        continue;
+                    }
+                };
                 let Some(line) = progress_of(line).filter(|line| !line.is_empty()) else { continue };
                 self.progress.report(&line);
                 if tail.len() == TAIL_LINES {
@@ -171,7 +190,9 @@ impl Children {
         let (name, progress, mut lines) = (name.to_owned(), self.progress.clone(), Lines::new(stderr));
         tokio::spawn(async move {
             while let Some(line) = lines.next().await {
-                progress.log(&format!("{name}: {line}"));
+                if let Line::Final(line) = line {
+                    progress.log(&format!("{name}: {line}"));
+                }
             }
         });
     }
@@ -181,25 +202,60 @@ impl Children {
     }
 }
 
+enum Line {
+    Final(String),
+    /// It ends with a carriage return, as the states of a progress bar do.
+    Redrawn(String),
+}
+
 struct Lines {
     reader: BufReader<ChildStderr>,
     bytes: u64,
     count: u64,
+    /// The text before a carriage return, which is final if no other text replaces it.
+    redrawn: String,
 }
 
 impl Lines {
     fn new(stderr: ChildStderr) -> Self {
-        Self { reader: BufReader::new(stderr), bytes: 0, count: 0 }
+        Self { reader: BufReader::new(stderr), bytes: 0, count: 0, redrawn: String::new() }
     }
 
-    async fn next(&mut self) -> Option<String> {
+    async fn next(&mut self) -> Option<Line> {
         self.count += 1;
         // A flood of short lines must not delay the renewal of the lease.
         if self.count.is_multiple_of(256) {
             tokio::task::yield_now().await;
         }
         let mut line = Vec::new();
-        self.bytes += (&mut self.reader).take(LINE_BYTES).read_until(b'\n', &mut line).await.ok()? as u64;
-        (!line.is_empty()).then(|| String::from_utf8_lossy(&line).trim_end().to_owned())
+        let is_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
+        while line.len() < LINE_BYTES && !line.last().is_some_and(is_end) {
+            let buffer = self.reader.fill_buf().await.ok()?;
+            let length = buffer.iter().position(is_end).map_or(buffer.len(), |end| end + 1);
+            if length == 0 {
+                break;
+            }
+            line.extend_from_slice(&buffer[..length]);
+            self.reader.consume(length);
+        }
+        self.bytes += line.len() as u64;
+        let mut text = without_escapes(&String::from_utf8_lossy(&line)).trim_end().to_owned();
+        let earlier = std::mem::take(&mut self.redrawn);
+        if text.is_empty() {
+            text = earlier;
+        }
+        if line.ends_with(b"\r") {
+            self.redrawn.clone_from(&text);
+            return Some(Line::Redrawn(text));
+        }
+        (!line.is_empty() || !text.is_empty()).then_some(Line::Final(text))
     }
+}
+
+/// Removes the sequences that set colours and move the cursor.
+fn without_escapes(text: &str) -> String {
+    let mut parts = text.split("\u{1b}[");
+    let first = parts.next();
+    let texts = parts.map(|part| part.split_once(|c| matches!(c, '@'..='~')).map_or("", |(_, rest)| rest));
+    first.into_iter().chain(texts).collect()
 }

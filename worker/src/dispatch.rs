@@ -4,17 +4,19 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 use tokio::task::{Id, JoinError, JoinSet};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use crate::breaker::Novelty;
 use crate::log::log;
+use crate::rate::Turn;
 use crate::server::{CALL_TIMEOUT, CallError};
 use crate::step::{self, Report};
 use crate::task::ReadyStep;
@@ -55,6 +57,8 @@ pub async fn run(worker: Arc<Worker>, mut signals: StopSignals) -> anyhow::Resul
         candidates: Vec::new(),
         listed_at: Instant::now(),
         unsupported: HashSet::new(),
+        postponed: HashSet::new(),
+        turn: None,
         stop: CancellationToken::new(),
     };
     let result = tokio::select! {
@@ -81,6 +85,10 @@ struct Dispatcher {
     listed_at: Instant,
     /// Process, version and id of the steps that this worker cannot do.
     unsupported: HashSet<(String, u64, String)>,
+    /// With `--once`, the run and id of the steps that have to wait.
+    postponed: HashSet<(String, String)>,
+    /// The turn that the dispatcher has waited for.
+    turn: Option<Turn>,
     stop: CancellationToken,
 }
 
@@ -104,31 +112,66 @@ impl Dispatcher {
         while let Some(joined) = self.tasks.try_join_next_with_id() {
             self.finish(joined)?;
         }
-        while self.tasks.len() < self.worker.args.limits.concurrency.into() {
-            if self.candidates.is_empty() || self.listed_at.elapsed() > CANDIDATES_MAX_AGE {
-                self.candidates = self.list().await?;
-                self.listed_at = Instant::now();
-            }
-            let Some(ready) = self.candidates.pop() else { break };
-            let task = self.tasks.spawn(step::run(self.worker.clone(), ready.clone(), self.stop.clone()));
+        let worker = self.worker.clone();
+        let next_probe = worker.health.next_change();
+        let (mut turn, mut waits_for_rate) = (self.turn.take(), false);
+        while self.tasks.len() < worker.args.limits.concurrency.into() {
+            let Some(ready) = self.next_candidate().await? else { break };
+            let Some(turn) = turn.take().or_else(|| worker.rate.try_turn()) else {
+                self.candidates.push(ready);
+                waits_for_rate = true;
+                break;
+            };
+            worker.health.started(&ready);
+            let task = self.tasks.spawn(step::run(worker.clone(), ready.clone(), turn, self.stop.clone()));
             self.running.insert(task.id(), ready);
         }
-        if self.worker.args.once && self.tasks.is_empty() {
-            log!("no step is ready");
+        drop(turn);
+        if worker.args.once && self.tasks.is_empty() && !waits_for_rate {
+            if let Some(problem) = worker.health.problem() {
+                bail!(problem);
+            }
+            match self.postponed.len() {
+                0 => log!("no step is ready"),
+                count => log!("no step is ready; steps that wait for a later try: {count}"),
+            }
             return Ok(false);
         }
         tokio::select! {
             Some(joined) = self.tasks.join_next_with_id() => self.finish(joined)?,
-            () = changed.notified() => (),
+            () = changed.notified(), if !waits_for_rate => (),
+            turn = worker.rate.turn(), if waits_for_rate => self.turn = Some(turn),
+            () = sleep_until(next_probe.unwrap_or_else(Instant::now)), if next_probe.is_some() => (),
         }
         Ok(true)
+    }
+
+    async fn next_candidate(&mut self) -> anyhow::Result<Option<ReadyStep>> {
+        let Some(choices) = self.worker.health.choices() else { return Ok(None) };
+        let mut candidates = std::mem::take(&mut self.candidates);
+        candidates.retain(|ready| self.wants(ready, Novelty::Any));
+        if choices.len() > 1 || self.listed_at.elapsed() > CANDIDATES_MAX_AGE {
+            candidates.clear();
+        }
+        for novelty in choices {
+            if candidates.is_empty() {
+                candidates = self.list(*novelty).await?;
+                self.listed_at = Instant::now();
+            }
+        }
+        self.candidates = candidates;
+        Ok(self.candidates.pop())
     }
 
     fn finish(&mut self, joined: Result<(Id, Result<Report, CallError>), JoinError>) -> anyhow::Result<()> {
         let (id, report) = joined?;
         let ready = self.running.remove(&id).context("an unknown task has ended")?;
+        self.worker.health.ended(&ready);
         match report.with_context(|| format!("{ready}: cannot claim"))? {
-            Report::Ended => (),
+            Report::Postponed if self.worker.args.once => {
+                self.postponed.insert((ready.run_id, ready.step_id));
+            }
+            Report::Ended | Report::Postponed => (),
             // Other workers are taking the same candidates.
             Report::Taken => self.candidates.truncate(self.candidates.len() / 2),
             Report::Unsupported => {
@@ -139,13 +182,13 @@ impl Dispatcher {
         Ok(())
     }
 
-    async fn list(&self) -> anyhow::Result<Vec<ReadyStep>> {
+    async fn list(&self, novelty: Novelty) -> anyhow::Result<Vec<ReadyStep>> {
         let mut pages = Vec::new();
         if self.worker.args.process.is_empty() {
-            pages.push(self.list_pages(json!({})).await?);
+            pages.push(self.list_pages(json!({}), novelty).await?);
         }
         for process in &self.worker.args.process {
-            pages.push(self.list_pages(json!({ "process": process })).await?);
+            pages.push(self.list_pages(json!({ "process": process }), novelty).await?);
         }
         let mut found: Vec<_> = pages.into_iter().flat_map(|page| page.into_iter().enumerate()).collect();
         // Candidates are taken from the end.
@@ -154,7 +197,7 @@ impl Dispatcher {
     }
 
     /// Reads pages until one has a step for this worker.
-    async fn list_pages(&self, mut arguments: Value) -> anyhow::Result<Vec<ReadyStep>> {
+    async fn list_pages(&self, mut arguments: Value, novelty: Novelty) -> anyhow::Result<Vec<ReadyStep>> {
         arguments["limit"] = CANDIDATES.into();
         loop {
             let page: Value = self.worker.server.call("get_work", &arguments, CALL_TIMEOUT).await?;
@@ -163,7 +206,7 @@ impl Dispatcher {
                 "the token is a person's; give the worker an agent's token"
             );
             let mut found = Vec::<ReadyStep>::deserialize(&page["items"]).context("invalid result of get_work")?;
-            found.retain(|ready| self.wants(ready));
+            found.retain(|ready| self.wants(ready, novelty));
             match page["nextCursor"].as_str() {
                 Some(cursor) if found.is_empty() => arguments["cursor"] = cursor.into(),
                 Some(_) | None => return Ok(found),
@@ -173,9 +216,12 @@ impl Dispatcher {
         }
     }
 
-    fn wants(&self, ready: &ReadyStep) -> bool {
+    fn wants(&self, ready: &ReadyStep, novelty: Novelty) -> bool {
         let steps = &self.worker.args.step;
         (steps.is_empty() || steps.contains(&ready.step_id))
+            && self.worker.args.mode.is_none_or(|mode| mode.includes(&ready.mode))
+            && self.worker.health.admits(ready, novelty)
+            && !self.postponed.contains(&(ready.run_id.clone(), ready.step_id.clone()))
             && !self.unsupported.contains(&ready.definition())
             && !self.running.values().any(|running| running == ready)
     }
@@ -185,7 +231,7 @@ impl Dispatcher {
             return;
         }
         let limit = self.worker.args.limits.drain;
-        log!("stopping: running steps have {limit:?} to finish; another signal stops them now");
+        log!("stopping: running steps have {limit:?} to finish; another signal gives them back now");
         tokio::select! {
             () = self.join_all() => (),
             () = sleep(limit) => (),

@@ -1,8 +1,8 @@
 //! The private folders of steps. Only a killed worker leaves one behind, and agentd resumes from it.
 
-use std::fs::{DirBuilder, File};
+use std::fs::{DirBuilder, File, Permissions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -38,7 +38,8 @@ impl WorkDir {
     /// The same name gives the same folder, unless a stalled worker still uses it.
     pub fn step(&self, name: &str) -> io::Result<StepFolder> {
         let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
-        StepFolder::lock(self.0.join(name)).or_else(|_| self.temporary())
+        // Programs that put the path into a URL or a format string would misread these characters.
+        StepFolder::lock(self.0.join(name.replace(['%', '*', '+'], "_"))).or_else(|_| self.temporary())
     }
 
     pub fn temporary(&self) -> io::Result<StepFolder> {
@@ -62,17 +63,48 @@ impl StepFolder {
     /// Empty, unless `resume` keeps the files of a killed worker.
     pub async fn for_try(&self, number: u32, resume: bool) -> io::Result<PathBuf> {
         let path = self.path.join(format!("try-{number}"));
-        if !resume && path.exists() {
-            tokio::fs::remove_dir_all(&path).await?;
-        }
-        create_private(&path).map(|()| path)
+        if resume { create_private(&path) } else { create_empty(&path).await }.map(|()| path)
+    }
+
+    /// An empty folder for the files of earlier steps.
+    pub async fn for_downloads(&self) -> io::Result<PathBuf> {
+        let path = self.path.join("downloads");
+        create_empty(&path).await.map(|()| path)
     }
 
     pub async fn remove(self) {
-        if let Err(error) = tokio::fs::remove_dir_all(&self.path).await {
+        if let Err(error) = remove(&self.path).await {
             log!("cannot remove {}: {error}", self.path.display());
         }
     }
+}
+
+pub async fn create_empty(path: &Path) -> io::Result<()> {
+    remove(path).await?;
+    create_private(path)
+}
+
+async fn remove(path: &Path) -> io::Result<()> {
+    if !path.exists() {
+        return Ok(());
+    }
+    let path = path.to_owned();
+    tokio::task::spawn_blocking(move || remove_tree(&path)).await?
+}
+
+/// Package managers and archives leave folders without the right to write.
+fn remove_tree(path: &Path) -> io::Result<()> {
+    std::fs::remove_dir_all(path).or_else(|_| {
+        let mut folders = vec![path.to_owned()];
+        while let Some(folder) = folders.pop() {
+            std::fs::set_permissions(&folder, Permissions::from_mode(0o700))?;
+            let entries = folder.read_dir()?.flatten();
+            folders.extend(
+                entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| entry.path()),
+            );
+        }
+        std::fs::remove_dir_all(path)
+    })
 }
 
 fn create_private(path: &Path) -> io::Result<()> {
@@ -83,7 +115,7 @@ fn remove_if_abandoned(path: &Path) -> io::Result<()> {
     let folder = File::open(path)?;
     if folder.metadata()?.modified()?.elapsed().is_ok_and(|age| age > ABANDONED_AFTER) {
         folder.try_lock()?;
-        std::fs::remove_dir_all(path)?;
+        remove_tree(path)?;
     }
     Ok(())
 }

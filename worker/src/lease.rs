@@ -1,15 +1,17 @@
-//! Keeps a claim alive, and notices when it is lost.
+//! Keeps a claim alive, notices when it is lost, and ends it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Mutex, MutexGuard, Notify};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::server::{CALL_TIMEOUT, CallError};
-use crate::task::{Progress, ReadyStep, Task};
+use crate::log::{log, shorten};
+use crate::server::{CALL_TIMEOUT, CallError, request_id};
+use crate::task::{Claim, Progress, ReadyStep, Task, records};
 use crate::worker::Worker;
 
 const LONGEST_RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
@@ -17,23 +19,37 @@ const LONGEST_RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 const WATCH_DELAY: Duration = Duration::from_secs(1);
 /// For uploads, and for submissions, which can wait for a check by a model.
 pub const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
+/// How long the worker tries to deliver a result to a server that does not answer.
+const DELIVERY_TIMEOUT: Duration = Duration::from_hours(1);
+/// How often the worker claims a step again to deliver one result.
+const RECLAIMS: u32 = 3;
+const GIVE_BACK_NOTE_CHARS: usize = 1500;
 
 pub struct Lease<'a> {
     worker: &'a Worker,
-    run_id: String,
+    ready: ReadyStep,
     /// Locked during each call that uses the token, since a renewal invalidates it.
     current: Mutex<Grant>,
-    /// The start of each progress note.
-    marker: String,
+    /// Names the last return of the step in the marker of a progress note.
+    since: String,
     /// The number of leases that expired before this one.
     pub expiries: u32,
     pub progress: Arc<Progress>,
+    /// What the work was based on: [`Task::round`], and when each earlier step was completed.
+    round: String,
+    completed: BTreeMap<String, String>,
 }
 
 struct Grant {
     token: String,
     /// The lease started after this instant. Unlike `expiresAt`, it needs no synchronized clocks.
     requested_at: Instant,
+    /// A renewal that was sent, but not answered. Only its repetition tells which token is valid.
+    renewal: Option<(Value, Instant)>,
+}
+
+fn completed(task: &Task) -> BTreeMap<String, String> {
+    records(&task.claim.data).into_iter().filter_map(|(step, record)| Some((step, record.at?))).collect()
 }
 
 /// The states in a run view.
@@ -63,19 +79,92 @@ impl<'a> Lease<'a> {
         };
         Self {
             worker,
-            run_id: task.ready.run_id.clone(),
-            current: Mutex::new(Grant { token: std::mem::take(&mut task.claim.token), requested_at }),
-            marker: format!("[claim {}{since}]", u64::from(expiries) + 1),
+            ready: task.ready.clone(),
+            current: Mutex::new(Grant { token: std::mem::take(&mut task.claim.token), requested_at, renewal: None }),
+            since,
             expiries,
             progress: Progress::new(task.ready.to_string(), earlier),
+            round: task.round(),
+            completed: completed(task),
         }
     }
 
-    /// `submit` or `escalate`.
-    pub async fn write(&self, tool: &str, mut arguments: Value) -> Result<RunView, CallError> {
-        let current = self.current.lock().await;
+    /// One call with the claim's token.
+    pub async fn write(&self, tool: &str, mut arguments: Value, limit: Duration) -> Result<Value, CallError> {
+        let current = self.grant().await?;
         arguments["token"] = current.token.as_str().into();
-        self.worker.server.write(&self.run_id, tool, arguments, SLOW_CALL_TIMEOUT).await
+        self.worker.server.write(&self.ready.run_id, tool, arguments, limit).await
+    }
+
+    /// `submit` or `escalate`. The work must not run again, so this outlasts an outage of the server, and the lease too.
+    pub async fn finish(&self, tool: &str, mut arguments: Value) -> Result<RunView, CallError> {
+        let (start, mut reclaims) = (Instant::now(), 0);
+        loop {
+            let mut result = self.send(tool, &mut arguments).await;
+            if result.as_ref().is_err_and(|error| error.is("stale")) && reclaims < RECLAIMS {
+                match self.reclaim().await {
+                    Ok(true) => {
+                        reclaims += 1;
+                        continue;
+                    }
+                    Ok(false) | Err(CallError::Refused(_)) => (),
+                    Err(error) => result = Err(error),
+                }
+            }
+            match result {
+                Err(error) if self.waits_for_server(&error, start) => {
+                    log!("{}: {error}; keeping the result", self.ready);
+                }
+                result => return result,
+            }
+            sleep(WATCH_DELAY).await;
+        }
+    }
+
+    /// Whether to repeat a call for a delivery that began at `start`.
+    pub fn waits_for_server(&self, error: &CallError, start: Instant) -> bool {
+        !matches!(error, CallError::Refused(_)) && !self.worker.args.once && start.elapsed() < DELIVERY_TIMEOUT
+    }
+
+    /// Keeps the request id while the token is the same. A new token shows that the earlier request had no effect.
+    async fn send(&self, tool: &str, arguments: &mut Value) -> Result<RunView, CallError> {
+        let current = self.grant().await?;
+        if arguments["token"] != current.token {
+            arguments["token"] = current.token.as_str().into();
+            arguments["requestId"] = request_id(&self.ready.run_id).into();
+        }
+        self.worker.server.call(tool, arguments, SLOW_CALL_TIMEOUT).await
+    }
+
+    /// Claims the step again. Returns whether the finished work still fits it.
+    async fn reclaim(&self) -> Result<bool, CallError> {
+        let (mut current, requested_at) = (self.current.lock().await, Instant::now());
+        let task = Task::new(self.ready.clone(), claim(self.worker, &self.ready).await?);
+        *current = Grant { token: task.claim.token.clone(), requested_at, renewal: None };
+        drop(current);
+        let now = completed(&task);
+        let fits = task.round() == self.round && self.completed.iter().all(|(step, at)| now.get(step) == Some(at));
+        if fits {
+            log!("{}: the lease had ended; claimed again to deliver the result", self.ready);
+        } else {
+            self.give_back(task.claim.handoff["progress"].as_str().unwrap_or_default(), Duration::ZERO).await?;
+        }
+        Ok(fits)
+    }
+
+    /// Ends the claim so that it does not count as expired. Returns whether the server took it back: otherwise its lease runs out.
+    pub async fn give_back(&self, note: &str, pause: Duration) -> Result<bool, CallError> {
+        let note = shorten(note, GIVE_BACK_NOTE_CHARS).replace(char::is_control, " ");
+        let note = if self.expiries == 0 { note } else { self.marked(self.expiries, &note) };
+        if self.worker.takes_claims_back().await {
+            let seconds = pause.as_secs() + u64::from(pause.subsec_nanos() > 0);
+            self.write("quorate_give_back", json!({ "note": note, "pauseSeconds": seconds }), CALL_TIMEOUT).await?;
+            return Ok(true);
+        }
+        if self.worker.description.offers("renew") {
+            self.renew(&mut *self.grant().await?, &note, CALL_TIMEOUT).await?;
+        }
+        Ok(false)
     }
 
     /// Records this claim before the work starts, so that work that kills its worker at once is counted too.
@@ -83,18 +172,39 @@ impl<'a> Lease<'a> {
         if !self.worker.description.offers("renew") {
             return Ok(());
         }
-        self.renew(&mut *self.current.lock().await, CALL_TIMEOUT).await
+        self.renew(&mut *self.current.lock().await, &self.running_note(), CALL_TIMEOUT).await
     }
 
-    /// Runs until the claim is lost, and returns the reason.
-    pub async fn keep(&self, ready: &ReadyStep) -> String {
+    /// Runs `work` while the claim lasts. The error says how it was lost.
+    pub async fn during<T>(&self, work: impl Future<Output = T>) -> Result<T, CallError> {
+        let reason = tokio::select! {
+            biased;
+            result = work => return Ok(result),
+            error = Box::pin(self.keep_renewing()) => format!("cannot renew the lease: {error}"),
+            reason = Box::pin(self.watch_run(&self.ready)) => reason,
+        };
+        Err(CallError::Unavailable(reason))
+    }
+
+    /// Runs `work` to its end, and renews the lease as far as possible.
+    pub async fn renewing<T>(&self, work: impl Future<Output = T>) -> T {
+        let renew = async {
+            loop {
+                self.keep_renewing().await;
+                sleep(WATCH_DELAY).await;
+            }
+        };
         tokio::select! {
-            error = self.keep_renewing(), if self.worker.description.offers("renew") => format!("cannot renew the lease: {error}"),
-            reason = self.watch_run(ready) => reason,
+            biased;
+            result = work => result,
+            never = Box::pin(renew) => never,
         }
     }
 
     async fn keep_renewing(&self) -> CallError {
+        if !self.worker.description.offers("renew") {
+            return std::future::pending().await;
+        }
         let lease = self.worker.description.lease();
         loop {
             let requested_at = self.current.lock().await.requested_at;
@@ -102,22 +212,49 @@ impl<'a> Lease<'a> {
             let mut current = self.current.lock().await;
             // After a stall, the server decides whether the lease is still valid.
             let remaining = lease.saturating_sub(requested_at.elapsed()).max(Duration::from_secs(1));
-            if let Err(error) = self.renew(&mut current, remaining).await {
+            if let Err(error) = self.renew(&mut current, &self.running_note(), remaining).await {
                 return error;
             }
         }
     }
 
-    async fn renew(&self, current: &mut Grant, limit: Duration) -> Result<(), CallError> {
+    fn running_note(&self) -> String {
+        self.marked(self.expiries.saturating_add(1), &self.progress.latest())
+    }
+
+    fn marked(&self, expiries: u32, note: &str) -> String {
+        format!("[claim {expiries}{}] {note}", self.since).trim_end().to_owned()
+    }
+
+    /// The valid token, if the lease has not ended.
+    async fn grant(&self) -> Result<MutexGuard<'_, Grant>, CallError> {
+        let mut current = self.current.lock().await;
+        match self.finish_renewal(&mut current, CALL_TIMEOUT).await {
+            Ok(()) | Err(CallError::Refused(_)) => Ok(current),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Can be cancelled without losing the token.
+    async fn renew(&self, current: &mut Grant, note: &str, limit: Duration) -> Result<(), CallError> {
+        let arguments =
+            json!({ "token": current.token, "progress": note, "requestId": request_id(&self.ready.run_id) });
+        current.renewal.get_or_insert((arguments, Instant::now()));
+        self.finish_renewal(current, limit).await
+    }
+
+    async fn finish_renewal(&self, current: &mut Grant, limit: Duration) -> Result<(), CallError> {
         #[derive(Deserialize)]
         struct Renewal {
             token: String,
         }
-        let requested_at = Instant::now();
-        let progress = format!("{} {}", self.marker, self.progress.latest());
-        let arguments = json!({ "token": current.token, "progress": progress.trim_end() });
-        let Renewal { token } = self.worker.server.write(&self.run_id, "renew", arguments, limit).await?;
-        *current = Grant { token, requested_at };
+        let Some((arguments, requested_at)) = current.renewal.clone() else { return Ok(()) };
+        let result = self.worker.server.call("renew", &arguments, limit).await;
+        if matches!(result, Err(CallError::Refused(_))) {
+            current.renewal = None;
+        }
+        let Renewal { token } = result?;
+        *current = Grant { token, requested_at, renewal: None };
         Ok(())
     }
 
@@ -132,8 +269,6 @@ impl<'a> Lease<'a> {
                 if let Ok(view) = server.call::<RunView>("get_run", &arguments, CALL_TIMEOUT).await
                     && view.state_of(&ready.step_id) != Some("claimed")
                 {
-                    // If our own submission has changed the state, its answer comes first.
-                    drop(self.current.lock().await);
                     return format!("the step is {}", view.state_of(&ready.step_id).unwrap_or("rewound"));
                 }
                 sleep(WATCH_DELAY).await;
@@ -144,4 +279,9 @@ impl<'a> Lease<'a> {
             never = server.watch(&uris, &changed) => match never {},
         }
     }
+}
+
+pub async fn claim(worker: &Worker, ready: &ReadyStep) -> Result<Claim, CallError> {
+    let arguments = json!({ "runId": ready.run_id, "stepId": ready.step_id });
+    worker.server.write(&ready.run_id, "claim", arguments, CALL_TIMEOUT).await
 }

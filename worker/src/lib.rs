@@ -2,19 +2,27 @@
 //!
 //! `dispatch` finds ready steps, and `step` takes each from its claim to its submission or escalation while `lease`
 //! keeps the claim. `script`, `model` and `agentd` do the work: they turn a `Task` into an `Answer`, and know nothing of
-//! the protocol.
+//! the protocol. `verdict` says what follows a failed try, and `breaker` stops the claims of a broken worker.
 
 mod agentd;
 mod answer;
 mod args;
+mod breaker;
 mod child;
 mod credentials;
+mod delivery;
 mod dispatch;
+mod earlier;
+mod exact;
+mod executor;
 mod folder;
+mod health;
 mod lease;
 mod log;
 mod metrics;
 mod model;
+mod rate;
+mod sample;
 mod sandbox;
 mod script;
 mod server;
@@ -22,6 +30,7 @@ mod step;
 mod supervisor;
 mod task;
 mod transport;
+mod verdict;
 mod worker;
 
 use std::pin::Pin;
@@ -41,6 +50,9 @@ async fn work(args: Args) -> anyhow::Result<()> {
         std::process::exit(supervisor::run(parent, &args.command, args.sandbox.as_deref()).await);
     }
     let mut signals = dispatch::StopSignals::new()?;
+    if let Some(file) = &args.sample {
+        return Box::pin(sample::run(file, &args, &mut signals)).await;
+    }
     let worker = tokio::select! {
         worker = Box::pin(worker::Worker::start(args)) => worker?,
         () = signals.next() => return Ok(()),

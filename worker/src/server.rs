@@ -20,6 +20,7 @@ use uuid::Uuid;
 
 use crate::args::Connection;
 use crate::credentials::Credentials;
+use crate::exact::ExactClient;
 use crate::log::{log, shorten};
 use crate::transport::{self, HttpError, Mcp};
 
@@ -29,7 +30,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// A subscription at a node that has vanished can stay silent, so silence also counts as an update.
 const SILENCE: Duration = Duration::from_secs(30);
-const RESPONSE_BYTES: usize = 256 << 20;
+pub const RESPONSE_BYTES: usize = 256 << 20;
 const REQUEST_ID_MAX: usize = 128;
 
 #[derive(Debug)]
@@ -49,6 +50,12 @@ pub struct Refusal {
     pub issues: Vec<String>,
 }
 
+impl CallError {
+    pub fn is(&self, code: &str) -> bool {
+        matches!(self, Self::Refused(refusal) if refusal.code == code)
+    }
+}
+
 impl fmt::Display for CallError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -66,7 +73,7 @@ pub struct Server {
     node: AtomicUsize,
     session: Mutex<Option<Arc<Session>>>,
     credentials: Credentials,
-    http: reqwest::Client,
+    pub http: reqwest::Client,
     poll: Duration,
     failures: Counter,
 }
@@ -125,6 +132,10 @@ impl Server {
                 Ok(Ok(Ok(data))) => return Ok(data),
                 Ok(Ok(Err(refusal))) if refusal.code == "retry" => anyhow!(refusal.message),
                 Ok(Ok(Err(refusal))) => return Err(CallError::Refused(refusal)),
+                Ok(Err(error)) if has_status(&error, "413") => {
+                    let message = "the request is too large for the server or its proxy".to_owned();
+                    return Err(CallError::Refused(Refusal { code: "too_large".into(), message, issues: Vec::new() }));
+                }
                 Ok(Err(error)) => error,
                 Err(_) => anyhow!("no answer within {try_limit:.1?}"),
             };
@@ -160,6 +171,17 @@ impl Server {
         if result.as_ref().is_err_and(is_unauthorized) {
             self.credentials.discard(&token).await;
         }
+        // An error page can repeat the request, with its tokens.
+        let result = result.map_err(|error| match transport::http_error(&error) {
+            Some(HttpError::UnexpectedServerResponse(text)) => {
+                let tokens = arguments["token"].as_str().into_iter().chain([token.as_str()]);
+                let text = tokens
+                    .filter(|token| !token.is_empty())
+                    .fold(text.to_string(), |text, token| text.replace(token, "[token]"));
+                HttpError::UnexpectedServerResponse(text.into()).into()
+            }
+            Some(_) | None => error,
+        });
         open_envelope(&result?).context("the result is not one of the Agent Process protocol")
     }
 
@@ -175,10 +197,15 @@ impl Server {
             .max_concurrent_requests(usize::from(u16::MAX))
             .max_json_response_size(RESPONSE_BYTES)
             .max_sse_event_size(RESPONSE_BYTES);
-        let session =
-            Arc::new(Session { node, token: token.to_owned(), mcp: transport::connect(&self.http, config).await? });
+        let mcp = transport::connect(&ExactClient(self.http.clone()), config).await?;
+        let session = Arc::new(Session { node, token: token.to_owned(), mcp });
         *self.session.lock().await = Some(session.clone());
         Ok(session)
+    }
+
+    /// The URL of the node that calls go to.
+    pub fn current_url(&self) -> &str {
+        self.url(self.node.load(Ordering::Relaxed))
     }
 
     fn url(&self, node: usize) -> &str {
@@ -223,12 +250,12 @@ impl Server {
 }
 
 /// An id that starts with that of its run needs only the run's shard. Run ids of other servers may be too long for that.
-fn request_id(run: &str) -> String {
+pub fn request_id(run: &str) -> String {
     let unique = Uuid::new_v4().to_string();
     if run.len() + unique.len() < REQUEST_ID_MAX { format!("{run}:{unique}") } else { unique }
 }
 
-/// Prefers the text, since rmcp rounds long numbers in the structured content.
+/// [`ExactClient`] has turned the structured content into a block of text.
 fn open_envelope(result: &CallToolResult) -> Option<Result<Box<RawValue>, Refusal>> {
     #[derive(Deserialize)]
     struct Envelope {
@@ -239,16 +266,18 @@ fn open_envelope(result: &CallToolResult) -> Option<Result<Box<RawValue>, Refusa
         let envelope: Envelope = serde_json::from_str(text).ok()?;
         envelope.error.map(Err).or(envelope.data.map(Ok))
     };
-    let from_text = result.content.iter().find_map(|block| open(&block.as_text()?.text));
-    from_text.or_else(|| open(&result.structured_content.as_ref()?.to_string()))
+    result.content.iter().find_map(|block| open(&block.as_text()?.text))
 }
 
 fn is_unauthorized(error: &anyhow::Error) -> bool {
-    match transport::http_error(error) {
-        Some(HttpError::AuthRequired(_) | HttpError::InsufficientScope(_)) => true,
-        Some(HttpError::UnexpectedServerResponse(text)) => text.starts_with("HTTP 401") || text.starts_with("HTTP 403"),
-        Some(_) | None => false,
-    }
+    matches!(transport::http_error(error), Some(HttpError::AuthRequired(_) | HttpError::InsufficientScope(_)))
+        || has_status(error, "401")
+        || has_status(error, "403")
+}
+
+fn has_status(error: &anyhow::Error, status: &str) -> bool {
+    let Some(HttpError::UnexpectedServerResponse(text)) = transport::http_error(error) else { return false };
+    text.strip_prefix("HTTP ").is_some_and(|rest| rest.starts_with(status))
 }
 
 fn retry_after(error: &anyhow::Error) -> Option<Duration> {

@@ -1,34 +1,44 @@
-//! Takes one step from its claim to its submission or escalation.
+//! Takes one step from its claim to its submission, its escalation, or back to the server.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
-use tokio::time::{Instant, sleep, timeout_at};
+use humantime::format_duration;
+use serde_json::json;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::agentd::Agentd;
 use crate::answer::{Answer, Failure};
 use crate::child::Children;
+use crate::delivery::Delivery;
+use crate::earlier;
+use crate::executor::Executor;
 use crate::folder::StepFolder;
-use crate::lease::{Lease, SLOW_CALL_TIMEOUT};
+use crate::lease::{self, Lease};
 use crate::log::{log, shorten};
-use crate::model::Conversation;
-use crate::script::Script;
-use crate::server::{CALL_TIMEOUT, CallError};
+use crate::rate::Turn;
+use crate::server::CallError;
 use crate::task::{ReadyStep, Task};
+use crate::verdict::{self, Verdict};
 use crate::worker::Worker;
 
 const NOTE_CHARS: usize = 4000;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// When the worker stops: the time for a call that is under way, and then the time to give the claim back.
+const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(4);
+/// While a model is busy, the worker claims no step for the time that it asks for, within these limits.
+const SHORTEST_REST: Duration = Duration::from_secs(1);
+const LONGEST_REST: Duration = Duration::from_mins(1);
 const NO_WORKFLOW: &str = "This step has no workflow, and the worker that claimed it runs only workflows. Return the \
     step to offer it to other agents. To prevent this, start that worker with --process or --step.";
 
 /// What the dispatcher needs to know.
 pub enum Report {
     Ended,
+    /// The step waits for a later try.
+    Postponed,
     /// The step was no longer ready.
     Taken,
     /// This worker cannot do the step in any run.
@@ -38,185 +48,290 @@ pub enum Report {
 enum Outcome {
     Accepted(&'static str),
     Escalated(String),
-    /// The claim is lost, or is left to expire.
+    GivenBack(String),
+    /// The claim is lost.
     Stopped(String),
 }
 
-enum Executor<'a> {
-    Script(&'a Script),
-    Model(Conversation<'a>),
-    Agentd(&'a Agentd, Value),
-}
-
-impl<'a> Executor<'a> {
-    fn choose(worker: &'a Worker, task: &mut Task) -> Option<Self> {
-        if let Some(agentd) = &worker.agentd
-            && let Some(workflow) = task.claim.extensions.as_object_mut().and_then(|all| all.remove("workflow"))
-        {
-            return Some(Self::Agentd(agentd, workflow));
-        }
-        let model = worker.model.as_ref().map(|model| Self::Model(Conversation::new(model)));
-        model.or(worker.script.as_ref().map(Self::Script))
-    }
-
-    async fn execute(&mut self, task: &Task, children: &Children) -> Result<Answer, Failure> {
-        match self {
-            Self::Script(script) => script.execute(task, children).await,
-            Self::Model(conversation) => Box::pin(conversation.execute(task, children)).await,
-            Self::Agentd(agentd, workflow) => agentd.execute(workflow, task, children).await,
-        }
-    }
-}
-
 /// Returns only when all processes of the step have ended.
-pub async fn run(worker: Arc<Worker>, ready: ReadyStep, shutdown: CancellationToken) -> Result<Report, CallError> {
-    let start = Instant::now();
-    let arguments = json!({ "runId": ready.run_id, "stepId": ready.step_id });
-    let claim = worker.server.write(&ready.run_id, "claim", arguments, CALL_TIMEOUT);
-    let mut task = match shutdown.run_until_cancelled(claim).await {
+pub async fn run(
+    worker: Arc<Worker>,
+    ready: ReadyStep,
+    turn: Turn,
+    shutdown: CancellationToken,
+) -> Result<Report, CallError> {
+    if let Some(model) = worker.model.as_ref().filter(|_| worker.health.is_paused(&ready)) {
+        let Some(checked) = shutdown.run_until_cancelled(Box::pin(model.check())).await else {
+            return Ok(Report::Ended);
+        };
+        if let Err(reason) = checked {
+            worker.health.still_broken(&reason);
+            return Ok(Report::Ended);
+        }
+    }
+    let (start, is_calling) = (Instant::now(), AtomicBool::new(true));
+    let mut task = match until_shutdown(&shutdown, &is_calling, Box::pin(lease::claim(&worker, &ready))).await {
         None => return Ok(Report::Ended),
-        Some(Err(CallError::Refused(refusal))) if refusal.code == "conflict" => return Ok(Report::Taken),
+        Some(Err(error)) if error.is("conflict") => return Ok(Report::Taken),
         Some(claim) => Task::new(ready.clone(), claim?),
     };
     log!("{ready}: claimed{}", if task.is_test() { " (test run)" } else { "" });
     worker.metrics.running.inc();
     let executor = Executor::choose(&worker, &mut task);
-    let report = if executor.is_some() { Report::Ended } else { Report::Unsupported };
+    let mut report = if executor.is_some() { Report::Ended } else { Report::Unsupported };
     let lease = Lease::new(&worker, &mut task, start);
-    let step = Step {
+    let mut step = Step {
         worker: &worker,
+        lease: &lease,
+        shutdown: &shutdown,
+        is_calling: &is_calling,
         children: Children::new(lease.progress.clone(), worker.args.limits.max_output),
-        lease,
         // A returned step must not find the state of the workflow that escalated it.
-        folder: worker.work_dir.step(&format!("{}{}", task.key, task.returned_at().unwrap_or_default())),
+        folder: worker.work_dir.step(&task.round()),
+        delivery: Delivery::new(&worker, &lease),
+        executor,
+        task,
+        start,
+        worked: Duration::ZERO,
+        has_waited: false,
+        result: String::new(),
     };
-    let outcome = tokio::select! {
-        biased;
-        outcome = Box::pin(step.settle(executor, task)) => outcome.unwrap_or_else(|error| Outcome::Stopped(error.to_string())),
-        reason = Box::pin(step.lease.keep(&ready)) => Outcome::Stopped(reason),
-        () = shutdown.cancelled() => Outcome::Stopped("the worker exits; the step is ready again when its lease ends".into()),
+    let settled = until_shutdown(&shutdown, &is_calling, Box::pin(step.settle(turn))).await;
+    let outcome = match settled.and_then(Result::transpose) {
+        Some(outcome) => outcome,
+        None => Box::pin(step.hand_over()).await,
     };
-    step.children.wait().await;
+    let outcome = outcome.unwrap_or_else(|error| Outcome::Stopped(error.to_string()));
+    step.stop_work().await;
     if let Ok(folder) = step.folder {
         folder.remove().await;
     }
     let (name, detail) = match &outcome {
         Outcome::Accepted(detail) => ("accepted", *detail),
         Outcome::Escalated(note) => ("escalated", note.as_str()),
+        Outcome::GivenBack(note) => ("given_back", note.as_str()),
         Outcome::Stopped(reason) => ("stopped", reason.as_str()),
     };
+    if matches!(outcome, Outcome::GivenBack(_)) {
+        report = Report::Postponed;
+    } else {
+        worker.health.end_wait(&step.task.round());
+    }
     worker.metrics.running.dec();
     worker.metrics.steps.get_or_create(&[("outcome", name)]).inc();
     worker.metrics.step_seconds.observe(start.elapsed().as_secs_f64());
-    log!("{ready}: {name} after {:.1?}: {detail}", start.elapsed());
+    log!("{ready}: {} after {:.1?}: {detail}", name.replace('_', " "), start.elapsed());
     Ok(report)
+}
+
+/// A call that may have taken effect gets some more time.
+async fn until_shutdown<T>(
+    shutdown: &CancellationToken,
+    is_calling: &AtomicBool,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let stop = async {
+        shutdown.cancelled().await;
+        if is_calling.load(Ordering::Relaxed) {
+            sleep(LAST_CALL_TIMEOUT).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        result = work => Some(result),
+        () = stop => None,
+    }
 }
 
 struct Step<'a> {
     worker: &'a Worker,
-    lease: Lease<'a>,
+    lease: &'a Lease<'a>,
+    shutdown: &'a CancellationToken,
+    /// Whether the step is past its work, and talks to the server.
+    is_calling: &'a AtomicBool,
     children: Children,
     folder: std::io::Result<StepFolder>,
+    delivery: Delivery<'a>,
+    executor: Option<Executor<'a>>,
+    task: Task,
+    start: Instant,
+    /// The time of all tries, without the waits between them.
+    worked: Duration,
+    has_waited: bool,
+    /// The text of the latest try's result.
+    result: String,
 }
 
 impl Step<'_> {
-    async fn settle(&self, executor: Option<Executor<'_>>, task: Task) -> Result<Outcome, CallError> {
-        let Some(executor) = executor else { return self.escalate(NO_WORKFLOW).await };
+    /// `None` if the worker stops first.
+    async fn settle(&mut self, mut turn: Turn) -> Result<Option<Outcome>, CallError> {
+        if self.executor.is_none() {
+            return self.escalate(NO_WORKFLOW).await.map(Some);
+        }
         let expiries = self.lease.expiries;
         if expiries >= self.worker.args.limits.max_expiries {
             let cause = "its workers were killed or lost their connection. The work may be partly done.";
             let note =
                 format!("The lease of this step expired {expiries} times: {cause}{}", self.lease.progress.for_note());
-            return self.escalate(&note).await;
+            return self.escalate(&note).await.map(Some);
         }
         self.lease.start().await?;
-        match self.work(executor, task).await {
-            Ok(outcome) => Ok(outcome),
-            Err(Failure::Lost(error)) => Err(error),
-            Err(Failure::Escalate(note) | Failure::Broken(note) | Failure::Temporary { note, .. }) => self.escalate(&note).await,
-            Err(Failure::Retry(issues)) => {
-                let tries = self.worker.args.limits.tries;
-                self.escalate(&format!("The worker gave up after try {tries}:\n{}", issues.join("\n"))).await
+        while !self.shutdown.is_cancelled() {
+            let began = Instant::now();
+            let failure = match Box::pin(self.try_once(turn)).await {
+                Ok(detail) => {
+                    self.worker.health.succeeded(&self.task.ready, began);
+                    return Ok(Some(Outcome::Accepted(detail)));
+                }
+                Err(failure) => failure,
+            };
+            let pause = match verdict::judge(self.worker, &self.task, failure, &self.result, began)? {
+                Verdict::Escalate(note) => return self.escalate(&note).await.map(Some),
+                Verdict::Wait { note, pause } => match Box::pin(self.wait(&note, pause)).await? {
+                    ControlFlow::Break(outcome) => return Ok(Some(outcome)),
+                    ControlFlow::Continue(pause) => pause,
+                },
+                Verdict::Retry(issues) => {
+                    let number = self.task.try_number;
+                    log!("{}: try {number} failed: {}", self.task.ready, issues.join("; "));
+                    self.task.try_number += 1;
+                    self.task.issues = issues;
+                    RETRY_PAUSE * number
+                }
+            };
+            self.is_calling.store(false, Ordering::Relaxed);
+            let rate = &self.worker.rate;
+            let next_turn = async {
+                sleep(pause).await;
+                rate.turn().await
+            };
+            let Some(next) = self.shutdown.run_until_cancelled(self.lease.during(next_turn)).await else { break };
+            turn = next?;
+        }
+        Ok(None)
+    }
+
+    async fn try_once(&mut self, turn: Turn) -> Result<&'static str, Failure> {
+        let lease = self.lease;
+        self.is_calling.store(false, Ordering::Relaxed);
+        let answer = lease.during(Box::pin(self.work(turn))).await.map_err(Failure::Lost)?;
+        self.is_calling.store(true, Ordering::Relaxed);
+        self.delivery.usage = self.executor.as_ref().and_then(Executor::usage);
+        let submitted = async { lease.renewing(Box::pin(self.delivery.submit(answer?, &self.task))).await }.await;
+        match submitted {
+            // A model corrects its answer without repeating its work.
+            Err(Failure::Undeliverable(issue)) if self.delivery.usage.is_some() => Err(Failure::retry(issue)),
+            Err(Failure::Temporary { note, pause }) if self.delivery.usage.is_some() && !self.worker.args.once => {
+                self.worker.health.rest(pause.unwrap_or_default().clamp(SHORTEST_REST, LONGEST_REST));
+                Err(Failure::Temporary { note, pause })
             }
+            submitted => submitted,
         }
     }
 
-    async fn work(&self, mut executor: Executor<'_>, mut task: Task) -> Result<Outcome, Failure> {
+    async fn work(&mut self, turn: Turn) -> Result<Answer, Failure> {
         let no_folder =
-            |error: &std::io::Error| Failure::Escalate(format!("The worker cannot use its --work-dir: {error}"));
+            |error: &std::io::Error| Failure::Broken(format!("The worker cannot use its --work-dir: {error}"));
         let folder = self.folder.as_ref().map_err(no_folder)?;
-        let (limit, limit_name) = self.time_limit();
-        let deadline = Instant::now() + limit;
-        loop {
-            let resume = matches!(executor, Executor::Agentd(..));
-            task.folder = folder.for_try(task.try_number, resume).await.map_err(|error| no_folder(&error))?;
-            let answer = timeout_at(deadline, executor.execute(&task, &self.children)).await.map_err(|_| {
-                let (limit, progress) = (humantime::format_duration(limit), self.lease.progress.for_note());
-                Failure::Escalate(format!(
-                    "The work did not finish within {limit} ({limit_name}) and was stopped.{progress}"
-                ))
-            })?;
-            let result = async { self.submit(answer?, &task).await }.await;
-            let Err(Failure::Retry(issues)) = result else { return result };
-            self.worker.metrics.failed_tries.inc();
-            if task.try_number >= self.worker.args.limits.tries {
-                return Err(Failure::Retry(issues));
-            }
-            log!("{}: try {} failed: {}", task.ready, task.try_number, issues.join("; "));
-            sleep(RETRY_PAUSE * task.try_number).await;
-            task.try_number += 1;
-            task.issues = issues;
+        let Some(executor) = &mut self.executor else { return Err(Failure::Escalate(NO_WORKFLOW.into())) };
+        let is_workflow = matches!(executor, Executor::Agentd(..));
+        // After a wait, the state is that of a workflow that has ended.
+        let resume = is_workflow && !self.has_waited;
+        self.task.folder = folder.for_try(self.task.try_number, resume).await.map_err(|error| no_folder(&error))?;
+        if !is_workflow && self.task.files.is_empty() && earlier::has_files(&self.task) {
+            let downloads = folder.for_downloads().await.map_err(|error| no_folder(&error))?;
+            self.task.files =
+                earlier::download(&self.worker.server, &self.task, &downloads, &self.lease.progress).await?;
         }
+        self.result.clear();
+        let (limit, most_of_lease) = (self.worker.args.limits.timeout, self.worker.description.lease() * 4 / 5);
+        let (left, lease_left) =
+            (limit.saturating_sub(self.worked), most_of_lease.saturating_sub(self.start.elapsed()));
+        let lease_ends_first = !self.worker.description.offers("renew") && lease_left < left;
+        let began = Instant::now();
+        let work = turn.spend(executor.execute(&self.task, &self.children, &mut self.result));
+        let answer = timeout(if lease_ends_first { lease_left } else { left }, Box::pin(work)).await;
+        if !matches!(answer, Ok(Err(Failure::Temporary { .. }))) {
+            self.worked += began.elapsed();
+        }
+        answer.unwrap_or_else(|_| {
+            if lease_ends_first && self.has_waited {
+                return Err(Failure::temporary("the lease ends, and this server does not renew leases"));
+            }
+            let (limit, name) = if lease_ends_first {
+                (most_of_lease, "this server does not renew leases")
+            } else {
+                (limit, "--timeout")
+            };
+            let (limit, progress) = (format_duration(limit), self.lease.progress.for_note());
+            Err(Failure::crashed(format!("The work did not finish within {limit} ({name}) and was stopped.{progress}")))
+        })
     }
 
-    fn time_limit(&self) -> (Duration, &'static str) {
-        let (timeout, most_of_lease) = (self.worker.args.limits.timeout, self.worker.description.lease() * 4 / 5);
-        if self.worker.description.offers("renew") || timeout < most_of_lease {
-            (timeout, "--timeout")
-        } else {
-            (most_of_lease, "this server does not renew leases")
+    /// Gives the claim back, or returns the pause for which the worker keeps it.
+    async fn wait(&mut self, note: &str, asked: Option<Duration>) -> Result<ControlFlow<Outcome, Duration>, CallError> {
+        let limits = &self.worker.args.limits;
+        let given_back =
+            |field| Duration::from_secs(self.task.claim.extensions["givenBack"][field].as_u64().unwrap_or(0));
+        // The next claim would call the model's tools again.
+        let has_effects = self.delivery.usage.as_ref().is_some_and(|usage| !usage.tools.is_empty());
+        let keeps_claim = has_effects || !self.worker.takes_claims_back().await;
+        let held = if keeps_claim { self.worker.health.waited(self.task.round()) } else { Duration::ZERO };
+        let pause = verdict::pause(given_back("seconds").max(held), asked);
+        let too_long = format!("The step has waited for more than {}: {note}", format_duration(limits.escalate_after));
+        // Pauses do not add up while no worker runs.
+        if given_back("pausedSeconds").max(held) >= limits.escalate_after {
+            return self.escalate(&too_long).await.map(ControlFlow::Break);
         }
+        let fits_lease = self.start.elapsed() + pause < self.worker.description.lease() * 4 / 5;
+        if keeps_claim && fits_lease && self.worked < limits.timeout && !self.worker.args.once {
+            self.has_waited = true;
+            self.lease.progress.report(&format!("Waiting for {}: {note}", format_duration(pause)));
+            return Ok(ControlFlow::Continue(pause));
+        }
+        match self.give_back(&format!("Waiting: {note}"), pause).await {
+            Err(CallError::Refused(refusal)) if refusal.issues.iter().any(|issue| issue == "given_back_too_often") => {
+                self.escalate(&format!("The step was given back too often: {note}")).await
+            }
+            outcome => outcome,
+        }
+        .map(ControlFlow::Break)
     }
 
-    async fn submit(&self, answer: Answer, task: &Task) -> Result<Outcome, Failure> {
-        if !answer.files.is_empty() && !self.worker.description.offers("upload") {
-            return Err(Failure::retry("files: this server takes no uploads"));
-        }
-        let mut evidence = Vec::new();
-        for file in &answer.files {
-            let bytes = file.read(&task.folder, self.worker.description.max_upload_bytes()).await?;
-            let upload = json!({ "fileName": file.name(), "contentType": file.content_type(), "contentBase64": STANDARD.encode(bytes) });
-            // A failed upload leaves the claim intact.
-            let stored =
-                self.worker.server.write::<Value>(&task.ready.run_id, "upload", upload, SLOW_CALL_TIMEOUT).await;
-            let stored =
-                stored.map_err(|error| Failure::retry(format!("files: cannot upload {}: {error}", file.name())))?;
-            evidence.push(json!({ "kind": "file", "ref": stored["id"] }));
-        }
-        evidence.extend(answer.links.iter().map(|link| json!({ "kind": "link", "ref": link })));
-        let mut submission = json!({ "output": answer.output, "summary": answer.summary, "evidence": evidence });
-        for (name, value) in [("next", answer.next), ("reason", answer.reason)] {
-            if let Some(value) = value {
-                submission[name] = value.into();
-            }
-        }
-        match self.lease.write("submit", submission).await {
-            Ok(view) if view.state_of(&task.ready.step_id) == Some("waiting") => {
-                Ok(Outcome::Accepted("the check is unsure, so a person decides"))
-            }
-            Ok(_) => Ok(Outcome::Accepted("the step is done")),
-            Err(CallError::Refused(refusal)) if matches!(refusal.code.as_str(), "not_accepted" | "invalid") => {
-                Err(Failure::Retry(if refusal.issues.is_empty() { vec![refusal.message] } else { refusal.issues }))
-            }
-            Err(error) => Err(Failure::Lost(error)),
-        }
+    /// The worker stops. The next one gets the step at once, with its progress.
+    async fn hand_over(&mut self) -> Result<Outcome, CallError> {
+        self.stop_work().await;
+        let progress = Some(self.lease.progress.latest()).filter(|line| !line.is_empty());
+        let note = progress.unwrap_or_else(|| "The worker was stopped.".to_owned());
+        let outcome = timeout(LAST_CALL_TIMEOUT, self.give_back(&note, Duration::ZERO)).await;
+        let late = "the worker exits, and the server does not answer; the step is ready again when its lease ends";
+        outcome.unwrap_or_else(|_| Ok(Outcome::Stopped(late.into())))
     }
 
-    /// The person must not get the step while its processes still run.
-    async fn escalate(&self, note: &str) -> Result<Outcome, CallError> {
-        self.children.wait().await;
+    async fn give_back(&mut self, note: &str, pause: Duration) -> Result<Outcome, CallError> {
+        self.stop_work().await;
+        self.delivery.report(&[]).await;
+        let when = match self.lease.give_back(note, pause).await? {
+            false => "when its lease ends".to_owned(),
+            true if pause.is_zero() => "now".to_owned(),
+            true => format!("in {}", format_duration(pause)),
+        };
+        Ok(Outcome::GivenBack(format!("ready again {when}. {note}")))
+    }
+
+    async fn escalate(&mut self, note: &str) -> Result<Outcome, CallError> {
+        self.stop_work().await;
+        self.delivery.report(&[]).await;
         let note = shorten(note, NOTE_CHARS).replace(|c: char| c.is_control() && c != '\n', " ");
-        self.lease.write("escalate", json!({ "note": note })).await?;
+        Box::pin(self.lease.finish("escalate", json!({ "note": note }))).await?;
         Ok(Outcome::Escalated(note))
+    }
+
+    /// Nobody else must get the step while its processes still run.
+    async fn stop_work(&mut self) {
+        if let Some(executor) = self.executor.take() {
+            self.delivery.usage = executor.usage();
+        }
+        self.children.wait().await;
     }
 }

@@ -4,8 +4,10 @@
 //! A process group is not enough: `timeout`, `setsid` and coding agents start groups of their own, and a killed worker
 //! sends no signal. As a subreaper, the supervisor becomes the parent of every orphan below it.
 
+use std::collections::HashSet;
 use std::ffi::OsString;
 use std::io::Write;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +15,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, ensure};
 use rustix::process::{self, Pid, Signal, WaitOptions};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::sandbox;
 
@@ -21,6 +23,10 @@ use crate::sandbox;
 const GRACE: Duration = Duration::from_secs(3);
 /// A process that hangs in the kernel, or belongs to another user, survives SIGKILL.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long filters may go on after the program has exited.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// Until then, a filter may not have made its pipe its standard input yet.
+const FILTER_START: Duration = Duration::from_secs(1);
 // Exit statuses, as shells report them.
 const CANNOT_START: i32 = 127;
 const SIGNALED: i32 = 128;
@@ -47,6 +53,7 @@ async fn supervise(worker: i32, command: &[OsString], readable: Option<&[PathBuf
         loop {
             while let Some((pid, status)) = process::wait(WaitOptions::NOHANG)? {
                 if pid == program {
+                    drain_filters().await;
                     return Ok(status.exit_status().unwrap_or(SIGNALED + status.terminating_signal().unwrap_or(0)));
                 }
             }
@@ -79,6 +86,61 @@ fn spawn(command: &[OsString]) -> anyhow::Result<Pid> {
     let child =
         child.with_context(|| format!("cannot start {} (a script needs a valid #! line)", program.display()))?;
     Ok(Pid::from_child(&child))
+}
+
+/// Lets the filters of the program's output finish, such as `jq` in `exec > >(jq -c .)`. A filter is a process that reads a pipe
+/// which the program has made. Other processes are killed at once, since they can keep that pipe open.
+async fn drain_filters() {
+    let start = Instant::now();
+    let mut inherited = None;
+    // Remembered, since a filter can replace its input when it has read all of it.
+    let mut filters = HashSet::new();
+    // `wait` fails when no child is left.
+    while let Ok(reaped) = process::wait(WaitOptions::NOHANG)
+        && start.elapsed() < DRAIN_TIMEOUT
+    {
+        if reaped.is_some() {
+            continue;
+        }
+        let inherited = inherited.get_or_insert_with(|| read_pipes(process::getpid()));
+        let is_starting = start.elapsed() < FILTER_START;
+        for child in children() {
+            let is_own = |pipe: &&Pipe| inherited.iter().all(|other| other.inode != pipe.inode);
+            let pipes = read_pipes(child);
+            let mut pipes = pipes.iter().filter(is_own).peekable();
+            let may_be_filter = is_starting && (pipes.peek().is_some() || has_no_input(child));
+            if pipes.any(|pipe| pipe.is_stdin) {
+                filters.insert(child);
+            }
+            if !may_be_filter && !filters.contains(&child) {
+                let _ = process::kill_process(child, Signal::KILL);
+            }
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+}
+
+struct Pipe {
+    inode: u64,
+    is_stdin: bool,
+}
+
+/// The pipes that a process has open for reading.
+fn read_pipes(pid: Pid) -> Vec<Pipe> {
+    let descriptors = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero())).into_iter().flatten().flatten();
+    let pipes = descriptors.filter_map(|entry| {
+        // The rights of the link show how the file was opened.
+        let is_readable = entry.metadata().ok()?.mode() & 0o400 != 0;
+        let file = entry.path().metadata().ok().filter(|file| is_readable && file.file_type().is_fifo())?;
+        Some(Pipe { inode: file.ino(), is_stdin: entry.file_name() == "0" })
+    });
+    pipes.collect()
+}
+
+/// Some filters close their input before they write their last output.
+fn has_no_input(pid: Pid) -> bool {
+    let input = std::fs::symlink_metadata(format!("/proc/{}/fd/0", pid.as_raw_nonzero()));
+    input.is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
 }
 
 /// Kills only direct children: their ids cannot be reused before they are reaped here. Their children come next.

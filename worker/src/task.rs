@@ -23,6 +23,9 @@ pub struct ReadyStep {
     pub step_id: String,
     pub process: String,
     pub version: u64,
+    /// A task has the mode of its claim.
+    #[serde(default, skip_serializing)]
+    pub mode: String,
 }
 
 impl ReadyStep {
@@ -44,7 +47,7 @@ pub struct Claim {
     #[serde(skip_serializing)]
     pub token: String,
     pub mode: String,
-    pub step: Value,
+    pub step: Box<RawValue>,
     #[serde(default)]
     pub handoff: Value,
     pub body: String,
@@ -103,7 +106,8 @@ pub struct Usage {
 
 impl Task {
     pub fn new(ready: ReadyStep, claim: Claim) -> Self {
-        let key = format!("{}-{}-{}", ready.run_id, ready.step_id, completions(&claim.data, &ready.step_id) + 1);
+        let completions = records(&claim.data).get(&ready.step_id).map_or(0, Record::completions);
+        let key = format!("{}-{}-{}", ready.run_id, ready.step_id, completions + 1);
         Self { ready, claim, key, try_number: 1, issues: Vec::new(), folder: PathBuf::new(), files: Vec::new() }
     }
 
@@ -112,26 +116,45 @@ impl Task {
         self.claim.mode != "live"
     }
 
+    /// What the step declares.
+    pub fn step(&self) -> Value {
+        serde_json::from_str(self.claim.step.get()).unwrap_or_default()
+    }
+
     /// When a person last returned the step.
     pub fn returned_at(&self) -> Option<&str> {
         self.claim.handoff["returned"]["at"].as_str()
     }
+
+    /// Differs between two claims of a step if the work of the first is of no use for the second.
+    pub fn round(&self) -> String {
+        format!("{}{}", self.key, self.returned_at().unwrap_or_default())
+    }
 }
 
-/// How often the step has completed before. A server can keep the latest completion outside `history` during rework.
-fn completions(data: &RawValue, step: &str) -> usize {
+/// A step in the data of a run.
+#[derive(Deserialize)]
+pub struct Record {
+    #[serde(default)]
+    history: Vec<serde::de::IgnoredAny>,
+    pub at: Option<String>,
+    #[serde(default)]
+    pub evidence: Vec<Value>,
+}
+
+impl Record {
+    /// A server can keep the latest completion outside `history` during rework.
+    fn completions(&self) -> usize {
+        self.history.len() + usize::from(self.at.is_some())
+    }
+}
+
+pub fn records(data: &RawValue) -> BTreeMap<String, Record> {
     #[derive(Deserialize)]
     struct Data {
-        steps: std::collections::HashMap<String, Record>,
+        steps: BTreeMap<String, Record>,
     }
-    #[derive(Deserialize)]
-    struct Record {
-        #[serde(default)]
-        history: Vec<serde::de::IgnoredAny>,
-        at: Option<String>,
-    }
-    let record = serde_json::from_str::<Data>(data.get()).ok().and_then(|mut data| data.steps.remove(step));
-    record.map_or(0, |record| record.history.len() + usize::from(record.at.is_some()))
+    serde_json::from_str::<Data>(data.get()).map(|data| data.steps).unwrap_or_default()
 }
 
 /// Logs progress, and keeps the latest line for the next renewal.
@@ -148,6 +171,11 @@ impl Progress {
 
     pub fn report(&self, line: &str) {
         self.log(line);
+        self.set(line);
+    }
+
+    /// Without a line in the log.
+    pub fn set(&self, line: &str) {
         *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = shorten(line, PROGRESS_CHARS);
     }
 

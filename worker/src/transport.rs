@@ -9,7 +9,9 @@ use rmcp::RoleClient;
 use rmcp::model::{CallToolRequestParams, CallToolResult, ProtocolVersion};
 use rmcp::service::{ClientInitializeError, ClientLifecycleMode, ClientServiceExt, RunningService};
 use rmcp::transport::StreamableHttpClientTransport;
-use rmcp::transport::streamable_http_client::{StreamableHttpClientTransportConfig, StreamableHttpError};
+use rmcp::transport::streamable_http_client::{
+    StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpError,
+};
 use serde_json::Value;
 
 pub type Mcp = RunningService<RoleClient, ()>;
@@ -57,7 +59,10 @@ fn certificates(file: &Path) -> anyhow::Result<Vec<Certificate>> {
 }
 
 /// Uses the newest revision of MCP that the server has.
-pub async fn connect(http: &Client, config: StreamableHttpClientTransportConfig) -> anyhow::Result<Mcp> {
+pub async fn connect<C>(http: &C, config: StreamableHttpClientTransportConfig) -> anyhow::Result<Mcp>
+where
+    C: StreamableHttpClient + Sync,
+{
     let transport = StreamableHttpClientTransport::with_client(http.clone(), config);
     let lifecycle =
         ClientLifecycleMode::Auto { preferred_versions: vec![ProtocolVersion::LATEST], legacy_version: None };

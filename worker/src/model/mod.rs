@@ -70,6 +70,10 @@ impl Model {
             used_tokens,
         }))
     }
+
+    pub async fn check(&self) -> Result<(), String> {
+        std::future::ready(self.parameters.contains_key("model")).await.then_some(()).ok_or_else(String::new)
+    }
 }
 
 /// Lasts for all tries of a claim, so that the model corrects its answer without repeating its tool calls.
@@ -86,8 +90,12 @@ impl<'a> Conversation<'a> {
         Self { model, tools: Tools::default(), messages: Vec::new(), turns: 0, tokens: 0 }
     }
 
+    pub fn usage(&self) -> crate::task::Usage {
+        crate::task::Usage { turns: self.turns, ..Default::default() }
+    }
+
     pub async fn execute(&mut self, task: &Task, children: &Children) -> Result<Answer, Failure> {
-        let schema = schema::answer(&task.claim.step);
+        let schema = schema::answer(&task.step());
         match self.messages.last() {
             None => self.open(task, &schema, children).await.map_err(|error| Failure::retry(format!("{error:#}")))?,
             Some(last) if last["role"] == "assistant" => {

@@ -91,12 +91,12 @@ impl Fixture {
         work.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
         let review = json!({ "id": "review", "person": "initiator", "approve": "Is it right?", "on_reject": "work" });
         let steps = json!([work, review, { "id": "done", "finish": "done" }]);
-        self.write(
-            "process.md",
-            &format!(
-                "---\nname: {name}\ndescription: A test.\ninputs: {{ text: string }}\nsteps: {steps}\n---\nA test.\n"
-            ),
-        );
+        self.publish_steps(name, "{ text: string }", &steps.to_string());
+    }
+
+    pub fn publish_steps(&self, name: &str, inputs: &str, steps: &str) {
+        let file = format!("---\nname: {name}\ndescription: A test.\ninputs: {inputs}\nsteps: {steps}\n---\nA test.\n");
+        self.write("process.md", &file);
         self.operate(&["process", "import", self.path("process.md").to_str().unwrap()]);
         self.operate(&["process", "publish", name, "--escalations", "g_ops"]);
     }
@@ -118,6 +118,10 @@ impl Fixture {
 
     pub fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.path(name)).unwrap_or_default()
+    }
+
+    pub fn count(&self, file: &str, text: &str) -> usize {
+        self.read(file).matches(text).count()
     }
 
     pub async fn wait_for(&self, file: &str, text: &str) {

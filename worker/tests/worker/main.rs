@@ -3,10 +3,14 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod agentd;
+mod breaker;
 mod connection;
 mod fixture;
 mod issuer;
 mod lifecycle;
 mod load;
 mod model;
+mod outage;
+mod results;
+mod sample;
 mod script;

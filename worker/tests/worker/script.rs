@@ -53,7 +53,6 @@ async fn a_broken_script_leads_to_an_escalation_that_says_why() {
         ("yes progress >&2", "more than 10000 bytes on standard error"),
         (r#"echo '{"outptu": {}}'"#, "unknown field `outptu`"),
         ("echo {}", "output.text: missing"),
-        (r#"echo '{"output": {"text": 1.0000000000000000001}}'"#, "would be rounded"),
         (r#"echo '{"escalate": "Which Acme?"}'"#, "Which Acme?"),
         (&format!("ln -s $PWD/script $QUORATE_FILES/f; {file}"), "not found in the folder of the step"),
         (&format!("mkfifo $QUORATE_FILES/f; {file}"), "not a regular file"),

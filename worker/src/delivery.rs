@@ -1,0 +1,121 @@
+//! Takes the result of a claim to the server: its files, what the model has used, and the submission.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use tokio::time::{Instant, sleep};
+
+use crate::answer::{Answer, Failure, File};
+use crate::exact;
+use crate::lease::{Lease, SLOW_CALL_TIMEOUT};
+use crate::log::{log, shorten};
+use crate::server::{CallError, request_id};
+use crate::task::{Task, Usage};
+use crate::worker::Worker;
+
+const REPORT_TIMEOUT: Duration = Duration::from_secs(9);
+// The server's limits for a report.
+const NAME_CHARS: usize = 200;
+const REPORTED_TOOLS: usize = 200;
+const REPORTED_FILES: usize = 1000;
+
+pub struct Delivery<'a> {
+    worker: &'a Worker,
+    lease: &'a Lease<'a>,
+    /// The ids by name, type and hash. A later try cites the same upload.
+    uploads: HashMap<(String, String, Vec<u8>), String>,
+    pub usage: Option<Usage>,
+}
+
+impl<'a> Delivery<'a> {
+    pub fn new(worker: &'a Worker, lease: &'a Lease<'a>) -> Self {
+        Self { worker, lease, uploads: HashMap::new(), usage: None }
+    }
+
+    /// Returns what has become of the step.
+    pub async fn submit(&mut self, mut answer: Answer, task: &Task) -> Result<&'static str, Failure> {
+        answer.drop_empty_files(&task.folder, &task.step()).await?;
+        let limit = self.worker.description.max_run_data_bytes();
+        if exact::to_string(&answer.output).len() as u64 > limit {
+            return Err(Failure::Undeliverable(format!(
+                "output: the data of a run may have {limit} bytes; use a file"
+            )));
+        }
+        let mut ids = Vec::new();
+        for file in &answer.files {
+            ids.push(self.upload(file, task).await?);
+        }
+        self.report(&ids).await;
+        match self.lease.finish("submit", answer.submission(&ids)).await {
+            Ok(view) if view.state_of(&task.ready.step_id) == Some("waiting") => {
+                Ok("the check is unsure, so a person decides")
+            }
+            Ok(_) => Ok("the step is done"),
+            Err(CallError::Refused(refusal)) if matches!(refusal.code.as_str(), "not_accepted" | "invalid") => {
+                Err(Failure::Retry(if refusal.issues.is_empty() { vec![refusal.message] } else { refusal.issues }))
+            }
+            Err(error) if error.is("stale") || error.is("not_found") => Err(Failure::Lost(error)),
+            Err(error) => Err(Failure::Undeliverable(error.to_string())),
+        }
+    }
+
+    async fn upload(&mut self, file: &File, task: &Task) -> Result<String, Failure> {
+        #[derive(Deserialize)]
+        struct Stored {
+            id: String,
+        }
+        if !self.worker.description.offers("upload") {
+            return Err(Failure::Undeliverable("files: this server takes no uploads".into()));
+        }
+        let bytes = file.read(&task.folder, self.worker.description.max_upload_bytes()).await?;
+        let key = (file.name().to_owned(), file.content_type().to_owned(), Sha256::digest(&bytes).to_vec());
+        if let Some(id) = self.uploads.get(&key) {
+            return Ok(id.clone());
+        }
+        let arguments = json!({
+            "fileName": file.name(), "contentType": file.content_type(), "contentBase64": STANDARD.encode(bytes),
+            "requestId": request_id(&task.ready.run_id),
+        });
+        let start = Instant::now();
+        loop {
+            match self.worker.server.call("upload", &arguments, SLOW_CALL_TIMEOUT).await {
+                Ok(Stored { id }) => return Ok(self.uploads.entry(key).or_insert(id).clone()),
+                Err(error) if self.lease.waits_for_server(&error, start) => sleep(Duration::from_secs(1)).await,
+                Err(error) => {
+                    return Err(Failure::Undeliverable(format!("files: cannot upload {}: {error}", file.name())));
+                }
+            }
+        }
+    }
+
+    /// Tells the server what the model has used, and which uploads besides the `cited` ones must be erased with the run.
+    pub async fn report(&self, cited: &[String]) {
+        let files: Vec<_> = self.uploads.values().filter(|id| !cited.contains(id)).take(REPORTED_FILES).collect();
+        let usage = self.usage.as_ref().filter(|usage| usage.turns > 0);
+        if (usage.is_none() && files.is_empty()) || !self.worker.takes_claims_back().await {
+            return;
+        }
+        let mut report = usage.map_or_else(|| json!({}), usage_report);
+        if !files.is_empty() {
+            report["files"] = json!(files);
+        }
+        if let Err(error) = self.lease.write("quorate_report", report, REPORT_TIMEOUT).await {
+            log!("cannot report the usage of a claim: {error}");
+        }
+    }
+}
+
+fn usage_report(usage: &Usage) -> Value {
+    let tools = usage.tools.iter().take(REPORTED_TOOLS);
+    let tools: Vec<_> =
+        tools.map(|(name, calls)| json!({ "name": shorten(name, NAME_CHARS), "calls": calls })).collect();
+    json!({
+        "model": shorten(&usage.model, NAME_CHARS), "tools": tools, "turns": usage.turns,
+        "inputTokens": usage.input_tokens, "outputTokens": usage.output_tokens,
+    })
+}

@@ -1,0 +1,113 @@
+//! Downloads the files of earlier steps when the work starts, since their URLs expire before a step's time limit.
+
+use std::path::Path;
+use std::time::Duration;
+
+use reqwest::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use reqwest::{Response, StatusCode, Url};
+use tokio::io::AsyncWriteExt;
+
+use crate::answer::Failure;
+use crate::server::Server;
+use crate::task::{EarlierFile, Progress, Task, records};
+
+const TIMEOUT: Duration = Duration::from_mins(5);
+/// For all files of a claim.
+const BYTES_MAX: u64 = 1 << 30;
+
+/// Why a file is not there.
+enum Missing {
+    ForNow(String),
+    /// The step may not need the file, so it runs without it.
+    ForGood(String),
+    Disk(std::io::Error),
+}
+
+pub async fn download(
+    server: &Server,
+    task: &Task,
+    folder: &Path,
+    progress: &Progress,
+) -> Result<Vec<EarlierFile>, Failure> {
+    let (mut files, mut room) = (Vec::new(), BYTES_MAX);
+    for (step, record) in records(&task.claim.data) {
+        for item in record.evidence.iter().filter(|item| item["kind"] == "file") {
+            let (Some(id), Some(url)) = (item["ref"].as_str(), item["url"].as_str()) else { continue };
+            let path = folder.join(files.len().to_string());
+            match async { save(open(server, id, url).await?, id, &path, room).await }.await {
+                Ok(file) => {
+                    room -= file.bytes;
+                    files.push(EarlierFile { step: Some(step.clone()), ..file });
+                }
+                Err(Missing::ForGood(why)) => progress.report(&format!("the file {id} of {step} is left out: {why}")),
+                Err(Missing::ForNow(why)) => {
+                    return Err(Failure::temporary(format!("cannot download the file {id} of {step}: {why}")));
+                }
+                Err(Missing::Disk(error)) => {
+                    return Err(Failure::Broken(format!("The worker cannot use its --work-dir: {error}")));
+                }
+            }
+        }
+    }
+    Ok(files)
+}
+
+/// Asks the worker's own node first, since a worker in a cluster may not reach the public URL.
+async fn open(server: &Server, id: &str, url: &str) -> Result<Response, Missing> {
+    let query = Url::parse(url).ok().filter(|url| url.path().ends_with(&format!("/files/{id}")));
+    let own = query.zip(server.current_url().strip_suffix("/mcp"));
+    let own = own.map(|(url, base)| format!("{base}/files/{id}?{}", url.query().unwrap_or_default()));
+    let (mut reason, mut may_recover) = (String::new(), false);
+    for (url, is_own) in own.as_deref().map(|own| (own, true)).into_iter().chain([(url, false)]) {
+        match server.http.get(url).timeout(TIMEOUT).send().await {
+            Ok(response) if response.status().is_success() => return Ok(response),
+            Ok(response) => {
+                let status = response.status();
+                // 500 is the answer for a damaged file.
+                may_recover |= status == StatusCode::TOO_MANY_REQUESTS || (502..=504).contains(&status.as_u16());
+                reason = format!("HTTP {status}");
+            }
+            Err(error) => {
+                may_recover |= is_own;
+                reason = explain(error);
+            }
+        }
+    }
+    Err(if may_recover { Missing::ForNow(reason) } else { Missing::ForGood(reason) })
+}
+
+/// Without the URL, which opens the file for anybody.
+fn explain(error: reqwest::Error) -> String {
+    anyhow::Error::new(error.without_url()).root_cause().to_string()
+}
+
+async fn save(mut response: Response, id: &str, path: &Path, room: u64) -> Result<EarlierFile, Missing> {
+    let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
+    let name = header(CONTENT_DISPOSITION).and_then(file_name).unwrap_or_else(|| id.to_owned());
+    let content_type = header(CONTENT_TYPE).unwrap_or("application/octet-stream").to_owned();
+    let (mut file, mut bytes) = (tokio::fs::File::create(path).await.map_err(Missing::Disk)?, 0);
+    while let Some(chunk) = response.chunk().await.map_err(|error| Missing::ForNow(explain(error)))? {
+        bytes += chunk.len() as u64;
+        if bytes > room {
+            return Err(Missing::ForGood(format!("the files of a step may have {BYTES_MAX} bytes in all")));
+        }
+        file.write_all(&chunk).await.map_err(Missing::Disk)?;
+    }
+    file.flush().await.map_err(Missing::Disk)?;
+    Ok(EarlierFile { id: id.to_owned(), step: None, name, content_type, bytes, path: path.to_owned() })
+}
+
+/// From `Content-Disposition` (RFC 6266).
+fn file_name(header: &str) -> Option<String> {
+    if let Some((_, encoded)) = header.rsplit_once("filename*=").and_then(|(_, value)| value.split_once("''")) {
+        let encoded = encoded.split(';').next()?.replace('+', "%2B").replace('&', "%26");
+        return form_urlencoded::parse(format!("name={encoded}").as_bytes()).next().map(|(_, name)| name.into_owned());
+    }
+    let value = header.split_once("filename=")?.1;
+    let name = value.strip_prefix('"').map_or_else(|| value.split(';').next(), |quoted| quoted.split('"').next());
+    name.map(str::to_owned)
+}
+
+pub fn has_files(task: &Task) -> bool {
+    records(&task.claim.data).values().flat_map(|record| &record.evidence).any(|item| item["kind"] == "file")
+}

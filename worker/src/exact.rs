@@ -1,0 +1,169 @@
+//! Keeps numbers exact on their way through `serde_json` and rmcp, which know only 64-bit integers and doubles (NUM-EXACT).
+//!
+//! Towards the server, a number that a double would change travels as a marked string: `1.10` is `"MARKER1.10"` from [`parse`]
+//! until [`ExactClient`] writes the request. From the server, the client hands rmcp a tool's structured content as text, so that
+//! `1e999` in a run's data is no error.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, LazyLock};
+
+use futures_util::stream::{BoxStream, StreamExt, TryStreamExt};
+use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+use reqwest::{Response, StatusCode};
+use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage, ServerJsonRpcMessage};
+use rmcp::transport::common::http_header::{EVENT_STREAM_MIME_TYPE, HEADER_SESSION_ID, JSON_MIME_TYPE};
+use rmcp::transport::streamable_http_client::{
+    AuthRequiredError, HttpStatusError, SseError, StreamableHttpClient, StreamableHttpPostResponse,
+};
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Number, json};
+use sse_stream::{Sse, SseStream};
+use uuid::Uuid;
+
+use crate::server::RESPONSE_BYTES;
+use crate::transport::HttpError;
+
+/// Starts with the string's quote. It is random, so that no data contain it.
+static MARKER: LazyLock<String> = LazyLock::new(|| format!("\"number-{}:", Uuid::new_v4().simple()));
+
+pub fn parse<T: DeserializeOwned>(json: &str) -> serde_json::Result<T> {
+    serde_json::from_str::<IgnoredAny>(json)?;
+    let (mut marked, mut start) = (String::with_capacity(json.len()), 0);
+    let (mut in_string, mut escaped) = (false, false);
+    for (index, c) in json.char_indices().chain([(json.len(), ' ')]) {
+        in_string ^= c == '"' && !escaped;
+        escaped = c == '\\' && !escaped;
+        if !in_string && matches!(c, '0'..='9' | '-' | '+' | '.' | 'e' | 'E') {
+            continue;
+        }
+        // The literal is empty, a number, or the last letter of `true` or `false`.
+        let literal = &json[start..index];
+        if matches!(literal, "" | "e") || literal.parse::<Number>().is_ok_and(|number| number.to_string() == literal) {
+            marked.push_str(literal);
+        } else {
+            marked.extend([MARKER.as_str(), literal, "\""]);
+        }
+        marked.push(c);
+        start = index + c.len_utf8();
+    }
+    serde_json::from_str(&marked)
+}
+
+/// JSON in which the marked strings are numbers again.
+pub fn to_string(value: &impl Serialize) -> String {
+    let json = serde_json::to_string(value).unwrap_or_default();
+    let Some((first, rest)) = json.split_once(MARKER.as_str()) else { return json };
+    let parts = rest.split(MARKER.as_str()).map(|part| part.replacen('"', "", 1));
+    parts.fold(first.to_owned(), |text, part| text + &part)
+}
+
+/// Sends tool calls itself, and leaves all other messages to rmcp.
+#[derive(Clone)]
+pub struct ExactClient(pub reqwest::Client);
+
+type Headers = HashMap<HeaderName, HeaderValue>;
+
+impl StreamableHttpClient for ExactClient {
+    type Error = reqwest::Error;
+
+    async fn post_message(
+        &self,
+        uri: Arc<str>,
+        message: ClientJsonRpcMessage,
+        session: Option<Arc<str>>,
+        token: Option<String>,
+        headers: Headers,
+    ) -> Result<StreamableHttpPostResponse, HttpError> {
+        if !matches!(&message, JsonRpcMessage::Request(call) if matches!(call.request, ClientRequest::CallToolRequest(_)))
+        {
+            return self.0.post_message(uri, message, session, token, headers).await;
+        }
+        let mut request = self.0.post(&*uri).headers(headers.into_iter().collect()).body(to_string(&message));
+        request = request.header(ACCEPT, format!("{EVENT_STREAM_MIME_TYPE}, {JSON_MIME_TYPE}"));
+        request = request.header(CONTENT_TYPE, JSON_MIME_TYPE).bearer_auth(token.unwrap_or_default());
+        if let Some(session) = &session {
+            request = request.header(HEADER_SESSION_ID, &**session);
+        }
+        let response = request.send().await?;
+        if response.status() == StatusCode::NOT_FOUND && session.is_some() {
+            return Err(HttpError::SessionExpired);
+        }
+        read(response).await
+    }
+
+    async fn delete_session(
+        &self,
+        uri: Arc<str>,
+        session: Arc<str>,
+        token: Option<String>,
+        headers: Headers,
+    ) -> Result<(), HttpError> {
+        self.0.delete_session(uri, session, token, headers).await
+    }
+
+    async fn get_stream(
+        &self,
+        uri: Arc<str>,
+        session: Option<Arc<str>>,
+        last_event: Option<String>,
+        token: Option<String>,
+        headers: Headers,
+    ) -> Result<BoxStream<'static, Result<Sse, SseError>>, HttpError> {
+        self.0.get_stream(uri, session, last_event, token, headers).await
+    }
+}
+
+async fn read(response: Response) -> Result<StreamableHttpPostResponse, HttpError> {
+    let header = |name: &str| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
+    let (status, session) = (response.status(), header(HEADER_SESSION_ID));
+    if let Some(challenge) = header(WWW_AUTHENTICATE.as_str()).filter(|_| status == StatusCode::UNAUTHORIZED) {
+        return Err(HttpError::AuthRequired(AuthRequiredError::new(challenge)));
+    }
+    if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
+        return Err(HttpStatusError::new(status.as_u16(), header(RETRY_AFTER.as_str())).into());
+    }
+    if status == StatusCode::ACCEPTED {
+        return Ok(StreamableHttpPostResponse::Accepted);
+    }
+    let is_stream =
+        header(CONTENT_TYPE.as_str()).is_some_and(|kind| kind.to_lowercase().starts_with(EVENT_STREAM_MIME_TYPE));
+    let mut length = 0;
+    let chunks = response.bytes_stream().take_while(move |chunk| {
+        length += chunk.as_ref().map_or(0, tokio_util::bytes::Bytes::len);
+        std::future::ready(length <= RESPONSE_BYTES)
+    });
+    if status.is_success() && is_stream {
+        let events = SseStream::from_bytes_stream(chunks).map_ok(|mut event| {
+            event.data = event.data.map(|data| content_as_text(&data).into_owned());
+            event
+        });
+        return Ok(StreamableHttpPostResponse::Sse(events.boxed(), session));
+    }
+    let body = chunks.try_collect::<Vec<_>>().await?.concat();
+    let body = String::from_utf8_lossy(&body);
+    if !status.is_success() {
+        return Err(HttpError::UnexpectedServerResponse(format!("HTTP {status}: {body}").into()));
+    }
+    // The error does not quote the body, which can hold a claim's token.
+    let message = serde_json::from_str::<ServerJsonRpcMessage>(&content_as_text(&body));
+    let message = message.map_err(|_| HttpError::UnexpectedServerResponse("it is not a JSON-RPC message".into()))?;
+    Ok(StreamableHttpPostResponse::Json(message, session))
+}
+
+/// Replaces the content of a tool's result by the text of its structured content, if it has any.
+fn content_as_text(message: &str) -> Cow<'_, str> {
+    type Members<'a> = BTreeMap<&'a str, &'a RawValue>;
+    let change = || {
+        let members: Members = serde_json::from_str(message).ok()?;
+        let mut result: Members = serde_json::from_str(members.get("result")?.get()).ok()?;
+        let text = result.remove("structuredContent")?.get();
+        let content = to_raw_value(&json!([{ "type": "text", "text": text }])).ok().filter(|_| text != "null")?;
+        let result: Members = result.into_iter().chain([("content", &*content)]).collect();
+        let result = to_raw_value(&result).ok()?;
+        serde_json::to_string(&members.into_iter().chain([("result", &*result)]).collect::<Members>()).ok()
+    };
+    change().map_or(Cow::Borrowed(message), Cow::Owned)
+}

@@ -1,0 +1,82 @@
+//! What follows a failed try: another try, a wait, or an escalation.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::answer::{Crash, Failure};
+use crate::breaker::Fault;
+use crate::server::CallError;
+use crate::task::Task;
+use crate::worker::Worker;
+
+const SHORTEST_PAUSE: Duration = Duration::from_secs(2);
+const LONGEST_GROWN_PAUSE: Duration = Duration::from_mins(5);
+/// The server's limit.
+const LONGEST_PAUSE: Duration = Duration::from_hours(24);
+
+pub enum Verdict {
+    Retry(Vec<String>),
+    /// `pause` is the time that a service has asked for.
+    Wait {
+        note: String,
+        pause: Option<Duration>,
+    },
+    /// The first line of the note names the cause, since operators see escalations grouped by it.
+    Escalate(String),
+}
+
+/// `result` is the text of the try's result, if it had one.
+pub fn judge(
+    worker: &Worker,
+    task: &Task,
+    failure: Failure,
+    result: &str,
+    began: Instant,
+) -> Result<Verdict, CallError> {
+    let (health, tries) = (&worker.health, task.try_number);
+    let has_tries_left = tries < worker.args.limits.tries;
+    let gave_up = |issues: &str| format!("The worker gave up after try {tries}:\n{issues}");
+    let bad_result = |note: String| {
+        health.failed(&task.ready, Fault::BadResult, &note);
+        Verdict::Escalate(if result.is_empty() { note } else { format!("{note}\nThe result was:\n{result}") })
+    };
+    let blame = |fault, cause: String, details: Option<String>| {
+        if health.failed(&task.ready, fault, &cause) {
+            Verdict::Escalate(details.map_or_else(|| cause.clone(), |details| format!("{cause}\n{details}")))
+        } else {
+            Verdict::Wait { note: cause, pause: None }
+        }
+    };
+    if !matches!(failure, Failure::Lost(_) | Failure::Escalate(_)) {
+        worker.metrics.failed_tries.inc();
+    }
+    Ok(match failure {
+        Failure::Lost(error) => return Err(error),
+        Failure::Escalate(note) => {
+            health.succeeded(&task.ready, began);
+            Verdict::Escalate(note)
+        }
+        Failure::Temporary { note, pause } => Verdict::Wait { note, pause },
+        Failure::Broken(reason) => blame(Fault::Broken, reason, None),
+        Failure::Crashed(Crash { issue: Some(issue), .. }) if has_tries_left && !health.is_paused(&task.ready) => {
+            Verdict::Retry(vec![issue])
+        }
+        Failure::Crashed(Crash { cause, issue }) => blame(Fault::Crash, cause, issue.as_deref().map(gave_up)),
+        Failure::Retry(issues) if has_tries_left => Verdict::Retry(issues),
+        Failure::Retry(issues) => {
+            let issues = issues.join("\n");
+            let first = issues.lines().next().unwrap_or_default();
+            bad_result(format!("The result was refused: {first}\n{}", gave_up(&issues)))
+        }
+        Failure::Undeliverable(issue) => bad_result(format!(
+            "The work is done, but its result cannot be submitted: {issue}\nReturning the step does the work again."
+        )),
+    })
+}
+
+/// A third of the time that the step has been failing, so that the delay after an outage stays in proportion to its length.
+pub fn pause(failing_for: Duration, asked: Option<Duration>) -> Duration {
+    let grown = Duration::from_secs(failing_for.as_secs() / 3).clamp(SHORTEST_PAUSE, LONGEST_GROWN_PAUSE);
+    grown.max(asked.unwrap_or_default()).min(LONGEST_PAUSE)
+}
