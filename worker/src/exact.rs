@@ -23,9 +23,9 @@ use serde_json::{Number, json};
 use sse_stream::{Sse, SseStream};
 use uuid::Uuid;
 
-use crate::server::RESPONSE_BYTES;
 use crate::transport::HttpError;
 
+pub const RESPONSE_BYTES: usize = 256 << 20;
 /// Starts with the string's quote. It is random, so that no data contain it.
 static MARKER: LazyLock<String> = LazyLock::new(|| format!("\"number-{}:", Uuid::new_v4().simple()));
 

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::args::Connection;
 use crate::credentials::Credentials;
-use crate::exact::ExactClient;
+use crate::exact::{ExactClient, RESPONSE_BYTES};
 use crate::log::{log, shorten};
 use crate::transport::{self, HttpError, Mcp};
 
@@ -30,7 +30,6 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// A subscription at a node that has vanished can stay silent, so silence also counts as an update.
 const SILENCE: Duration = Duration::from_secs(30);
-pub const RESPONSE_BYTES: usize = 256 << 20;
 const REQUEST_ID_MAX: usize = 128;
 
 #[derive(Debug)]
