@@ -1,5 +1,6 @@
 //! An MCP tool server on standard input and output, for the tests of `--mcp-config`. `book` appends a line to the file
-//! that the variable `LEDGER` names, and `read` returns the file.
+//! that the variable `LEDGER` names, and `read` returns the file. `find` returns its lines as structured content. `stop`
+//! crashes the server. `MORE_TOOLS` is a number of further tools.
 
 use std::io::{self, Write};
 
@@ -11,6 +12,9 @@ use rmcp::service::RequestContext;
 use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt};
 use serde_json::json;
 
+/// While this file exists, the server does not start.
+const DEAD: &str = "ledger.dead";
+
 struct Ledger(String);
 
 impl Ledger {
@@ -19,6 +23,12 @@ impl Ledger {
             let line = call.arguments.as_ref().and_then(|arguments| arguments.get("line")?.as_str());
             let line = line.ok_or(io::Error::other("line is missing"))?;
             writeln!(std::fs::File::options().append(true).open(&self.0)?, "{line}")?;
+        }
+        if call.name == "stop" {
+            if call.arguments.as_ref().is_some_and(|arguments| arguments.contains_key("forever")) {
+                std::fs::write(DEAD, "")?;
+            }
+            std::process::exit(1);
         }
         std::fs::read_to_string(&self.0)
     }
@@ -31,10 +41,15 @@ impl ServerHandler for Ledger {
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
         let schema = |properties| rmcp::model::object(json!({ "type": "object", "properties": properties }));
-        Ok(ListToolsResult::with_all_items(vec![
+        let mut tools = vec![
             Tool::new("book", "Adds a line", schema(json!({ "line": { "type": "string" } }))),
             Tool::new("read", "Returns all lines", schema(json!({}))),
-        ]))
+            Tool::new("find", "Returns all lines as data", schema(json!({}))),
+            Tool::new("stop", "Crashes", schema(json!({ "forever": { "type": "boolean" } }))),
+        ];
+        let more = std::env::var("MORE_TOOLS").ok().and_then(|number| number.parse().ok()).unwrap_or(0);
+        tools.extend((0..more).map(|number| Tool::new(format!("more{number}"), "Is unused", schema(json!({})))));
+        Ok(ListToolsResult::with_all_items(tools))
     }
 
     async fn call_tool(
@@ -43,6 +58,11 @@ impl ServerHandler for Ledger {
         _: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         Ok(CallToolResponse::Complete(match self.execute(&call) {
+            Ok(lines) if call.name == "find" => {
+                let mut result = CallToolResult::success(vec![ContentBlock::text("Search completed.")]);
+                result.structured_content = Some(json!({ "matches": lines.lines().collect::<Vec<_>>() }));
+                result
+            }
             Ok(lines) => CallToolResult::success(vec![ContentBlock::text(lines)]),
             Err(error) => CallToolResult::error(vec![ContentBlock::text(error.to_string())]),
         }))
@@ -51,6 +71,7 @@ impl ServerHandler for Ledger {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
+    anyhow::ensure!(!std::fs::exists(DEAD)?, "it is dead");
     Ledger(std::env::var("LEDGER")?).serve((tokio::io::stdin(), tokio::io::stdout())).await?.waiting().await?;
     Ok(())
 }

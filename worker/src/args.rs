@@ -153,6 +153,9 @@ pub(crate) struct ModelArgs {
     /// JSON file whose `mcpServers` provide the model's tools
     #[arg(long, value_name = "FILE", requires = "model")]
     pub mcp_config: Option<PathBuf>,
+    /// Give the model only this tool in live runs; `*` matches any text; repeat it for several
+    #[arg(long, value_name = "SERVER/TOOL", requires = "mcp_config")]
+    pub tool: Vec<String>,
     /// Tool that the model also gets in test runs; repeat it for several
     #[arg(long, value_name = "SERVER/TOOL", requires = "mcp_config")]
     pub test_tool: Vec<String>,
@@ -165,6 +168,9 @@ pub(crate) struct ModelArgs {
     /// Budget of input and output tokens for one step
     #[arg(long, value_name = "N", default_value_t = 200_000, value_parser = value_parser!(u64).range(1..))]
     pub max_tokens: u64,
+    /// Limit for the earlier files that the model gets in one step; 0 sends none
+    #[arg(long, value_name = "BYTES", default_value_t = 10 << 20, value_parser = value_parser!(u64).range(..=1 << 30))]
+    pub max_file_bytes: u64,
 }
 
 #[derive(clap::Args)]

@@ -1,74 +1,92 @@
-//! The chat API of a model.
+//! Sends requests to the chat API of a model.
 
 use std::time::Duration;
 
 use anyhow::ensure;
-use async_openai::config::OpenAIConfig;
-use async_openai::error::OpenAIError;
-use async_openai::traits::RequestOptionsBuilder as _;
-use reqwest::{StatusCode, Url};
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::{RequestBuilder, Url};
 use serde_json::Value;
-use tokio::time::{Instant, sleep, timeout};
 
-use crate::log::shorten;
-use crate::task::Progress;
+use super::rejection::{Kind, Rejection};
 
-const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
-const REQUEST_TIMEOUT: Duration = Duration::from_mins(10);
-/// How long one try waits for a model that is down or rate-limited. A short outage must not escalate all ready steps.
-const OUTAGE_TIMEOUT: Duration = Duration::from_mins(1);
+pub const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_mins(10);
+const RESPONSE_BYTES_MAX: usize = 32 << 20;
 
 pub struct Endpoint {
-    client: async_openai::Client<OpenAIConfig>,
-    /// Of the base URL.
-    query: Vec<(String, String)>,
+    http: reqwest::Client,
+    base_url: String,
+    /// Can be empty.
+    key: String,
 }
 
 impl Endpoint {
-    pub async fn connect(url: &Url, http: &reqwest::Client) -> anyhow::Result<Self> {
-        let key = std::env::var("OPENAI_API_KEY").unwrap_or_default();
-        let key = key.trim();
+    pub fn new(url: &Url, http: &reqwest::Client) -> anyhow::Result<Self> {
+        let key = std::env::var("OPENAI_API_KEY").unwrap_or_default().trim().to_owned();
         ensure!(!key.contains(char::is_control), "OPENAI_API_KEY must be one line");
-        let (base, suffix) = url.as_str().split_at(url.as_str().find('?').unwrap_or(url.as_str().len()));
-        let base = base.trim_end_matches('/').trim_end_matches("/chat/completions");
-        let query: Vec<(String, String)> = url.query_pairs().into_owned().collect();
-        let mut config = OpenAIConfig::new().with_api_base(base).with_api_key(key);
-        // Checks the address and the key for free. Not every server lists its models, so any other status is fine.
-        let mut models = http.get(format!("{base}/models{suffix}")).bearer_auth(key).timeout(CHECK_TIMEOUT);
-        // Azure's URLs with a version take the key in a header of their own.
-        if query.iter().any(|(name, _)| name == "api-version") {
-            config = config.with_header("api-key", key)?;
-            models = models.header("api-key", key);
-        }
-        let status = models.send().await.map_err(reqwest::Error::without_url)?.status();
-        ensure!(status != StatusCode::UNAUTHORIZED, "HTTP {status}; check OPENAI_API_KEY");
-        Ok(Self { client: async_openai::Client::build(http.clone(), config), query })
+        Ok(Self { http: http.clone(), base_url: url.to_string(), key })
     }
 
-    pub async fn complete(&self, request: &Value, progress: &Progress) -> Result<Value, String> {
-        let chat = self.client.chat().query(&self.query).map_err(|error| error.to_string())?;
-        let (start, mut pause) = (Instant::now(), Duration::from_secs(1));
-        loop {
-            let error = match timeout(REQUEST_TIMEOUT, chat.create_byot(request)).await {
-                Ok(Ok(response)) => return Ok(response),
-                Ok(Err(error)) => error,
-                Err(_) => return Err(format!("no answer within {REQUEST_TIMEOUT:?}")),
-            };
-            let may_recover = is_outage(&error) && start.elapsed() < OUTAGE_TIMEOUT;
-            let reason = shorten(&anyhow::Error::new(error).root_cause().to_string(), 500);
-            if !may_recover {
-                return Err(reason);
+    /// Checks the address, the key and the name for free. Returns whether there is a doubt, which only a chat request can
+    /// settle: servers have aliases for models, and some take the key for this list in another header.
+    pub async fn doubts(&self, model: &str) -> Result<bool, Rejection> {
+        match self.send(self.http.get(quorate_chat::url(&self.base_url, "models")), CHECK_TIMEOUT).await {
+            Ok(list) => {
+                let lacks = |models: &Vec<Value>| !models.iter().any(|listed| listed["id"] == model);
+                // Ollama without models sends `null`.
+                Ok(list.get("data").is_some_and(|data| data.as_array().is_none_or(lacks)))
             }
-            progress.report(&format!("waiting for the model: {reason}"));
-            sleep(pause).await;
-            pause *= 2;
+            Err(rejection) if rejection.status.is_none() => Err(rejection),
+            // Not every server lists its models, so other statuses are fine.
+            Err(rejection) => Ok(matches!(rejection.status, Some(300..=403))),
         }
+    }
+
+    /// Returns a response that has a choice.
+    pub async fn complete(&self, request: String, timeout: Duration) -> Result<Value, Rejection> {
+        let post = self.http.post(quorate_chat::url(&self.base_url, "chat/completions"));
+        let response = self.send(post.header(CONTENT_TYPE, "application/json").body(request), timeout).await?;
+        let choice = &response["choices"][0];
+        // OpenRouter has sent the status 200 before the provider behind it fails.
+        if let Some(failed) = [choice, &response].into_iter().find(|part| part["error"].is_object()) {
+            let code = failed["error"]["code"].as_u64().and_then(|code| u16::try_from(code).ok());
+            let status = code.filter(|code| (400..600).contains(code)).unwrap_or(502);
+            return Err(Rejection::read(status, None, failed, &self.key));
+        }
+        if response.as_str().is_some_and(|text| text.starts_with('<')) {
+            return Err(Rejection::new(Kind::Refused, "the response is a web page"));
+        }
+        if !choice.is_object() || choice["finish_reason"] == "error" {
+            return Err(Rejection::new(Kind::Outage, "the response has no answer"));
+        }
+        Ok(response)
+    }
+
+    /// Returns the body, as a string if it is not JSON.
+    async fn send(&self, mut request: RequestBuilder, timeout: Duration) -> Result<Value, Rejection> {
+        if !self.key.is_empty() {
+            request = request.bearer_auth(&self.key);
+            if quorate_chat::needs_api_key_header(&self.base_url) {
+                request = request.header("api-key", &self.key);
+            }
+        }
+        let mut response = request.timeout(timeout).send().await.map_err(no_response)?;
+        let mut bytes = Vec::new();
+        while let Some(part) = response.chunk().await.map_err(no_response)? {
+            if bytes.len() + part.len() > RESPONSE_BYTES_MAX {
+                return Err(Rejection::new(Kind::Refused, format!("the response has over {RESPONSE_BYTES_MAX} bytes")));
+            }
+            bytes.extend_from_slice(&part);
+        }
+        let body = serde_json::from_slice(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).trim().into());
+        if response.status().is_success() {
+            return Ok(body);
+        }
+        let retry_after = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+        Err(Rejection::read(response.status().as_u16(), retry_after, &body, &self.key))
     }
 }
 
-fn is_outage(error: &OpenAIError) -> bool {
-    if let OpenAIError::ApiError(response) = error {
-        return response.status_code.is_server_error() || response.status_code == StatusCode::TOO_MANY_REQUESTS;
-    }
-    matches!(error, OpenAIError::Reqwest(_))
+fn no_response(error: reqwest::Error) -> Rejection {
+    Rejection::new(Kind::Outage, anyhow::Error::new(error.without_url()).root_cause().to_string())
 }

@@ -1,99 +1,216 @@
-//! The `mcpServers` file, as assistants and editors write it.
+//! Reads `mcp.json`, as assistants and editors write it.
+//!
+//! Other programs share the file, so it can have keys that the worker does not know. A key that limits something must never
+//! be ignored. So an unknown key is refused if its name suggests a limit, such as `sandboxEnabled` or `permissions`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail, ensure};
-use rmcp::ServiceExt;
-use rmcp::transport::streamable_http_client::StreamableHttpClientTransportConfig;
+use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
+use serde_json::{Map, Value};
 
-use crate::child::{self, Child, Children, Exit};
-use crate::transport::{self, Mcp};
+use super::tool_filter::ToolFilter;
+use super::tool_server::ToolServer;
+use crate::log::log;
 
-#[derive(Deserialize)]
-struct File {
-    #[serde(rename = "mcpServers", alias = "servers")]
-    servers: BTreeMap<String, ToolServer>,
-}
+const CALL_TIMEOUT: Duration = Duration::from_mins(5);
+/// Parts of the names of keys that limit something, in lower case.
+const LIMITING: &str = "tool allow deny denied block forbid exclu includ disable enable active sandbox permi restrict only \
+    filter polic approv confirm limit max timeout root whitelist blacklist hook";
+/// These only spare a person a question. The worker asks nobody.
+const GRANTING: [&str; 3] = ["autoApprove", "alwaysAllow", "trust"];
 
-/// Ignores unknown fields, since other programs share the file.
 #[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct ToolServer {
+#[serde(default, rename_all = "camelCase")]
+struct Entry {
+    #[serde(alias = "transportType")]
     r#type: String,
-    disabled: bool,
     command: Option<String>,
     args: Vec<String>,
-    env: BTreeMap<String, String>,
-    cwd: Option<PathBuf>,
+    env: BTreeMap<String, Value>,
+    env_file: Option<String>,
+    cwd: Option<String>,
+    #[serde(alias = "httpUrl", alias = "serverUrl")]
     url: Option<String>,
     headers: BTreeMap<String, String>,
-}
-
-/// Dropping it stops a server that the worker has started.
-pub struct ToolConnection {
-    pub mcp: Mcp,
-    _process: Option<Exit>,
+    timeout: Option<u32>,
+    #[serde(flatten)]
+    unknown: Map<String, Value>,
 }
 
 pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, ToolServer>> {
-    let File { mut servers } = serde_json::from_str(&std::fs::read_to_string(file)?)?;
-    servers.retain(|_, server| !server.disabled);
-    for (name, server) in &mut servers {
-        ensure!(server.r#type != "sse", "{name}: the transport sse is not supported; use its Streamable HTTP endpoint");
-        let texts = server.command.iter_mut().chain(&mut server.args).chain(&mut server.url);
-        for text in texts.chain(server.env.values_mut()).chain(server.headers.values_mut()) {
-            *text = expand(text).with_context(|| name.clone())?;
+    let mut root: Map<String, Value> = serde_json::from_slice(&plain_json(&std::fs::read(file)?))?;
+    let mut nested = root.remove("mcp").and_then(|mcp| mcp.as_object().cloned()).unwrap_or_default();
+    let lists = [root.remove("mcpServers"), root.remove("servers"), nested.remove("servers")];
+    ensure!(lists.iter().any(Option::is_some), "it has neither mcpServers nor servers");
+    refuse_limits(&root)?;
+    refuse_limits(&nested).context("mcp")?;
+    let variables = Variables::new(file)?;
+    let (mut servers, mut names) = (BTreeMap::new(), Vec::new());
+    for list in lists.into_iter().flatten() {
+        let list: BTreeMap<String, Map<String, Value>> =
+            serde_json::from_value(list).ok().context("the servers must be an object with an object for each name")?;
+        for (name, entry) in list {
+            ensure!(!names.contains(&name), "{name}: there are two servers with this name");
+            names.push(name.clone());
+            if let Some(server) = server(&name, entry, &variables).with_context(|| name.clone())? {
+                servers.insert(name, server);
+            }
         }
     }
     Ok(servers)
 }
 
-/// Replaces `${NAME}`, `${env:NAME}` and `${NAME:-default}`.
-fn expand(mut text: &str) -> anyhow::Result<String> {
-    let mut expanded = String::new();
-    while let Some((before, rest)) = text.split_once("${") {
-        let (reference, after) = rest.split_once('}').context("a variable lacks its closing brace")?;
-        let (name, default) = reference.split_once(":-").map_or((reference, None), |(name, text)| (name, Some(text)));
-        let value = std::env::var(name.trim_start_matches("env:")).ok();
-        expanded.push_str(before);
-        expanded.push_str(value.as_deref().or(default).with_context(|| format!("the variable {name} is not set"))?);
-        text = after;
-    }
-    Ok(expanded + text)
-}
-
-impl ToolServer {
-    pub async fn connect(
-        &self,
-        name: &str,
-        http: &reqwest::Client,
-        children: &Children,
-    ) -> anyhow::Result<ToolConnection> {
-        match (&self.command, &self.url) {
-            (Some(program), None) => {
-                let mut command = child::command(&child::find_program(program.as_ref())?, None);
-                command.args(&self.args).env_remove("OPENAI_API_KEY").envs(&self.env);
-                if let Some(folder) = &self.cwd {
-                    command.current_dir(folder);
-                }
-                let Child { stdin, stdout, stderr, exit } = children.spawn(command)?;
-                children.log(name, stderr);
-                // Starts with `initialize`: some servers exit at any other first request.
-                Ok(ToolConnection { mcp: Box::pin(().serve((stdout, stdin))).await?, _process: Some(exit) })
-            }
-            (None, Some(url)) => {
-                crate::args::url(url).map_err(|error| anyhow!("url: {error}"))?;
-                let mut headers = HashMap::new();
-                for (name, value) in &self.headers {
-                    let error = || format!("the header {name} is invalid");
-                    headers.insert(name.parse().with_context(error)?, value.parse().with_context(error)?);
-                }
-                let config = StreamableHttpClientTransportConfig::with_uri(url.as_str()).custom_headers(headers);
-                Ok(ToolConnection { mcp: transport::connect(http, config).await?, _process: None })
-            }
-            (Some(_), Some(_)) | (None, None) => bail!("set either command or url"),
+/// `None` if it is switched off.
+fn server(name: &str, mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Result<Option<ToolServer>> {
+    entry.retain(|key, value| !value.is_null() && !GRANTING.contains(&key.as_str()));
+    for (key, off) in [("disabled", true), ("enabled", false), ("isActive", false)] {
+        if let Some(value) = entry.remove(key)
+            && value.as_bool().with_context(|| format!("{key} must be true or false"))? == off
+        {
+            return Ok(None);
         }
     }
+    let filter = ToolFilter::take(&mut entry)?;
+    let entry: Entry = serde_path_to_error::deserialize(Value::Object(entry))?;
+    ensure!(entry.r#type != "sse", "the transport sse is not supported; use its Streamable HTTP endpoint");
+    refuse_limits(&entry.unknown)?;
+    for key in entry.unknown.keys() {
+        log!("--mcp-config: {name}: the key {key} has no effect");
+    }
+    let expand = |text: &Option<String>| text.as_deref().map(|text| variables.expand(text)).transpose();
+    let mut env = BTreeMap::new();
+    if let Some(file) = expand(&entry.env_file)? {
+        env = read_env_file(&file).with_context(|| format!("envFile {file}"))?;
+    }
+    for (name, value) in entry.env.into_iter().filter(|(_, value)| !value.is_null()) {
+        env.insert(name, value.as_str().map_or_else(|| Ok(value.to_string()), |text| variables.expand(text))?);
+    }
+    let headers = entry.headers.into_iter().map(|(name, value)| Ok((name, variables.expand(&value)?)));
+    Ok(Some(ToolServer {
+        command: expand(&entry.command)?,
+        args: entry.args.iter().map(|text| variables.expand(text)).collect::<anyhow::Result<_>>()?,
+        env,
+        cwd: expand(&entry.cwd)?.map(PathBuf::from),
+        url: expand(&entry.url)?,
+        headers: headers.collect::<anyhow::Result<_>>()?,
+        filter,
+        // Some editors count seconds, and others milliseconds.
+        call_timeout: match entry.timeout {
+            None | Some(0) => CALL_TIMEOUT,
+            Some(seconds @ ..=3600) => Duration::from_secs(seconds.into()),
+            Some(milliseconds) => Duration::from_millis(milliseconds.into()),
+        },
+    }))
+}
+
+fn refuse_limits(unknown: &Map<String, Value>) -> anyhow::Result<()> {
+    for (key, value) in unknown {
+        let lower = key.to_lowercase();
+        let is_off = value.is_null() || (lower.starts_with("sandbox") && *value == false);
+        if !is_off && LIMITING.split_whitespace().any(|part| lower.contains(part)) {
+            bail!(
+                "the key {key} seems to set a limit, which the worker cannot enforce; remove it, and limit the tools with \
+                 includeTools, excludeTools or --tool"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Lines of `NAME=VALUE`, as shells and dotenv libraries read them, but without variables.
+fn read_env_file(file: &str) -> anyhow::Result<BTreeMap<String, String>> {
+    let mut variables = BTreeMap::new();
+    let text = std::fs::read_to_string(file)?;
+    for (line, number) in text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        // Without the line, which can hold a secret.
+        let invalid = || format!("line {number} is not NAME=VALUE on one line");
+        let (name, value) = line.trim_start_matches("export ").split_once('=').with_context(invalid)?;
+        let value = value.trim();
+        let value = match value.chars().next() {
+            Some(quote @ ('"' | '\'')) => value[1..].rsplit_once(quote).with_context(invalid)?.0,
+            _ => value.split_once(" #").map_or(value, |(value, _)| value.trim_end()),
+        };
+        variables.insert(name.trim().to_owned(), value.to_owned());
+    }
+    Ok(variables)
+}
+
+struct Variables {
+    /// The folder of the file, or the one above `.vscode` and the like.
+    workspace: String,
+}
+
+impl Variables {
+    fn new(file: &Path) -> anyhow::Result<Self> {
+        let mut folder = std::path::absolute(file)?;
+        folder.pop();
+        if folder.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".")) {
+            folder.pop();
+        }
+        Ok(Self { workspace: folder.display().to_string() })
+    }
+
+    /// Replaces `${NAME}`, `${env:NAME}`, `${NAME:-default}` and the variables of editors.
+    fn expand(&self, mut text: &str) -> anyhow::Result<String> {
+        let mut expanded = String::new();
+        while let Some((before, rest)) = text.split_once("${") {
+            let (reference, after) = rest.split_once('}').context("a variable lacks its closing brace")?;
+            let (name, default) =
+                reference.split_once(":-").map_or((reference, None), |(name, text)| (name, Some(text)));
+            let value = std::env::var(name.trim_start_matches("env:")).ok().or_else(|| match name {
+                "workspaceFolder" => Some(self.workspace.clone()),
+                "userHome" => std::env::var("HOME").ok(),
+                "pathSeparator" | "/" => Some("/".to_owned()),
+                _ => None,
+            });
+            let unset = || match name.strip_prefix("input:") {
+                Some(_) => format!("the worker cannot ask for ${{{name}}}; use a variable, as in ${{env:NAME}}"),
+                None => format!("the variable {name} is not set"),
+            };
+            expanded.push_str(before);
+            expanded.push_str(value.as_deref().or(default).with_context(unset)?);
+            text = after;
+        }
+        Ok(expanded + text)
+    }
+}
+
+/// Blanks what editors allow beyond JSON: a byte order mark, comments and trailing commas. Errors keep their line and column.
+fn plain_json(text: &[u8]) -> Vec<u8> {
+    let mut text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).to_vec();
+    let (mut at, mut comma) = (0, None);
+    while at < text.len() {
+        let rest = &text[at..];
+        let comment = match rest {
+            [b'/', b'/', ..] => Some(rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len())),
+            [b'/', b'*', inner @ ..] => inner.windows(2).position(|pair| pair == b"*/").map(|end| end + 4),
+            _ => None,
+        };
+        if let Some(length) = comment {
+            text[at..at + length].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
+            at += length;
+            continue;
+        }
+        let byte = text[at];
+        if let (b'}' | b']', Some(comma)) = (byte, comma) {
+            text[comma] = b' ';
+        }
+        if !byte.is_ascii_whitespace() {
+            comma = (byte == b',').then_some(at);
+        }
+        at += 1;
+        if byte == b'"' {
+            while text.get(at).is_some_and(|byte| *byte != b'"') {
+                at += if text[at] == b'\\' { 2 } else { 1 };
+            }
+            at += 1;
+        }
+    }
+    text
 }

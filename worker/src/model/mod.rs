@@ -1,40 +1,61 @@
 //! Does a step with a chat model and the user's MCP tools.
+//!
+//! Providers report the same cause with different statuses: 400 can mean a wrong key, an unknown model, no credit, or something
+//! odd in one step. So a refusal without a clear cause is followed by a probe, a tiny request with the same options and tools.
+//! If that is refused too, the worker is broken. If not, the cause is in the step.
 
+mod context;
+mod conversation;
 mod endpoint;
+mod files;
 mod mcp_config;
+mod rejection;
+mod reply;
+mod request;
 mod schema;
+mod tool_filter;
+mod tool_server;
 mod tools;
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use prometheus_client::metrics::counter::Counter;
+use quorate_chat::{Dialect, Feature, Learned};
 use serde_json::{Map, Value, json};
 
-use self::endpoint::Endpoint;
-use self::mcp_config::ToolServer;
+pub use self::conversation::Conversation;
+use self::endpoint::{CHECK_TIMEOUT, Endpoint, REQUEST_TIMEOUT};
+use self::rejection::{Kind, Rejection};
+use self::request::Request;
+use self::tool_filter::matches;
+use self::tool_server::ToolServer;
 use self::tools::Tools;
-use crate::answer::{Answer, Failure, parse_object};
+use crate::answer::Failure;
 use crate::args::ModelArgs;
 use crate::child::Children;
-use crate::log::{log, shorten};
-use crate::task::{Progress, Task};
+use crate::log::log;
+use crate::task::Progress;
 
-const INSTRUCTIONS: &str = include_str!("instructions.md");
-/// For servers that report no usage.
-const BYTES_PER_TOKEN: usize = 4;
 /// Fields of a request that `--model-param` cannot set.
 const OWN_FIELDS: [&str; 5] = ["model", "messages", "stream", "tools", "tool_choice"];
+/// Some providers take no more.
+const TOOLS_MAX: usize = 128;
 
 pub struct Model {
+    name: String,
     endpoint: Endpoint,
+    dialect: Learned,
     http: reqwest::Client,
     /// The fields that all requests have.
     parameters: Map<String, Value>,
     servers: BTreeMap<String, ToolServer>,
+    /// Patterns of `SERVER/TOOL`.
+    live_tools: Vec<String>,
     test_tools: Vec<String>,
     max_turns: u32,
     max_tokens: u64,
+    max_file_bytes: u64,
     used_tokens: Counter,
 }
 
@@ -46,173 +67,155 @@ impl Model {
             ensure!(!OWN_FIELDS.contains(&field.as_str()), "--model-param {field}: the worker sets this field");
             parameters.insert(field.clone(), serde_json::from_str(value).unwrap_or_else(|_| json!(value)));
         }
-        let mut servers = BTreeMap::new();
-        if let Some(file) = &args.mcp_config {
-            let error = || format!("cannot use --mcp-config {}", file.display());
-            servers = mcp_config::read(file).with_context(error)?;
-            let children = Children::for_check("--mcp-config");
-            let paths = Tools::connect(&servers, None, http, &children).await.map(|tools| tools.paths());
-            children.wait().await;
-            let paths = paths.with_context(error)?;
-            for tool in &args.test_tool {
-                ensure!(paths.contains(tool), "--test-tool {tool}: no such tool; choose from {}", paths.join(", "));
-            }
-            log!("tools: {}", paths.join(", "));
-        }
-        Ok(Some(Self {
-            endpoint: Endpoint::connect(url, http).await.with_context(|| format!("cannot use --base-url {url}"))?,
+        // Without the query, which can hold a key.
+        let in_url = || format!("cannot use --base-url {}{}", url.origin().ascii_serialization(), url.path());
+        let mut model = Self {
+            name: name.clone(),
+            endpoint: Endpoint::new(url, http).with_context(in_url)?,
+            dialect: Learned::default(),
             http: http.clone(),
             parameters,
-            servers,
+            servers: BTreeMap::new(),
+            live_tools: if args.tool.is_empty() { vec!["*/*".to_owned()] } else { args.tool.clone() },
             test_tools: args.test_tool.clone(),
             max_turns: args.max_turns,
             max_tokens: args.max_tokens,
+            max_file_bytes: args.max_file_bytes,
             used_tokens,
-        }))
-    }
-
-    pub async fn check(&self) -> Result<(), String> {
-        std::future::ready(self.parameters.contains_key("model")).await.then_some(()).ok_or_else(String::new)
-    }
-}
-
-/// Lasts for all tries of a claim, so that the model corrects its answer without repeating its tool calls.
-pub struct Conversation<'a> {
-    model: &'a Model,
-    tools: Tools,
-    messages: Vec<Value>,
-    turns: u32,
-    tokens: u64,
-}
-
-impl<'a> Conversation<'a> {
-    pub fn new(model: &'a Model) -> Self {
-        Self { model, tools: Tools::default(), messages: Vec::new(), turns: 0, tokens: 0 }
-    }
-
-    pub fn usage(&self) -> crate::task::Usage {
-        crate::task::Usage { turns: self.turns, ..Default::default() }
-    }
-
-    pub async fn execute(&mut self, task: &Task, children: &Children) -> Result<Answer, Failure> {
-        let schema = schema::answer(&task.step());
-        match self.messages.last() {
-            None => self.open(task, &schema, children).await.map_err(|error| Failure::retry(format!("{error:#}")))?,
-            Some(last) if last["role"] == "assistant" => {
-                self.say(
-                    "user",
-                    &format!("Your answer was refused. Correct it, or escalate.\n{}", task.issues.join("\n")),
-                );
-            }
-            // The last request failed, and is sent again.
-            Some(_) => (),
-        }
-        // Many servers call no tools while a schema is enforced. With tools, it is enforced only after an answer in prose.
-        let mut enforce = self.tools.paths().is_empty();
-        loop {
-            let message = self.ask(enforce.then_some(&schema), &children.progress).await?;
-            if let Some(calls) = message["tool_calls"].as_array().filter(|calls| !calls.is_empty()) {
-                for call in calls {
-                    let name = call["function"]["name"].as_str().unwrap_or_default();
-                    children.progress.report(&format!("calling {name}"));
-                    let result = self.tools.call(name, &call["function"]["arguments"]).await;
-                    self.messages.push(json!({ "role": "tool", "tool_call_id": call["id"], "content": result }));
-                }
-                continue;
-            }
-            if let Some(refusal) = message["refusal"].as_str().filter(|text| !text.is_empty()) {
-                return Err(Failure::Escalate(format!("The model refused the step: {refusal}")));
-            }
-            match parse_object(json_part(message["content"].as_str().unwrap_or_default())) {
-                Ok(fields) => {
-                    return Answer::from_json(
-                        fields.get("result").and_then(Value::as_object).cloned().unwrap_or(fields),
-                    );
-                }
-                Err(failure) if enforce => return Err(failure),
-                Err(_) => self.say("user", "Now answer with the JSON object only."),
-            }
-            enforce = true;
-        }
-    }
-
-    async fn open(&mut self, task: &Task, schema: &Value, children: &Children) -> anyhow::Result<()> {
-        let only = task.is_test().then_some(self.model.test_tools.as_slice());
-        self.tools = Tools::connect(&self.model.servers, only, &self.model.http, children).await?;
-        self.say("system", &format!("{INSTRUCTIONS}{schema}"));
-        self.say("user", &serde_json::to_string(task)?);
-        Ok(())
-    }
-
-    fn say(&mut self, role: &str, text: &str) {
-        self.messages.push(json!({ "role": role, "content": text }));
-    }
-
-    /// One turn. The model's message stays in the conversation unchanged, since providers sign their reasoning.
-    async fn ask(&mut self, schema: Option<&Value>, progress: &Progress) -> Result<Value, Failure> {
-        self.check_budgets(progress)?;
-        self.turns += 1;
-        progress.log(&format!("asking the model, turn {}", self.turns));
-        let request = self.request(schema);
-        let response = self.model.endpoint.complete(&request, progress).await;
-        let response =
-            response.map_err(|reason| Failure::retry(format!("the request to the model failed: {reason}")))?;
-        let choice = &response["choices"][0];
-        let estimate = || ((request.to_string().len() + choice.to_string().len()) / BYTES_PER_TOKEN) as u64;
-        let used = response["usage"]["total_tokens"].as_u64().filter(|used| *used > 0).unwrap_or_else(estimate);
-        self.tokens = self.tokens.saturating_add(used);
-        self.model.used_tokens.inc_by(used);
-        if !choice["message"].is_object() {
-            return Err(Failure::retry(format!(
-                "the model's response has no message: {}",
-                shorten(&response.to_string(), 500)
-            )));
-        }
-        if choice["finish_reason"] == "length" {
-            return Err(Failure::retry("the model's answer was cut off at its limit of tokens"));
-        }
-        self.messages.push(choice["message"].clone());
-        Ok(choice["message"].clone())
-    }
-
-    fn request(&self, schema: Option<&Value>) -> Value {
-        let mut request = Value::Object(self.model.parameters.clone());
-        request["messages"] = json!(self.messages);
-        let tools = self.tools.definitions();
-        if !tools.is_empty() {
-            request["tools"] = tools.into();
-            request["tool_choice"] = if schema.is_some() { "none" } else { "auto" }.into();
-        }
-        if let Some(schema) = schema
-            && request.get("response_format").is_none()
-        {
-            request["response_format"] =
-                json!({ "type": "json_schema", "json_schema": { "name": "answer", "schema": schema } });
-        }
-        request
-    }
-
-    fn check_budgets(&self, progress: &Progress) -> Result<(), Failure> {
-        let budget = if self.turns >= self.model.max_turns {
-            format!("{} turns (--max-turns)", self.model.max_turns)
-        } else if self.tokens >= self.model.max_tokens {
-            format!("{} tokens (--max-tokens)", self.model.max_tokens)
-        } else {
-            return Ok(());
         };
-        Err(Failure::Escalate(format!(
-            "The model did not finish within its budget of {budget}.{}",
-            progress.for_note()
-        )))
+        let mut tools = Vec::new();
+        if let Some(file) = &args.mcp_config {
+            let in_file = || format!("cannot use --mcp-config {}", file.display());
+            model.servers = mcp_config::read(file).with_context(in_file)?;
+            tools = model.check_tools(args).await.with_context(in_file)?;
+        }
+        let has_doubt = model.endpoint.doubts(name).await.map_err(|error| anyhow!("{error}")).with_context(in_url)?;
+        if has_doubt || tools.len() > TOOLS_MAX {
+            model.check_model(&tools).await.map_err(|reason| anyhow!(reason)).with_context(in_url)?;
+        }
+        Ok(Some(model))
     }
-}
 
-/// Removes the reasoning and the code fence that models put around JSON.
-fn json_part(content: &str) -> &str {
-    let content = content.trim();
-    // Some chat templates open the reasoning in the prompt, so that the answer has only the closing tag.
-    let reasoning = content.split_once("</think>").filter(|_| !content.starts_with(['{', '`']));
-    let content = reasoning.map_or(content, |(_, answer)| answer.trim());
-    let fenced = content.strip_prefix("```").and_then(|rest| rest.strip_suffix("```"));
-    fenced.map_or(content, |code| code.trim_start_matches("json"))
+    /// Tells a broken worker whether it is still broken. A refused request costs nothing.
+    pub async fn check(&self) -> Result<(), String> {
+        let children = Children::for_check("--mcp-config");
+        let tools = self.connect(&self.live_tools, &children).await.map(|tools| tools.definitions());
+        children.wait().await;
+        self.check_model(&tools?).await
+    }
+
+    /// Checks that the names of tools in the options and in the file exist. Returns the definitions for live runs.
+    async fn check_tools(&self, args: &ModelArgs) -> anyhow::Result<Vec<Value>> {
+        let children = Children::for_check("--mcp-config");
+        let all = [self.live_tools.as_slice(), &self.test_tools].concat();
+        let found = self.connect(&all, &children).await.map(Tools::close);
+        children.wait().await;
+        let mut tools = found.map_err(|reason| anyhow!(reason))?;
+        for (name, offered) in &tools.offered {
+            self.servers[name].filter.check(offered).with_context(|| name.clone())?;
+        }
+        let permitted = tools.permitted(&self.servers);
+        for (option, patterns) in [("--tool", &args.tool), ("--test-tool", &args.test_tool)] {
+            if let Some(pattern) = patterns.iter().find(|pattern| !permitted.iter().any(|path| matches(pattern, path)))
+            {
+                let servers = self.servers.keys().map(|name| format!("{name}/*"));
+                let choices = if permitted.is_empty() { servers.collect() } else { permitted };
+                bail!("{option} {pattern}: no such tool, or the file forbids it; choose from {}", choices.join(", "));
+            }
+        }
+        tools.keep(&self.live_tools);
+        log!("tools: {}", tools.paths().join(", "));
+        Ok(tools.definitions())
+    }
+
+    async fn connect(&self, only: &[String], children: &Children) -> Result<Tools, String> {
+        Tools::connect(&self.servers, only, &self.http, children).await
+    }
+
+    /// An outage is no error: steps wait for its end.
+    async fn check_model(&self, tools: &[Value]) -> Result<(), String> {
+        match self.probe(tools).await.map_err(|rejection| self.failure(&rejection, tools.len())) {
+            Err(Failure::Broken(reason)) => Err(reason),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    /// A rejection is an outage, or shows that the worker is broken.
+    async fn probe(&self, tools: &[Value]) -> Result<(), Rejection> {
+        let mut dialect = self.dialect.get();
+        loop {
+            let (body, used) = Request::probe(tools, &self.parameters, dialect);
+            let rejection = match self.endpoint.complete(body, CHECK_TIMEOUT).await {
+                Ok(response) => {
+                    self.used_tokens.inc_by(response["usage"]["total_tokens"].as_u64().unwrap_or(0));
+                    return Ok(());
+                }
+                Err(rejection) => rejection,
+            };
+            match rejection.refused(&used) {
+                Some(feature) => dialect = dialect.without(feature),
+                None if matches!(rejection.kind, Kind::TooLong | Kind::Filtered | Kind::Refused) => {
+                    return Err(Rejection { kind: Kind::BadOptions, ..rejection });
+                }
+                None => return Err(rejection),
+            }
+        }
+    }
+
+    /// Sends the request again without each feature that the server refuses.
+    async fn complete(
+        &self,
+        request: Request<'_>,
+        known: &mut Dialect,
+        progress: &Progress,
+    ) -> Result<Value, Rejection> {
+        let (mut dialect, mut has_probed) = (*known, false);
+        loop {
+            let (body, used) = request.write(&self.parameters, dialect);
+            let rejection = match self.endpoint.complete(body, REQUEST_TIMEOUT).await {
+                Ok(response) => {
+                    self.dialect.keep(dialect);
+                    *known = dialect;
+                    return Ok(response);
+                }
+                Err(rejection) => rejection,
+            };
+            let mut feature = rejection.refused(&used);
+            if feature.is_none() && matches!(rejection.kind, Kind::Refused | Kind::TooLong) {
+                if !std::mem::replace(&mut has_probed, true) {
+                    self.probe(request.tools).await?;
+                }
+                // The probe has the same parameters, so the cause is the schema, a file or the text.
+                let parameters = [Feature::Temperature, Feature::MaxTokens, Feature::ToolsWithReasoning];
+                feature = used.into_iter().find(|used| rejection.kind == Kind::Refused && !parameters.contains(used));
+            }
+            let Some(feature) = feature else { return Err(rejection) };
+            progress.log(&format!("asking the model in another form, without {feature:?}, after: {rejection}"));
+            dialect = dialect.without(feature);
+        }
+    }
+
+    /// The first line of a note has only the cause, since operators see notes grouped by it.
+    fn failure(&self, rejection: &Rejection, tools: usize) -> Failure {
+        let broken = |cause: &str| Failure::Broken(format!("the model {} {cause} ({rejection})", self.name));
+        match rejection.kind {
+            Kind::Outage => {
+                Failure::Temporary { note: format!("The model is not available:\n{rejection}"), pause: rejection.pause }
+            }
+            Kind::BadKey => broken("refuses the key; check OPENAI_API_KEY"),
+            Kind::NoCredit => broken("needs more credit; check the account of OPENAI_API_KEY"),
+            Kind::BadOptions if tools > TOOLS_MAX => broken(&format!(
+                "refuses every request, perhaps for its {tools} tools; choose at most {TOOLS_MAX} with --tool"
+            )),
+            Kind::BadOptions => {
+                broken("refuses every request; check --model, --base-url, --model-param, OPENAI_API_KEY and the tools")
+            }
+            Kind::Filtered => {
+                Failure::Escalate(format!("The content filter of the model has refused the step:\n{rejection}"))
+            }
+            Kind::TooLong | Kind::Refused => {
+                Failure::Escalate(format!("The model's server refuses the request for this step:\n{rejection}"))
+            }
+        }
+    }
 }

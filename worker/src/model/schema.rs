@@ -1,18 +1,48 @@
 //! The JSON Schema of a model's answer, from the step's output, evidence and routes.
+//!
+//! A model writes the properties in the order of the schema, and cannot go back. So the output keeps the order of its author,
+//! and the reason comes before the route. `serde_json` would sort them.
 
-use serde_json::{Map, Value, json};
+use agentprocess::json::{self, Object, Value};
+
+/// Deeper than the declaration of a step can be.
+const DEPTH_MAX: usize = 200;
+
+pub struct Schemas {
+    pub loose: Object,
+    /// For servers that enforce only closed objects whose properties are all required. `None` if the output is free-form.
+    pub strict: Option<Object>,
+}
+
+impl Schemas {
+    /// `step` is the JSON of a claim's step.
+    pub fn new(step: &str) -> Self {
+        let step = json::parse(step.as_bytes(), DEPTH_MAX).unwrap_or(Value::Null);
+        let loose = answer(&step);
+        Self { strict: strict(&loose), loose }
+    }
+}
 
 /// The choice between a result and an escalation is below `result`, since providers want an object at the root.
-pub fn answer(step: &Value) -> Value {
-    let text = |description: &str| json!({ "type": "string", "minLength": 1, "description": description });
-    let declared = step["output"].as_object().into_iter().flatten();
-    let output =
-        object(declared.map(|(name, declared)| (name.as_str(), field(declared), declared["optional"] != true)));
+fn answer(step: &Value) -> Object {
+    let text = |description: &str| {
+        let mut text = of_type("string");
+        text.set("minLength", 1u64).set("description", description);
+        text
+    };
+    let list = |items: Object| {
+        let mut list = of_type("array");
+        list.set("minItems", 1u64).set("items", items);
+        list
+    };
+    let declared = get(step, "output").and_then(Value::as_object).into_iter().flat_map(Object::iter);
+    let is_required = |declared| get(declared, "optional").and_then(Value::as_bool) != Some(true);
+    let output = object(declared.map(|(name, declared)| (name, field(declared), is_required(declared))));
     let summary = text("What you did, found and left undone. At most 2000 characters.");
     let mut result = vec![("output", output, true), ("summary", summary, true)];
 
-    let needs = |kind: &str| step["evidence"].as_array().is_some_and(|kinds| kinds.iter().any(|needed| needed == kind));
-    let list = |items: Value| json!({ "type": "array", "minItems": 1, "items": items });
+    let evidence = get(step, "evidence").and_then(Value::as_array).unwrap_or_default();
+    let needs = |kind: &str| evidence.iter().any(|needed| needed.as_str() == Some(kind));
     if needs("file") {
         let file = object([("name", text("Such as report.md"), true), ("text", text("The whole content"), true)]);
         result.push(("files", list(file), true));
@@ -20,40 +50,95 @@ pub fn answer(step: &Value) -> Value {
     if needs("link") {
         result.push(("links", list(text("A URL or document number")), true));
     }
-    if let Some(routes) = step["next"].as_array() {
-        let targets: Vec<_> = routes.iter().map(|route| route.get("to").unwrap_or(route)).collect();
-        result.push(("next", json!({ "type": "string", "enum": targets }), true));
-        result.push(("reason", text("Why you chose this next step"), true));
+    if let Some(routes) = get(step, "next").and_then(Value::as_array) {
+        let mut targets = Vec::new();
+        for target in routes.iter().map(|route| get(route, "to").unwrap_or(route)) {
+            if !targets.contains(target) {
+                targets.push(target.clone());
+            }
+        }
+        let mut next = of_type("string");
+        next.set("enum", targets);
+        result.push(("reason", text("Which route fits, and why"), true));
+        result.push(("next", next, true));
     }
     let escalation = object([("escalate", text("Why you cannot finish, and what a person needs to know"), true)]);
-    object([("result", json!({ "anyOf": [object(result), escalation] }), true)])
+    object([("result", any_of(vec![object(result).into(), escalation.into()]), true)])
 }
 
 /// Takes the name and schema of each property, and whether it is required.
-fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value, bool)>) -> Value {
-    let (mut properties, mut required) = (Map::new(), Vec::new());
+fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Object, bool)>) -> Object {
+    let (mut properties, mut required) = (Object::new(), Vec::new());
     for (name, schema, is_required) in fields {
-        properties.insert(name.to_owned(), schema);
-        required.extend(is_required.then_some(name));
+        properties.set(name, schema);
+        required.extend(is_required.then(|| Value::from(name)));
     }
-    json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
+    let mut object = of_type("object");
+    object.set("properties", properties).set("required", required).set("additionalProperties", false);
+    object
 }
 
 /// A field is a type name, or an object with `type`.
-fn field(declared: &Value) -> Value {
-    let mut schema = match declared.get("type").unwrap_or(declared).as_str().unwrap_or_default() {
-        name @ ("string" | "number" | "boolean") => json!({ "type": name }),
-        "object" => json!({ "type": "object", "additionalProperties": true }),
-        "date" => json!({ "type": "string", "format": "date" }),
-        "datetime" => json!({ "type": "string", "format": "date-time" }),
-        "person" => json!({ "type": "string", "description": "A person, usually by e-mail address" }),
-        "list" => json!({ "type": "array", "items": field(&declared["items"]) }),
-        _ => json!({}),
+fn field(declared: &Value) -> Object {
+    let mut schema = Object::new();
+    match get(declared, "type").unwrap_or(declared).as_str().unwrap_or_default() {
+        name @ ("string" | "number" | "boolean") => schema.set("type", name),
+        "object" => schema.set("type", "object").set("additionalProperties", true),
+        "date" => schema.set("type", "string").set("format", "date"),
+        "datetime" => schema.set("type", "string").set("format", "date-time"),
+        "person" => schema.set("type", "string").set("description", "A person, usually by e-mail address"),
+        "list" => schema.set("type", "array").set("items", get(declared, "items").map(field).unwrap_or_default()),
+        _ => &mut schema,
     };
     for (from, to) in [("description", "description"), ("one_of", "enum")] {
-        if let Some(value) = declared.get(from) {
-            schema[to] = value.clone();
+        if let Some(value) = get(declared, from) {
+            schema.set(to, value.clone());
         }
     }
     schema
+}
+
+/// An optional property becomes one that can be `null`, which an answer may have for an absent value.
+fn strict(loose: &Object) -> Option<Object> {
+    if let Some(choices) = loose.get("anyOf").and_then(Value::as_array) {
+        let choices = choices.iter().map(|choice| strict(choice.as_object()?).map(Value::from));
+        return choices.collect::<Option<_>>().map(any_of);
+    }
+    let mut schema = loose.clone();
+    schema.remove("minLength");
+    match loose.get("type")?.as_str()? {
+        "array" => {
+            schema.set("items", strict(loose.get("items")?.as_object()?)?);
+        }
+        "object" => {
+            let required = loose.get("required")?.as_array()?;
+            let mut fields = Vec::new();
+            for (name, property) in loose.get("properties")?.as_object()?.iter() {
+                let mut property = strict(property.as_object()?)?;
+                if !required.contains(&name.into()) {
+                    property = any_of(vec![property.into(), of_type("null").into()]);
+                }
+                fields.push((name, property, true));
+            }
+            schema = object(fields);
+        }
+        _ => (),
+    }
+    Some(schema)
+}
+
+fn of_type(name: &str) -> Object {
+    let mut schema = Object::new();
+    schema.set("type", name);
+    schema
+}
+
+fn any_of(choices: Vec<Value>) -> Object {
+    let mut schema = Object::new();
+    schema.set("anyOf", choices);
+    schema
+}
+
+fn get<'a>(value: &'a Value, key: &str) -> Option<&'a Value> {
+    value.as_object()?.get(key)
 }

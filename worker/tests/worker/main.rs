@@ -4,6 +4,7 @@
 
 mod agentd;
 mod breaker;
+mod chat;
 mod connection;
 mod fixture;
 mod issuer;
@@ -11,6 +12,8 @@ mod lifecycle;
 mod load;
 mod model;
 mod outage;
+mod providers;
 mod results;
 mod sample;
 mod script;
+mod tools;

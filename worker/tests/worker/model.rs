@@ -1,156 +1,160 @@
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+//! Conversations with a model.
 
-use axum::http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, build_folder, download, serve};
-
-/// Runs a worker whose model gives these messages, each for 100 tokens. `null` is an outage. Returns the requests.
-async fn converse(fixture: &Fixture, options: &str, messages: &[Value]) -> Vec<Value> {
-    let requests = Arc::new(Mutex::new(Vec::new()));
-    let (seen, messages) = (requests.clone(), Arc::new(Mutex::new(VecDeque::from(messages.to_vec()))));
-    let complete = move |headers: HeaderMap, body: String| async move {
-        assert_eq!(headers["authorization"], "Bearer model-key");
-        seen.lock().unwrap().push(serde_json::from_str::<Value>(&body).unwrap());
-        let message = messages.lock().unwrap().pop_front();
-        if message == Some(Value::Null) {
-            return Err((StatusCode::SERVICE_UNAVAILABLE, "overloaded"));
-        }
-        let response =
-            message.map(|message| json!({ "choices": [{ "message": message }], "usage": { "total_tokens": 100 } }));
-        response
-            .map(|response| response.to_string())
-            .ok_or((StatusCode::NOT_FOUND, r#"{"error": {"message": "no such model"}}"#))
-    };
-    let url = serve(axum::Router::new().route("/v1/chat/completions", axum::routing::post(complete))).await;
-    fixture.once(&format!("--model=scripted --base-url={url}/v1/ {options}")).await.unwrap();
-    requests.lock().unwrap().clone()
-}
-
-fn says(content: &str) -> Value {
-    json!({ "role": "assistant", "content": content })
-}
-
-fn answers(result: &Value) -> Value {
-    says(&json!({ "result": result }).to_string())
-}
-
-fn calls(tool: &str, arguments: &str) -> Value {
-    let call = json!({ "id": "call-1", "type": "function", "function": { "name": tool, "arguments": arguments } });
-    json!({ "role": "assistant", "tool_calls": [call] })
-}
-
-fn last_text(request: &Value) -> &str {
-    request["messages"].as_array().unwrap().last().unwrap()["content"].as_str().unwrap()
-}
+use crate::chat::{Chat, RESULT, answers, calls, configure_ledger, converse, ends, error, says};
+use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, download};
 
 #[tokio::test]
-async fn a_model_uses_real_tools_but_only_allowed_ones_in_a_test_run() {
+async fn the_schema_comes_from_the_step_in_the_order_of_its_author() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    let bearer = format!("Bearer {}", fixture.read("token"));
-    let servers = json!({ "mcpServers": {
-        "ledger": { "command": build_folder().join("examples/ledger"), "env": { "LEDGER": "${UNSET:-ledger.txt}" } },
-        "over.http": { "type": "http", "url": fixture.cluster.mcp_urls()[0], "headers": { "Authorization": bearer } },
-    } });
-    fixture.write("mcp.json", &servers.to_string());
-    fixture.write("ledger.txt", "");
-    let options = "--mcp-config=mcp.json --test-tool=ledger/read";
-    let book = calls("ledger__book", r#"{"line": "paid"}"#);
-
-    let run = fixture.start("job", "pay").await;
-    let messages = [
-        calls("ledger__book", "{"),
-        calls("ledger__book", "{}"),
-        book.clone(),
-        calls("over_http__describe", ""),
-        says("I have paid."),
-        answers(&json!({ "summary": "Paid." })),
-        says("<think>{hm}</think>\n```json\n{\"output\": {\"text\": \"paid\"}, \"summary\": \"Paid.\"}\n```"),
-    ];
-    let requests = converse(&fixture, options, &messages).await;
-    assert_eq!(fixture.accepted(&run).await["output"]["text"], "paid");
-    let replies = [
-        "Do the work.",
-        "not JSON",
-        "Error: line is missing",
-        "paid\n",
-        "core-2",
-        "JSON object only",
-        "output.text: missing",
-    ];
-    for (turn, reply) in replies.iter().enumerate() {
-        assert_contains(last_text(&requests[turn]), reply);
-        assert_eq!(requests[turn]["response_format"].is_object(), turn == 5);
-    }
-
-    let run = fixture.start_in("test", "job", "pay").await;
-    let messages = [book, calls("ledger__read", "{}"), answers(&json!({ "escalate": "I cannot book." }))];
-    let requests = converse(&fixture, options, &messages).await;
-    assert_eq!(requests[0]["tools"].as_array().unwrap().len(), 1);
-    assert_eq!(last_text(&requests[1]), "Error: there is no tool ledger__book");
-    assert_eq!(last_text(&requests[2]), "paid\n");
-    assert_eq!(fixture.escalated(&run).await, "I cannot book.");
-    assert_eq!(fixture.processes(), 0);
-}
-
-#[tokio::test]
-async fn the_schema_comes_from_the_step_and_a_short_outage_costs_no_try() {
-    let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    let output = json!({
-        "risk": { "type": "string", "one_of": ["low", "high"] },
-        "days": { "type": "list", "items": "date", "optional": true, "description": "Visits" },
-    });
-    fixture.publish("rate", &json!({ "output": output, "evidence": ["file"], "next": ["review", "done"] }));
+    let output = "{ risk: { type: string, one_of: [low, high] }, \
+                  days: { type: list, items: date, optional: true, description: Visits } }";
+    let work = format!("{{ id: work, agent: Rate., output: {output}, evidence: [file], next: [review, done] }}");
+    let rest = "{ id: review, person: initiator, approve: Right?, on_reject: work }, { id: done, finish: done }";
+    fixture.publish_steps("rate", "{ text: string }", &format!("[{work}, {rest}]"));
     let run = fixture.start("rate", "Acme").await;
     let result = json!({
         "output": { "risk": "low", "days": null }, "summary": "Rated.", "next": "review", "reason": "New.",
         "files": [{ "name": "report.md", "text": "Low." }],
     });
-    // More failures than async-openai repeats by itself.
-    let messages = [Value::Null, Value::Null, Value::Null, Value::Null, answers(&result)];
-    let request = converse(&fixture, "--tries=1 --model-param=temperature=0", &messages).await.remove(0);
+    let responses = [error(400, "", "response_format.json_schema.strict: Field required"), answers(&result)];
+    let requests = converse(&fixture, "--tries=1 --model-param=temperature=0", &responses).await;
     assert_eq!(download(fixture.accepted(&run).await["evidence"][0]["url"].as_str().unwrap()).await, "Low.");
-    assert_eq!(request["temperature"], 0);
-    let schema = &request["response_format"]["json_schema"]["schema"]["properties"]["result"]["anyOf"][0];
-    assert_eq!(schema["required"], json!(["output", "summary", "files", "next", "reason"]));
-    assert_eq!(schema["properties"]["next"]["enum"], json!(["review", "done"]));
+    assert_eq!(requests[0].body["temperature"], 0);
+    for request in &requests {
+        let (_, format) = request.text.split_once(r#""response_format""#).unwrap();
+        for text in [format, request.messages()[0]["content"].as_str().unwrap()] {
+            let places = ["risk", "days", "summary", "reason", "next"].map(|name| text.find(&format!("\"{name}\":")));
+            assert!(places[0].is_some() && places.is_sorted(), "{text}");
+        }
+    }
+    let [loose, strict] = [0, 1].map(|index| {
+        &requests[index].body["response_format"]["json_schema"]["schema"]["properties"]["result"]["anyOf"][0]
+    });
+    assert_eq!(loose["required"], json!(["output", "summary", "files", "reason", "next"]));
+    assert_eq!(loose["properties"]["next"]["enum"], json!(["review", "done"]));
+    let days = json!({ "type": "array", "items": { "type": "string", "format": "date" }, "description": "Visits" });
     let expected = json!({ "type": "object", "additionalProperties": false, "required": ["risk"], "properties": {
-        "risk": { "type": "string", "enum": ["low", "high"] },
-        "days": { "type": "array", "items": { "type": "string", "format": "date" }, "description": "Visits" },
+        "risk": { "type": "string", "enum": ["low", "high"] }, "days": days,
     } });
-    assert_eq!(schema["properties"]["output"], expected);
+    assert_eq!(loose["properties"]["output"], expected);
+    assert_eq!(strict["properties"]["output"]["required"], json!(["risk", "days"]));
+    assert_eq!(strict["properties"]["output"]["properties"]["days"], json!({ "anyOf": [days, { "type": "null" }] }));
 }
 
 #[tokio::test]
-async fn a_reasoning_model_at_a_url_with_a_query_completes_a_step() {
+async fn an_answer_is_found_in_what_models_put_around_it() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    let complete = |uri: axum::http::Uri, headers: HeaderMap, body: String| async move {
-        assert_eq!(uri.query(), Some("api-version=2025-01-01"));
-        assert_eq!(headers["api-key"], "model-key");
-        let request: Value = serde_json::from_str(&body).unwrap();
-        assert!(["max_tokens", "temperature", "logprobs"].iter().all(|field| request[*field].is_null()), "{request}");
-        let message = says(r#"Perhaps {no}.</think>{"output": {"text": "paid"}, "summary": "Paid."}"#);
-        json!({ "choices": [{ "message": message }] }).to_string()
-    };
-    let url = serve(axum::Router::new().route("/d/chat/completions", axum::routing::post(complete))).await;
-    let run = fixture.start("job", "pay").await;
-    fixture.once(&format!("--model=m --tries=1 --base-url={url}/d?api-version=2025-01-01")).await.unwrap();
-    assert_eq!(fixture.accepted(&run).await["output"]["text"], "paid");
+    let parts = json!([
+        { "type": "thinking", "thinking": [{ "type": "text", "text": "{}" }] },
+        { "type": "text", "text": RESULT[..9] }, { "type": "text", "text": RESULT[9..] },
+    ]);
+    let responses = [
+        ends("stop", &json!({ "role": "assistant", "content": parts })),
+        says(&format!("Here is the result:\n```json\n{RESULT}\n```\nAnything else?")),
+        says(&format!("Done.\n```\n{}\n```", RESULT.replace("Paid.", "Ran ```json {} ```."))),
+        says(&format!("Perhaps {{no}}.</think>{RESULT}")),
+        says(&RESULT.replace("\"summary", "\"escalate\": \"\", \"retry\": \"5m\", \"summary")),
+    ];
+    let mut runs = Vec::new();
+    for _ in &responses {
+        runs.push(fixture.start("job", "pay").await);
+    }
+    converse(&fixture, "--tries=1", &responses).await;
+    for run in runs {
+        assert_eq!(fixture.accepted(&run).await["output"]["text"], "paid");
+    }
 }
 
 #[tokio::test]
-async fn budgets_and_errors_end_in_an_escalation() {
+async fn an_unclear_answer_is_refused_and_corrected() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    for (options, turns, note) in [
-        ("--max-turns=2", 2, "budget of 2 turns"),
-        ("--max-tokens=250", 3, "budget of 250 tokens"),
-        ("--tries=1", 5, "no such model"),
+    for (answer, issue) in [
+        (RESULT.replace("\"summary", "\"escalate\": \"None\", \"summary"), "ambiguous"),
+        (format!(r#"{{"result": {RESULT}, "escalate": "Not sure."}}"#), "ambiguous"),
+        (format!("Either\n```json\n{RESULT}\n```\nor\n```json\n{{}}\n```"), "not one JSON object"),
+        (String::new(), "empty"),
+    ] {
+        let run = fixture.start("job", "pay").await;
+        let requests = converse(&fixture, "", &[says(&answer), says(RESULT)]).await;
+        assert_contains(requests[1].last_text(), issue);
+        assert_ne!(requests[1].messages()[2]["content"], "");
+        fixture.accepted(&run).await;
+    }
+}
+
+#[tokio::test]
+async fn a_hopeless_request_is_not_repeated_and_the_note_names_the_cause() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    let cut_off = ends("length", &json!({ "role": "assistant", "content": "{\"outp" }));
+    let too_long = error(400, "context_length_exceeded", "Your messages resulted in 200000 tokens.");
+    let search = calls("search", "{}");
+    for (options, responses, note) in [
+        ("--max-turns=2", vec![search.clone(); 2], "budget of 2 turns"),
+        ("--max-tokens=250", vec![search; 3], "budget of 250 tokens"),
+        ("", vec![cut_off.clone(); 2], "cut off twice"),
+        ("", vec![too_long], "does not fit into the context"),
+        ("", vec![error(429, "rate_limit_exceeded", "Request too large for m")], "does not fit into the context"),
+        ("", vec![error(400, "content_filter", "The response was filtered")], "content filter"),
+        ("", vec![ends("content_filter", &Value::Null)], "content filter"),
+        // Once for each form of the schema, and once without it.
+        ("", vec![error(400, "", "An argument is invalid."); 4], "An argument is invalid."),
     ] {
         let run = fixture.start("job", "endless").await;
-        assert_eq!(converse(&fixture, options, &vec![calls("search", "{}"); 4]).await.len(), turns);
+        let requests = converse(&fixture, options, &responses).await;
+        assert_eq!(requests.len(), responses.len(), "{note}");
+        assert!(requests.windows(2).all(|pair| pair[0].text != pair[1].text), "{note}");
         assert_contains(&fixture.escalated(&run).await, note);
     }
+    let run = fixture.start("job", "wordy").await;
+    assert_contains(converse(&fixture, "--tries=1", &[cut_off, says(RESULT)]).await[1].last_text(), "cut off");
+    fixture.accepted(&run).await;
+}
+
+/// Like Ollama, it drops the oldest messages beyond 4096 tokens, but keeps the system message and the last one. It calls a tool
+/// three times, and then answers with what it still knows.
+async fn small_context(fingerprint: &'static str) -> Chat {
+    Chat::start((404, json!("")), move |request| {
+        let tokens = |messages: &[&Value]| messages.iter().map(|m| m["content"].to_string().len() / 4).sum::<usize>();
+        let mut kept: Vec<_> = request.messages().iter().collect();
+        while kept.len() > 2 && tokens(&kept) > 4096 {
+            kept.remove(1);
+        }
+        let seen = json!(kept).to_string();
+        let known = ["Do the work.", "invoice-4711"].map(|text| seen.contains(text));
+        let results = request.messages().iter().filter(|message| message["role"] == "tool").count();
+        let result = json!({ "output": { "text": format!("{known:?}") }, "summary": "Read." });
+        let (status, mut body) = if results < 3 { calls("ledger__read", "{}") } else { answers(&result) };
+        body["usage"] = json!({ "prompt_tokens": tokens(&kept), "completion_tokens": 10 });
+        body["system_fingerprint"] = fingerprint.into();
+        (status, body)
+    })
+    .await
+}
+
+#[tokio::test]
+async fn a_step_is_never_dropped_from_a_small_context_unnoticed() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    configure_ledger(&fixture, &json!({}));
+    for fingerprint in ["fp_ollama", "a proxy"] {
+        let options = format!("{} --mcp-config=mcp.json", small_context(fingerprint).await.options());
+        for lines in [50, 500] {
+            fixture.write("ledger.txt", &"Paid 12 EUR ".repeat(lines));
+            let run = fixture.start("job", "invoice-4711").await;
+            fixture.once(&options).await.unwrap();
+            if lines == 50 {
+                assert_eq!(fixture.accepted(&run).await["output"]["text"], "[true, true]");
+            } else {
+                assert_contains(&fixture.escalated(&run).await, "OLLAMA_CONTEXT_LENGTH");
+            }
+        }
+    }
+    // One long word hides the loss from the count of tokens.
+    fixture.write("ledger.txt", &"x".repeat(6000));
+    let run = fixture.start("job", "invoice-4711").await;
+    fixture.once(&format!("{} --mcp-config=mcp.json", small_context("fp_ollama").await.options())).await.unwrap();
+    assert_eq!(fixture.accepted(&run).await["output"]["text"], "[true, true]");
 }
 
 #[tokio::test]

@@ -5,17 +5,17 @@
 //! asked for JSON instead, and may reason first. Anything unclear is an error, never an answer.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use agentprocess::json::{self, Number, Object, Value};
 use agentprocess::{Question, QuestionKind};
 use futures_util::future::{BoxFuture, try_join_all};
+use quorate_chat::{Dialect, Learned};
 use quorate_env::evaluator::response::{probability, shortened, unexpected};
 use quorate_env::evaluator::{Endpoint, Evaluated, EvaluatorError, EvaluatorRequest};
 use quorate_env::rejection::Rejection;
 use quorate_proto::Answer;
 
-use super::dialect::{Dialect, Form};
+use super::dialect::{self, Form};
 use super::request::JsonClient;
 use crate::http_client::ServiceClient;
 
@@ -31,8 +31,7 @@ pub struct OpenAi {
     client: JsonClient,
     model: String,
     reasoning_effort: Option<String>,
-    /// What the server has last accepted.
-    dialect: Mutex<Dialect>,
+    dialect: Learned,
     /// Whether the server gives no log-probabilities of an answer.
     lacks_logprobs: AtomicBool,
 }
@@ -48,13 +47,11 @@ struct Chosen {
 impl OpenAi {
     /// The path of `base_url` ends before `/chat/completions`. It may have a query.
     pub fn new(client: impl Into<ServiceClient>, base_url: &str, model: String, api_key: Option<String>) -> Self {
-        let (base, query) = base_url.split_at(base_url.find('?').unwrap_or(base_url.len()));
-        let base = base.trim_end_matches('/').trim_end_matches("/chat/completions");
         Self {
-            client: JsonClient::new(client.into(), format!("{base}/chat/completions{query}"), api_key),
+            client: JsonClient::new(client.into(), quorate_chat::url(base_url, "chat/completions"), api_key),
             model,
             reasoning_effort: None,
-            dialect: Mutex::default(),
+            dialect: Learned::default(),
             lacks_logprobs: AtomicBool::new(false),
         }
     }
@@ -103,22 +100,20 @@ impl OpenAi {
 
     /// Sends the request again without each parameter that the server refuses.
     async fn complete(&self, material: &str, prompt: &str, form: Form) -> Result<Object, EvaluatorError> {
-        let known = || self.dialect.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut dialect, mut has_changed) = (*known(), false);
+        let mut dialect = self.dialect.get();
         loop {
             let mut request = self.request(material, prompt);
-            dialect.write(form, &mut request);
+            let used = dialect::write(dialect, form, &mut request);
             let result = self.client.post(&request).await;
             if let Err(EvaluatorError::Status(rejection)) = &result
                 && is_about_request(rejection)
-                && let Some(next) = dialect.after_refusal(form, &rejection.reason)
+                && let Some(feature) = Dialect::refused(&used, &rejection.reason)
             {
-                (dialect, has_changed) = (next, true);
+                dialect = dialect.without(feature);
                 continue;
             }
-            if has_changed && result.is_ok() && dialect.is_reusable() {
-                tracing::info!(?dialect, "the evaluator's model needs other parameters");
-                *known() = dialect;
+            if result.is_ok() && self.dialect.keep(dialect) {
+                tracing::info!(?used, "the evaluator's model needs other parameters");
             }
             return result;
         }
@@ -243,7 +238,10 @@ fn first_choice(response: &Object) -> Option<&Object> {
 fn final_text(response: &Object) -> Option<&str> {
     let choice = first_choice(response)?;
     let is_cut_off = matches!(choice.get("finish_reason").and_then(Value::as_str), Some("length" | "content_filter"));
-    let text = choice.get("message")?.as_object()?.get("content")?.as_str()?.rsplit("</think>").next()?;
+    let content = choice.get("message")?.as_object()?.get("content")?;
+    // Mistral's reasoning models send a list of parts, with the answer in the last one.
+    let last_part = || content.as_array()?.last()?.as_object()?.get("text")?.as_str();
+    let text = content.as_str().or_else(last_part)?.rsplit("</think>").next()?;
     (!is_cut_off && !text.contains("<think>")).then_some(text)
 }
 

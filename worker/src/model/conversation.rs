@@ -1,0 +1,233 @@
+//! The turns of a model in one step.
+
+use quorate_chat::Dialect;
+use serde_json::{Value, json};
+
+use super::files::Files;
+use super::rejection::Kind;
+use super::request::Request;
+use super::schema::Schemas;
+use super::tools::Tools;
+use super::{Model, context, reply};
+use crate::answer::{Answer, Failure};
+use crate::child::Children;
+use crate::task::{Progress, Task, Usage};
+
+const INSTRUCTIONS: &str = include_str!("instructions.md");
+/// For servers that report no usage.
+const BYTES_PER_TOKEN: usize = 4;
+const SHORTER: &str = "Your answer was cut off at the limit of tokens. Think less, and answer much more briefly.";
+const CUT_OFF: &str = "The model's answer was cut off twice at its limit of tokens. Raise that limit with --model-param, or \
+    give the model a larger context.";
+
+/// Lasts for all tries of a claim, so that the model corrects its answer without repeating its tool calls.
+pub struct Conversation<'a> {
+    model: &'a Model,
+    dialect: Dialect,
+    tools: Tools,
+    files: Files,
+    messages: Vec<Value>,
+    /// Whether the server is to enforce the schema in the next request.
+    enforce: bool,
+    was_cut_off: bool,
+    /// Whether the system message has the whole task.
+    is_pinned: bool,
+    /// Of the last request, as the server has counted them.
+    last_input_tokens: u64,
+    usage: Usage,
+}
+
+impl<'a> Conversation<'a> {
+    pub fn new(model: &'a Model) -> Self {
+        Self {
+            model,
+            dialect: model.dialect.get(),
+            tools: Tools::default(),
+            files: Files::default(),
+            messages: Vec::new(),
+            enforce: false,
+            was_cut_off: false,
+            is_pinned: false,
+            last_input_tokens: 0,
+            usage: Usage { model: model.name.clone(), ..Usage::default() },
+        }
+    }
+
+    pub fn usage(&self) -> Usage {
+        Usage { tools: self.tools.calls.clone(), ..self.usage.clone() }
+    }
+
+    /// After a failed request, another call continues with that request.
+    pub async fn execute(&mut self, task: &Task, children: &Children) -> Result<Answer, Failure> {
+        let schemas = Schemas::new(task.claim.step.get());
+        match self.messages.last() {
+            None => self.open(task, &schemas, children).await?,
+            Some(last) if last["role"] == "assistant" => {
+                let issues = task.issues.join("\n");
+                self.say("user", &format!("Your answer was refused. Correct it, or escalate.\n{issues}"));
+                self.enforce = self.tools.is_empty();
+            }
+            Some(_) => self.reconnect(children).await?,
+        }
+        loop {
+            let message = self.ask(&schemas, &children.progress).await?;
+            if let Some(calls) = message["tool_calls"].as_array().filter(|calls| !calls.is_empty()) {
+                self.call_tools(calls, children).await?;
+                continue;
+            }
+            if let Some(refusal) = message["refusal"].as_str().filter(|text| !text.is_empty()) {
+                return Err(Failure::Escalate(format!("The model refused the step: {refusal}")));
+            }
+            match reply::object(&reply::text(&message)) {
+                Ok(fields) => return reply::answer(fields),
+                Err(failure) if self.enforce => return Err(failure),
+                Err(_) => self.say("user", "Now answer with the JSON object only."),
+            }
+            self.enforce = true;
+        }
+    }
+
+    async fn open(&mut self, task: &Task, schemas: &Schemas, children: &Children) -> Result<(), Failure> {
+        let files = Files::read(&task.files, self.model.max_file_bytes).await;
+        self.files = files.map_err(|error| Failure::retry(format!("cannot read an earlier file: {error}")))?;
+        let only = if task.is_test() { &self.model.test_tools } else { &self.model.live_tools };
+        self.tools = self.model.connect(only, children).await.map_err(Failure::Broken)?;
+        // Many servers call no tools while a schema is enforced. With tools, it is enforced only after an answer in prose.
+        self.enforce = self.tools.is_empty();
+        // A server with a full context drops other messages first. The run's data is not trusted enough to be here.
+        let essentials =
+            json!({ "mode": task.claim.mode, "key": task.key, "instructions": task.step()["instructions"] });
+        self.say("system", &format!("{INSTRUCTIONS}{}\n\nYour step, in short: {essentials}", schemas.loose));
+        self.say("user", &serde_json::to_string(task).map_err(|error| Failure::retry(error.to_string()))?);
+        Ok(())
+    }
+
+    fn say(&mut self, role: &str, text: &str) {
+        self.messages.push(json!({ "role": role, "content": text }));
+    }
+
+    /// Each call gets a result, even if a tool server is dead, so that the conversation can continue later.
+    async fn call_tools(&mut self, calls: &[Value], children: &Children) -> Result<(), Failure> {
+        let mut dead = None;
+        for call in calls {
+            let name = call["function"]["name"].as_str().unwrap_or_default();
+            let result = if dead.is_some() {
+                "Error: this call was not made; make it again".to_owned()
+            } else {
+                children.progress.report(&format!("calling {name}"));
+                let result = self.tools.call(name, &call["function"]["arguments"]).await;
+                dead = self.reconnect(children).await.err();
+                result
+            };
+            self.messages.push(json!({ "role": "tool", "tool_call_id": call["id"], "content": result }));
+        }
+        dead.map_or(Ok(()), Err)
+    }
+
+    /// A tool server that starts again was ended by one call, which is no reason to stop the worker.
+    async fn reconnect(&mut self, children: &Children) -> Result<(), Failure> {
+        self.tools.reconnect(&self.model.servers, &self.model.http, children).await.map_err(Failure::Broken)
+    }
+
+    /// Returns the model's next complete message.
+    async fn ask(&mut self, schemas: &Schemas, progress: &Progress) -> Result<Value, Failure> {
+        loop {
+            self.check_budgets(progress)?;
+            progress.log(&format!("asking the model, turn {}", self.usage.turns + 1));
+            let Some(mut response) = self.send(schemas, progress).await? else { continue };
+            if response["system_fingerprint"] == "fp_ollama" {
+                self.pin_task();
+            }
+            let mut choice = response["choices"][0].take();
+            let ending = choice["finish_reason"].as_str().unwrap_or_default();
+            if ending.starts_with("content_filter") || ending == "refusal" {
+                return Err(Failure::Escalate("The content filter of the model has stopped its answer.".to_owned()));
+            }
+            if !matches!(ending, "length" | "model_length") {
+                self.messages.push(reply::for_history(&choice["message"]));
+                return Ok(choice["message"].take());
+            }
+            if std::mem::replace(&mut self.was_cut_off, true) {
+                return Err(Failure::Escalate(CUT_OFF.to_owned()));
+            }
+            // Some servers insist that the roles alternate.
+            self.say("assistant", "(cut off)");
+            self.say("user", SHORTER);
+        }
+    }
+
+    /// `None` means that the request was too long, and is now shorter.
+    async fn send(&mut self, schemas: &Schemas, progress: &Progress) -> Result<Option<Value>, Failure> {
+        let tools = self.tools.definitions();
+        let schemas = self.enforce.then_some(schemas);
+        let request = Request { messages: &self.messages, files: &self.files, tools: &tools, schemas };
+        let reason = match self.model.complete(request, &mut self.dialect, progress).await {
+            Ok(response) => {
+                let least = context::least_tokens(&self.messages, &self.files, self.last_input_tokens);
+                self.count(&response, &tools);
+                if !context::is_truncated(self.last_input_tokens, least) {
+                    return Ok(Some(response));
+                }
+                format!(
+                    "its server has read only {} of at least {least} tokens. For Ollama, raise OLLAMA_CONTEXT_LENGTH",
+                    self.last_input_tokens
+                )
+            }
+            Err(rejection) if rejection.kind == Kind::TooLong => rejection.to_string(),
+            Err(rejection) => return Err(self.model.failure(&rejection, tools.len())),
+        };
+        if !self.files.withdraw() {
+            return Err(Failure::Escalate(format!("The step does not fit into the context of the model:\n{reason}")));
+        }
+        progress.report(&format!("asking again without the earlier files: {reason}"));
+        self.last_input_tokens = 0;
+        Ok(None)
+    }
+
+    /// Ollama silently drops the oldest messages that exceed its context, but never the system message or the last one.
+    fn pin_task(&mut self) {
+        if let [system, user, ..] = &mut self.messages[..]
+            && !std::mem::replace(&mut self.is_pinned, true)
+        {
+            system["content"] = format!("{}\n\nThe JSON object: {}", reply::text(system), reply::text(user)).into();
+            user["content"] = "Do the step.".into();
+        }
+    }
+
+    fn count(&mut self, response: &Value, tools: &[Value]) {
+        let reported = |name: &str| response["usage"][name].as_u64().filter(|tokens| *tokens > 0);
+        let estimate = |bytes: usize| (bytes / BYTES_PER_TOKEN) as u64;
+        let input = reported("prompt_tokens").unwrap_or_else(|| {
+            let bytes = self.messages.iter().chain(tools).map(|part| part.to_string().len());
+            let tokens = estimate(bytes.chain(self.files.texts().map(str::len)).sum());
+            tokens.min(reported("total_tokens").unwrap_or(u64::MAX))
+        });
+        // Only the total includes the reasoning with all providers.
+        let output =
+            reported("total_tokens").map(|total| total.saturating_sub(input)).or(reported("completion_tokens"));
+        let output = output.unwrap_or_else(|| estimate(response["choices"][0].to_string().len()));
+        self.last_input_tokens = reported("prompt_tokens").unwrap_or(0);
+        self.model.used_tokens.inc_by(input.saturating_add(output));
+        self.usage.turns += 1;
+        self.usage.input_tokens = self.usage.input_tokens.saturating_add(input);
+        self.usage.output_tokens = self.usage.output_tokens.saturating_add(output);
+        // The exact version, or the choice of a router.
+        if let Some(name) = response["model"].as_str().filter(|name| !name.is_empty()) {
+            name.clone_into(&mut self.usage.model);
+        }
+    }
+
+    fn check_budgets(&self, progress: &Progress) -> Result<(), Failure> {
+        let budget = if self.usage.turns >= self.model.max_turns {
+            format!("{} turns (--max-turns)", self.model.max_turns)
+        } else if self.usage.input_tokens.saturating_add(self.usage.output_tokens) >= self.model.max_tokens {
+            format!("{} tokens (--max-tokens)", self.model.max_tokens)
+        } else {
+            return Ok(());
+        };
+        Err(Failure::Escalate(format!(
+            "The model did not finish within its budget of {budget}.{}",
+            progress.for_note()
+        )))
+    }
+}
