@@ -157,6 +157,9 @@ workflow-proof: setup ## Compare the workflow validator with real agentd (ARGS="
 worker-model-proof: setup ## Let a real model on llama.cpp do a step
 	@tests/services/worker-proof model
 
+frameworks-proof: setup ## Let four real agent frameworks do a step with a scripted model (BINARY=)
+	@BINARY="$(BINARY)" tests/clients/frameworks/run
+
 worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement
 	@tests/services/worker-proof agentd
 

@@ -156,6 +156,9 @@ fn runs_are_found_and_cancelled() {
     assert!(listed(&["--input", "expected=12.5", "--state", "waiting"]).contains(&run));
     assert_eq!(listed(&["--input", "expected=13"]), "no runs\n");
     assert_eq!(listed(&["--state", "ended"]), "no runs\n");
+    // The tool would find nothing (RUNS-MATCH).
+    let (status, _, err) = dev.run(MIRA, &["runs", "list", "--process", "stock-count", "--input", "expectd=12.5"]);
+    assert!(status != 0 && err.contains("did you mean expected?"), "{err}");
     let second = dev.start_run();
     let (status, out, err) = dev.run(MIRA, &["runs", "list", "--limit", "1"]);
     assert!(status == 0 && out.contains(&second) && !out.contains(&run) && err.contains("--limit"), "{out}{err}");

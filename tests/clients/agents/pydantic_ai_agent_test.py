@@ -35,8 +35,20 @@ def answer(messages, info):
     return ModelResponse(parts=[TextPart(f"The run is {results['submit']['run']['state']}.")])
 
 
+def start_three_times(messages, info):
+    """Repeats a call, as after a lost answer, and then reuses its made-up id for another call."""
+    parts = [part for message in messages for part in message.parts if isinstance(part, ToolReturnPart)]
+    runs = [part.content["data"]["run"]["id"] for part in parts]
+    if len(runs) < 3:
+        inputs = {"vendorName": "Acme", "amount": 1 + len(runs) // 2}
+        return call("start_run", process="supplier-screening", inputs=inputs, mode="test", requestId="1")
+    assert runs[0] == runs[1] != runs[2], runs
+    return ModelResponse(parts=[TextPart("Started.")])
+
+
 def call(tool, **arguments):
     return ModelResponse(parts=[ToolCallPart(tool, arguments)])
 
 
 print(create_agent(FunctionModel(answer)).run_sync("Work all ready steps.").output)
+print(create_agent(FunctionModel(start_three_times)).run_sync("Start runs.").output)

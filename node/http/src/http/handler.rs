@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use axum::http::request::Parts;
 use quorate_proto::{Caller, Code};
-use quorate_service::api::envelope::ENVELOPE_SCHEMA;
-use quorate_service::api::{self, resources};
+use quorate_service::api::resources;
 use rmcp::model::{
     CacheScope, CallToolRequestParams, CallToolResponse, DiscoverResult, ErrorData, Implementation,
-    InitializeRequestParams, InitializeResult, JsonObject, ListResourceTemplatesResult, ListResourcesResult,
-    ListToolsResult, PaginatedRequestParams, ReadResourceRequestParams, ReadResourceResponse, ReadResourceResult,
-    Resource, ResourceContents, ResourceTemplate, ServerCapabilities, ServerConfig, Tool, ToolAnnotations,
+    InitializeRequestParams, InitializeResult, ListResourceTemplatesResult, ListResourcesResult, ListToolsResult,
+    PaginatedRequestParams, ReadResourceRequestParams, ReadResourceResponse, ReadResourceResult, Resource,
+    ResourceContents, ResourceTemplate, ServerCapabilities, ServerConfig,
 };
 use rmcp::service::RequestContext;
 use rmcp::{RoleServer, ServerHandler};
 use serde_json::json;
 
+use super::tool_list::ToolList;
 use super::tools::Tools;
 
 const JSON: &str = "application/json";
@@ -25,12 +25,12 @@ const RELEASE_TTL_MS: u64 = 60 * 60 * 1000;
 
 pub struct Handler {
     tools: Arc<dyn Tools>,
-    listed: Vec<Tool>,
+    listed: ToolList,
 }
 
 impl Handler {
     pub fn new(tools: Arc<dyn Tools>) -> Arc<Self> {
-        let listed = tools.tools().iter().map(listed).collect();
+        let listed = ToolList::new(tools.tools());
         Arc::new(Self { tools, listed })
     }
 }
@@ -68,9 +68,11 @@ impl ServerHandler for Handler {
     async fn list_tools(
         &self,
         _page: Option<PaginatedRequestParams>,
-        _context: RequestContext<RoleServer>,
+        context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        let list = ListToolsResult::with_all_items(self.listed.clone());
+        let query = context.extensions.get::<Parts>().and_then(|parts| parts.uri.query()).unwrap_or_default();
+        let tools = self.listed.select(query).map_err(|error| ErrorData::invalid_params(error, None))?;
+        let list = ListToolsResult::with_all_items(tools);
         Ok(list.with_ttl_ms(RELEASE_TTL_MS).with_cache_scope(CacheScope::Public))
     }
 
@@ -129,23 +131,4 @@ impl ServerHandler for Handler {
     ) -> Result<CallToolResponse, ErrorData> {
         Err(ErrorData::invalid_params(format!("Unknown tool: {}", request.name), None))
     }
-}
-
-fn listed(info: &api::Tool) -> Tool {
-    let mut tool = Tool::new(info.name, info.description, schema(info.input_schema));
-    tool.output_schema = Some(schema(ENVELOPE_SCHEMA));
-    // Every write is idempotent by its request id (§6), and no tool reaches beyond this server.
-    let hints = ToolAnnotations::new().read_only(!info.writes).idempotent(true).open_world(false);
-    tool.annotations = Some(if info.writes { hints.destructive(info.name == "cancel") } else { hints });
-    tool
-}
-
-/// Removes `$id`, since clients that compile all schemas in one registry refuse a second schema with the same id, and
-/// `$schema`, since 2020-12 is the protocol's default.
-fn schema(text: &str) -> Arc<JsonObject> {
-    #[expect(clippy::expect_used, reason = "embedded text; `tools/list` is tested")]
-    let mut schema: JsonObject = serde_json::from_str(text).expect("our own schemas are JSON objects");
-    schema.remove("$id");
-    schema.remove("$schema");
-    Arc::new(schema)
 }

@@ -19,6 +19,7 @@ pub mod rate_limit;
 pub mod serve;
 #[cfg(test)]
 mod tests;
+mod tool_list;
 pub mod tools;
 pub mod transfer;
 

@@ -103,12 +103,7 @@ macro_rules! tool {
 }
 
 static TOOLS: [Tool; 14] = [
-    tool!(
-        Describe,
-        "describe",
-        false,
-        "Returns the protocol version, profiles and limits of this server. Call it once, first."
-    ),
+    tool!(Describe, "describe", false, "Returns the protocol version, profiles and limits of this server."),
     tool!(
         ListProcesses,
         "list_processes",
@@ -126,26 +121,21 @@ static TOOLS: [Tool; 14] = [
         GetWork,
         "get_work",
         false,
-        "Lists your work, oldest first. Agents get ready steps, each with the claim call to make. People get open work items, each with the decide call to make."
+        "Lists your work, oldest first: ready steps with their claim call, or for people work items with their decide call."
     ),
     tool!(
         Claim,
         "claim",
         true,
-        "Claims a ready agent step. Returns a token with its expiry time, the instructions, the required output, the run data, and the handoff of earlier attempts. Do the work, renew the claim before it expires, then submit or escalate."
+        "Claims a ready step. Returns a token, the step, the run data and the handoff of earlier attempts. Do the work, renew before expiresAt, then submit or escalate."
     ),
-    tool!(
-        Renew,
-        "renew",
-        true,
-        "Extends your claim and returns a new token. The old token is invalid from then on. You can add a progress note."
-    ),
+    tool!(Renew, "renew", true, "Extends your claim. Returns a new token, which replaces the old one."),
     tool!(Upload, "upload", true, "Stores a file and returns its id. Use the id as file evidence."),
     tool!(
         Submit,
         "submit",
         true,
-        "Submits the work of your claim: output, evidence and a summary. If the step has several routes, also send next and reason. If the answer is not_accepted, fix all issues and submit again. Your claim stays valid."
+        "Submits the work of your claim. After not_accepted, fix all issues and submit again with the same token."
     ),
     tool!(
         Escalate,
@@ -170,7 +160,7 @@ static TOOLS: [Tool; 14] = [
         ListRuns,
         "list_runs",
         false,
-        "Lists the runs of the organization, newest first. You can filter by process, state and inputs."
+        "Lists the runs of the organization, newest first. The filter inputs needs exact names, types and values."
     ),
 ];
 

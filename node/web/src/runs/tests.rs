@@ -122,6 +122,7 @@ async fn runs_of_all_shards_are_found_in_pages() {
     for (path, count) in [
         ("/runs?q=northwind+3", 1),
         ("/runs?q=north+3", 0),
+        ("/runs?q=lumen+7", 1),
         ("/runs?q=north&process=nope", 0),
         ("/runs?state=ended", 0),
         ("/runs?person=mira%40example.com", 0),

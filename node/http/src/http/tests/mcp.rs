@@ -97,6 +97,19 @@ async fn tools_are_listed_with_schemas_and_hints() {
 }
 
 #[tokio::test]
+async fn the_address_chooses_the_listed_tools() {
+    let server = Server::start().await;
+    for (query, expected) in [("tools=all", Some(6)), ("tools=steps", Some(0)), ("tools=step", None)] {
+        let request = server.request(Method::POST, &format!("/mcp?{query}")).bearer_auth(server.agent());
+        let request = request.header("content-type", "application/json");
+        let response = request.body(r#"{"jsonrpc":"2.0","id":1,"method":"tools/list"}"#).send().await.unwrap();
+        let answer: serde_json::Value = response.json().await.unwrap();
+        assert_eq!(answer["result"]["tools"].as_array().map(Vec::len), expected, "{answer}");
+        assert_eq!(answer["error"].to_string().contains("steps or all"), expected.is_none());
+    }
+}
+
+#[tokio::test]
 async fn numbers_and_strings_keep_their_digits_and_escapes() {
     let server = Server::start().await;
     for arguments in [

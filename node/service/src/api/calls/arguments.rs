@@ -4,13 +4,14 @@ use std::fmt;
 
 use agentprocess::json::{self, Object, Value, write_canonical};
 use agentprocess::{EvidenceKind, IssueList};
-use quorate_proto::Refusal;
+use quorate_proto::{PageSize, Refusal};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::call::Call;
 use super::schema::ROOT;
 use crate::api::envelope::invalid;
+use crate::api::lists::page::{DEFAULT_PAGE_BYTES, page_of};
 use crate::api::settings::Settings;
 use crate::api::tools::{Tool, ToolId};
 
@@ -47,6 +48,12 @@ impl Arguments {
     /// Ignores `_meta`, which some clients add to the arguments.
     fn validate(tool: &Tool, mut arguments: Object) -> Result<Self, Refusal> {
         arguments.remove("_meta");
+        // Clients in strict mode must send each argument (ARG-EMPTY).
+        for name in tool.schema().optional_properties().filter(|_| !tool.writes) {
+            if arguments.get(name).and_then(Value::as_str) == Some("") {
+                arguments.remove(name);
+            }
+        }
         let mut issues = IssueList::default();
         tool.schema().validate(ROOT, &Value::Object(arguments.clone()), &mut issues);
         if arguments.get("requestId").and_then(Value::as_str) == Some(REQUEST_ID_PLACEHOLDER) {
@@ -95,9 +102,12 @@ impl Arguments {
         self.0.get(name).and_then(Value::as_u64)
     }
 
-    /// The maximum number of items on a page, 20 by default (WORK-ORDER).
-    pub(crate) fn limit(&self) -> usize {
-        usize::try_from(self.number("limit").unwrap_or(20)).unwrap_or(20)
+    /// By default 20 items (WORK-ORDER), or fewer if an assistant could not read them.
+    pub(crate) fn page_size(&self) -> PageSize {
+        match self.number("limit").and_then(|limit| usize::try_from(limit).ok()) {
+            Some(items) => page_of(items),
+            None => PageSize { items: 20, bytes: DEFAULT_PAGE_BYTES },
+        }
     }
 
     /// The kind and reference of each evidence item.

@@ -55,6 +55,11 @@ impl Schema {
         })
     }
 
+    pub(crate) fn optional_properties(&self) -> impl Iterator<Item = &str> {
+        let properties = if let Self::Object { properties, .. } = self { properties.as_slice() } else { &[] };
+        properties.iter().filter(|(_, required, _)| !required).map(|(name, _, _)| name.as_str())
+    }
+
     /// Adds all issues of the value at `path`: first those of declared properties in the order of the schema, then
     /// undeclared properties in the order of the value.
     pub(crate) fn validate(&self, path: &str, value: &Value, issues: &mut IssueList) {

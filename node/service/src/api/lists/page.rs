@@ -4,6 +4,13 @@ use quorate_proto::{Page, PageSize, QueryAnswer, RunListItem, RunsKey, WorkKey, 
 
 /// Maximum total size of the items of a page, as JSON. A page with a single item may be larger.
 pub(crate) const PAGE_BYTES_MAX: u64 = 2 << 20;
+/// The same for a call without `limit`. With the fields that are not counted, a page stays below the 60,000 characters that
+/// assistants take.
+pub(crate) const DEFAULT_PAGE_BYTES: u64 = 50_000;
+
+pub(crate) fn page_of(items: usize) -> PageSize {
+    PageSize { items, bytes: PAGE_BYTES_MAX }
+}
 
 /// A row of a list over several shards.
 pub(crate) trait ListRow: Sized {

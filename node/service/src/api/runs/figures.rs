@@ -17,6 +17,7 @@ use super::search::{FoundRuns, read_position};
 use crate::api::Api;
 use crate::api::envelope::retry;
 use crate::api::lists::list::Position;
+use crate::api::lists::page::page_of;
 
 /// After this time, the figures are those of the shards that have answered.
 const FIGURES_LIMIT: Duration = Duration::from_secs(3);
@@ -57,7 +58,7 @@ impl Api {
             after,
             limit,
         };
-        let (rows, next) = self.read_runs(page, from, RUNS_PER_PAGE).await?;
+        let (rows, next) = self.read_runs(page, from, page_of(RUNS_PER_PAGE)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
         Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
     }

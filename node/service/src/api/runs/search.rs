@@ -20,7 +20,7 @@ use crate::api::Api;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{invalid, retry, storage_error};
 use crate::api::lists::list::Position;
-use crate::api::lists::page::PAGE_BYTES_MAX;
+use crate::api::lists::page::{PAGE_BYTES_MAX, page_of};
 use crate::api::lists::query::QUERY_LIMIT;
 
 /// Steps of each cause in a list of stuck steps.
@@ -81,7 +81,7 @@ impl Api {
             }
         };
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
-        let (rows, next) = self.read_runs(query, from, limit).await?;
+        let (rows, next) = self.read_runs(query, from, page_of(limit)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
         Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
     }

@@ -10,8 +10,9 @@ fn pages(server: &TestServer, who: &str, tool: &str, limit: &str, key: &str) -> 
         let arguments: Vec<_> =
             [limit.to_owned()].into_iter().filter(|l| !l.is_empty()).chain(cursor_argument).collect();
         let got = server.ok(who, tool, &format!("{{{}}}", arguments.join(",")));
-        assert!(got.to_string().len() < 3 << 20, "{tool}: a page of {} bytes", got.to_string().len());
         let (items, next) = page(&got);
+        let bytes_max = if limit.is_empty() && items > 1 { 60_000 } else { 3 << 20 };
+        assert!(got.to_string().len() < bytes_max, "{tool}: a page of {} bytes", got.to_string().len());
         sizes.push(items);
         keys.extend((0..items).map(|n| text(&got, &format!("items.{n}.{key}"))));
         cursor = next;
@@ -49,6 +50,45 @@ fn runs_with_large_inputs_need_several_pages() {
 }
 
 #[test]
+fn an_assistant_can_read_a_default_page() {
+    let server = TestServer::new();
+    server.publish(&simple("p1").replace("n: { type: number", "n: { type: string"));
+    let mut runs: Vec<_> = (0..20)
+        .map(|n| {
+            server.advance(1);
+            start(&server, "p1", &format!(r#""n":"{}""#, "x".repeat(8000)), &format!("s{n}"))
+        })
+        .collect();
+    runs.reverse();
+    assert_eq!(pages(&server, "a1", "list_runs", "", "id"), (vec![6, 6, 6, 2], runs.clone()));
+    assert_eq!(pages(&server, "a1", "list_runs", r#""limit":20"#, "id"), (vec![20], runs));
+}
+
+/// ARG-EMPTY
+#[test]
+fn an_empty_filter_or_cursor_of_a_read_is_left_out() {
+    let server = TestServer::new();
+    server.publish(&simple("p1"));
+    for request in ["s1", "s2"] {
+        start(&server, "p1", "", request);
+    }
+    assert_eq!(page(&server.ok("a1", "list_processes", r#"{"cursor":""}"#)), (1, None));
+    for (tool, empty) in [("get_work", r#""process":"""#), ("list_runs", r#""process":"","state":"","inputs":{}"#)] {
+        let (items, cursor) = page(&server.ok("a1", tool, &format!(r#"{{{empty},"cursor":"","limit":1}}"#)));
+        let next =
+            format!(r#"{{{},"cursor":"{}"}}"#, empty.replace(r#""process":"""#, r#""limit":1"#), cursor.unwrap());
+        assert_eq!((items, page(&server.ok("a1", tool, &next)).0), (1, 1), "{tool}");
+    }
+    for (tool, arguments) in [
+        ("get_work", r#"{"cursor":null}"#),
+        ("get_work", r#"{"unknown":""}"#),
+        ("start_run", r#"{"process":"p1","inputs":{},"mode":"","requestId":"s3"}"#),
+    ] {
+        assert_eq!(server.refused("a1", tool, arguments).0, "invalid", "{arguments}");
+    }
+}
+
+#[test]
 fn work_with_large_handoffs_needs_several_pages() {
     let server = TestServer::new();
     server.publish(&simple("p1"));
@@ -71,6 +111,7 @@ fn work_with_large_handoffs_needs_several_pages() {
     let (sizes, found) = pages(&server, "a1", "get_work", r#""limit":100"#, "runId");
     assert_eq!(found, runs);
     assert!(sizes.len() > 1 && sizes.iter().all(|size| *size <= 12), "{sizes:?}");
+    assert_eq!(pages(&server, "a1", "get_work", "", "runId"), (vec![1; 20], runs));
 }
 
 /// Run data counts towards the size of a page, since each work item contains a hash over it.
@@ -103,5 +144,5 @@ fn processes_with_large_inputs_need_several_pages() {
             "---\nname: {name}\ndescription: d\ninputs:\n{inputs}steps: [{{ id: z, finish: ok }}]\n---\n"
         ));
     }
-    assert_eq!(pages(&server, "a1", "list_processes", "", "name"), (vec![3, 2], names));
+    assert_eq!(pages(&server, "a1", "list_processes", "", "name"), (vec![1; 5], names));
 }

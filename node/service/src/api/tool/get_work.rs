@@ -15,13 +15,13 @@ impl Api {
         let list = WorkList { caller: call.caller.clone(), process: call.arguments.string("process") };
         let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {
             None if call.caller.kind == CallerKind::Agent => {
-                let page = self.first_agent_page(&list, call.arguments.limit()).await?;
+                let page = self.first_agent_page(&list, call.arguments.page_size()).await?;
                 if let Some((_, first)) = page.0.first() {
                     self.offers.note_first(&first.item);
                 }
                 page
             }
-            from => self.work_page(&list, &from.unwrap_or_default(), call.arguments.limit()).await?,
+            from => self.work_page(&list, &from.unwrap_or_default(), call.arguments.page_size()).await?,
         };
         let key = self.signing_key().await?;
         let signer = self.signer(call, &key, self.clock.now());

@@ -8,7 +8,7 @@ use quorate_statemachine::store::{Fatal, Read};
 use crate::api::Api;
 use crate::api::calls::call::Call;
 use crate::api::envelope::ToolResult;
-use crate::api::lists::page::PAGE_BYTES_MAX;
+use crate::api::lists::page::DEFAULT_PAGE_BYTES;
 
 const PROCESSES_PER_PAGE: usize = 100;
 
@@ -25,12 +25,13 @@ impl Api {
 fn page(state: &dyn Read, org: &str, mut after: Option<String>) -> Result<(Vec<Value>, Option<String>), Fatal> {
     let (mut items, mut bytes) = (Vec::new(), 0);
     while let Some(row) = read::list(state, org, after.as_deref(), 1)?.pop() {
-        if items.len() == PROCESSES_PER_PAGE || bytes >= PAGE_BYTES_MAX {
-            return Ok((items, after));
-        }
-        after = Some(row.process.name.clone());
+        let name = row.process.name.clone();
         let item = item(row);
         bytes += item.to_string().len() as u64;
+        if items.len() == PROCESSES_PER_PAGE || (bytes > DEFAULT_PAGE_BYTES && !items.is_empty()) {
+            return Ok((items, after));
+        }
+        after = Some(name);
         items.push(item);
     }
     Ok((items, None))

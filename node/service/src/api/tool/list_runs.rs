@@ -9,7 +9,6 @@ use crate::api::Api;
 use crate::api::calls::call::Call;
 use crate::api::envelope::{ToolResult, retry};
 use crate::api::lists::list::{ListPage, Position};
-use crate::api::lists::page::PAGE_BYTES_MAX;
 
 /// Each query reads a limited number of index rows, so common values that rarely occur together need several queries. After
 /// this many, the call returns the runs it has found, and a cursor for the rest.
@@ -26,7 +25,7 @@ impl Api {
         let org = &call.caller.org;
         let query = |after, limit| Query::Runs { org: org.clone(), filter: filter.clone(), after, limit };
         let from = self.cursor(call).await?.unwrap_or_default();
-        let (rows, next) = self.read_runs(query, from, a.limit()).await?;
+        let (rows, next) = self.read_runs(query, from, a.page_size()).await?;
         let mut inputs = self.large_inputs(&rows).await?;
         let items = rows.into_iter().map(|(key, row)| {
             let mut item = row.item;
@@ -38,23 +37,23 @@ impl Api {
         self.page(call, items.collect(), next).await
     }
 
-    /// At most `limit` runs after `from`, and the position after them unless they are the last ones.
+    /// A page of runs after `from`, and the position after them unless they are the last ones.
     pub(crate) async fn read_runs(
         &self,
         query: impl Fn(Option<RunsKey>, usize) -> Query,
         from: Position<RunsKey>,
-        limit: usize,
+        size: PageSize,
     ) -> Result<ListPage<RunListItem>, Refusal> {
         let mut next = Some(from);
         let (mut rows, mut bytes) = (Vec::new(), 0);
         for _ in 0..QUERIES_MAX {
-            let (items, left) = (limit - rows.len(), PAGE_BYTES_MAX.saturating_sub(bytes));
+            let (items, left) = (size.items - rows.len(), size.bytes.saturating_sub(bytes));
             let Some(from) = next.as_ref().filter(|_| items > 0 && left > 0) else { break };
             match self.list::<RunListItem>(|after| query(after, items), from, PageSize { items, bytes: left }).await {
                 Ok((found, after)) => {
                     bytes += found.iter().map(|(_, row)| row.input_bytes).sum::<u64>();
                     // Only the first row may exceed the size of a page.
-                    if bytes > PAGE_BYTES_MAX && !rows.is_empty() {
+                    if bytes > size.bytes && !rows.is_empty() {
                         break;
                     }
                     rows.extend(found);

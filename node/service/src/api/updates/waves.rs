@@ -8,6 +8,7 @@ use quorate_statemachine::shard::topics::Topic;
 
 use crate::api::Api;
 use crate::api::lists::list::Position;
+use crate::api::lists::page::page_of;
 use crate::api::work::work_list::WorkList;
 
 /// Time for the agents of one round to claim their steps.
@@ -61,7 +62,7 @@ impl Api {
     }
 
     async fn next_round(&self, topic: Topic, change: u64, list: WorkList) {
-        let page = self.work_page(&list, &Position::default(), COUNTED_MAX).await.ok();
+        let page = self.work_page(&list, &Position::default(), page_of(COUNTED_MAX)).await.ok();
         let ready: Option<Vec<_>> = page.map(|(rows, _)| rows.into_iter().map(|(key, _)| key).collect());
         self.subscriptions.next_round(topic, change, ready.as_deref());
     }

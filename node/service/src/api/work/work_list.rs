@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::offers::OFFER_LIFE;
 use crate::api::Api;
 use crate::api::lists::list::{ListPage, Position};
-use crate::api::lists::page::{PAGE_BYTES_MAX, merge};
+use crate::api::lists::page::{merge, page_of};
 
 /// If the first page has no step for the caller, this many more are read.
 const MORE_PAGES_MAX: usize = 4;
@@ -33,26 +33,21 @@ impl Api {
         &self,
         list: &WorkList,
         from: &Position<WorkKey>,
-        items: usize,
+        size: PageSize,
     ) -> Result<WorkPage, Refusal> {
-        let query = |after| Query::Work {
-            caller: list.caller.clone(),
-            process: list.process.clone(),
-            after,
-            size: size(items),
-        };
-        self.list::<WorkListItem>(query, from, size(items)).await
+        let query = |after| Query::Work { caller: list.caller.clone(), process: list.process.clone(), after, size };
+        self.list::<WorkListItem>(query, from, size).await
     }
 
-    pub(crate) async fn first_agent_page(&self, list: &WorkList, items: usize) -> Result<WorkPage, Refusal> {
+    pub(crate) async fn first_agent_page(&self, list: &WorkList, size: PageSize) -> Result<WorkPage, Refusal> {
         let is_competing = self.settings.spread_work && self.offers.is_competing(&list.caller);
         let (deadline, mut pause) = (Instant::now() + OFFER_LIFE, FIRST_PAUSE);
         loop {
-            let mut page = self.work_page(list, &Position::default(), items).await?;
+            let mut page = self.work_page(list, &Position::default(), size).await?;
             let first = self.choose_first(list, &mut page, is_competing).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
             if first.is_some() || page.0.is_empty() || remaining.is_zero() {
-                return Ok(start_at(page, first, items));
+                return Ok(start_at(page, first, size));
             }
             // All steps are offered to others. They will be claimed in a moment, or their offers end.
             tokio::time::sleep(pause.min(remaining)).await;
@@ -71,7 +66,7 @@ impl Api {
             // Each page would wait for the shards that do not answer.
             let from = next.clone().filter(|next| first.is_none() && read < MORE_PAGES_MAX && !next.is_partial());
             let Some(from) = from else { break };
-            let Ok((more, after)) = self.work_page(list, &from, MORE_PAGE_ITEMS).await else { break };
+            let Ok((more, after)) = self.work_page(list, &from, page_of(MORE_PAGE_ITEMS)).await else { break };
             rows.extend(more);
             *next = after;
         }
@@ -88,17 +83,13 @@ impl Api {
     }
 }
 
-fn size(items: usize) -> PageSize {
-    PageSize { items, bytes: PAGE_BYTES_MAX }
-}
-
 fn is_deferred(row: &WorkListItem) -> bool {
     row.item.as_object().is_some_and(|item| item.get(DEFERRED).is_some())
 }
 
 /// One page of these rows, without those before `first`.
-fn start_at((mut rows, next): WorkPage, first: Option<WorkKey>, items: usize) -> WorkPage {
+fn start_at((mut rows, next): WorkPage, first: Option<WorkKey>, size: PageSize) -> WorkPage {
     rows.retain(|(key, _)| first.is_none_or(|first| *key >= first));
-    let page = merge::<WorkListItem>(vec![QueryAnswer::Work(Page { rows, more: None })], size(items));
+    let page = merge::<WorkListItem>(vec![QueryAnswer::Work(Page { rows, more: None })], size);
     (page.rows, page.more.map(Position::after).or(next))
 }
