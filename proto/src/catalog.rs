@@ -151,6 +151,8 @@ pub enum CatalogCommand {
         person: Assigned,
         absence: Option<Absence>,
     },
+    /// Changes nothing. Within [`Self::Once`], it reserves the id of a change that then writes to shards. Since feature level 3.
+    ReserveChange,
 }
 
 /// What a person wants to be told by e-mail.
@@ -315,6 +317,6 @@ pub enum CatalogReply {
     /// The key was withdrawn, now or earlier.
     KeyWithdrawn,
     PersonRemembered,
-    /// To the commands about retention and the clock.
+    /// To commands without a result, such as those about retention and the clock.
     Done,
 }

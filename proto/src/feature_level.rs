@@ -39,6 +39,10 @@ impl FeatureLevels {
     pub const FINAL_REMOVAL: u32 = 3;
     /// The first level at which nodes report the snapshots that they send, and whether they join again after a removal.
     pub const NODE_DETAILS: u32 = 3;
+    /// The first level at which the catalog counts people, and sorts them by their last sign-in.
+    pub const PEOPLE_INDEX: u32 = 3;
+    /// The first level at which the catalog remembers the ids of changes that write to several runs.
+    pub const RESERVED_CHANGES: u32 = 3;
     /// The first level at which a claim can be given back, and its holder can report its model, tools and tokens.
     pub const GIVE_BACK: u32 = 3;
 

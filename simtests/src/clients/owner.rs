@@ -50,7 +50,7 @@ pub async fn manage() -> Option<()> {
         }
         9 => {
             let request = RemindRequest { runs: vec![run_id(&run)?.to_string()], dry_run: false };
-            operate(move |operations, operator, _| async move { operations.remind(&operator, request).await })
+            operate(move |operations, operator, id| async move { operations.remind(&operator, id, request).await })
                 .await
                 .ok()
         }

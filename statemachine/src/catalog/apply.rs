@@ -87,6 +87,7 @@ pub(super) fn execute(
             Ok(retention::record_erasure(ProcessCommand { store, at, org, process, by, client }, *run, reason)?)
         }
         CatalogCommand::ResetClock { .. } => Ok(retention::correct_audit_times(store, at)?),
+        CatalogCommand::ReserveChange => Ok(CatalogReply::Done),
         CatalogCommand::MoveHomes { before, after } => homes::apply(store, *before, *after)?,
         CatalogCommand::Node(command) => nodes::apply(store, at, command)?,
         CatalogCommand::Once { id, command, client } => once::apply(store, at, *id, client, command)?,

@@ -85,14 +85,14 @@ fn hash(bytes: &[u8]) -> [u8; 16] {
     hash
 }
 
-/// A change without a body.
+/// A change without a body. Its options are in the query.
 pub(super) struct EmptyChange(pub ChangeId);
 
 impl<S: Send + Sync> FromRequestParts<S> for EmptyChange {
     type Rejection = AdminError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, AdminError> {
-        change_id(parts, &[]).map(Self)
+        change_id(parts, parts.uri.query().unwrap_or_default().as_bytes()).map(Self)
     }
 }
 

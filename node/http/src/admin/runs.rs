@@ -80,7 +80,7 @@ pub(super) async fn erase(
 pub(super) async fn remind(
     State(admin): State<Arc<Admin>>,
     Allowed(caller): Allowed<Operator>,
-    JsonChange(_, request): JsonChange<RemindRequest>,
+    JsonChange(id, request): JsonChange<RemindRequest>,
 ) -> Result<Json<Reminders>, AdminError> {
-    Ok(Json(admin.operations.remind(&caller, request).await?))
+    Ok(Json(admin.operations.remind(&caller, id, request).await?))
 }

@@ -25,6 +25,9 @@ impl Operations {
     ) -> Result<CancelledRuns, OperationError> {
         check(&request)?;
         let CancelRuns { runs, reason, dry_run } = request;
+        if !dry_run {
+            self.reserve_change(caller, id).await?;
+        }
         let results = futures_util::stream::iter(runs).map(|run| {
             let reason = &reason;
             async move {

@@ -40,7 +40,7 @@ use agentprocess::{Document, Issue};
 use quorate_env::live::Live;
 use quorate_model::admin::NodeDiagnostics;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
-use quorate_proto::{Caller, Command, GroupId, Reply};
+use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Reply};
 use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_statemachine::store::Fatal;
 
@@ -95,6 +95,15 @@ impl Operations {
 
     async fn names(&self, org: &str) -> Names {
         Names::read(&**self.api.groups(), org).await
+    }
+
+    /// For a change that writes to several runs: refuses an id that was used with another body. The shards cannot do that, since
+    /// the other body may name other runs.
+    async fn reserve_change(&self, caller: &Caller, id: ChangeId) -> Result<(), OperationError> {
+        if self.api.groups().feature_level() >= FeatureLevels::RESERVED_CHANGES {
+            self.change_catalog(caller, id, CatalogCommand::ReserveChange).await?;
+        }
+        Ok(())
     }
 
     /// Returns once the catalog has applied the command. It takes effect at most once, even if the node or the client has to

@@ -78,6 +78,9 @@ impl Operations {
         let mut seen = BTreeSet::new();
         items.retain(|item| seen.insert(item.clone()));
         let (to, unknown) = self.assignee(&self.catalog().await?, caller, "to", &to)?;
+        if !dry_run {
+            self.reserve_change(caller, id).await?;
+        }
         let bulk =
             Bulk { operations: self, caller, id, to: &to, reason: &reason, deadline: Instant::now() + TIME_LIMIT };
         let entries = futures_util::stream::iter(items).map(|name| bulk.plan(name));

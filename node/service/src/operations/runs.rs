@@ -73,10 +73,14 @@ impl Operations {
     pub async fn remind(
         &self,
         caller: &Operator,
+        id: ChangeId,
         RemindRequest { runs, dry_run }: RemindRequest,
     ) -> Result<Reminders, OperationError> {
         if runs.len() > REMINDED_RUNS_MAX {
             return Err(OperationError::new(Code::Invalid, format!("runs: at most {REMINDED_RUNS_MAX} at once")));
+        }
+        if !dry_run {
+            self.reserve_change(caller, id).await?;
         }
         let known: Vec<RunId> = runs.iter().filter_map(|run| run.parse().ok()).collect();
         let results = self.api.remind(caller, &known, dry_run).await?;

@@ -52,7 +52,7 @@ impl Change {
             let input = RemindRequest { runs: runs.to_vec(), dry_run };
             let change = visitor.form_change(key, json!(["remind", input]));
             let found =
-                web.change(change, async move |operations, _| operations.remind(&operator, input).await).await?;
+                web.change(change, async move |operations, id| operations.remind(&operator, id, input).await).await?;
             let reason = |run: &RunReminder| run.reason.clone().unwrap_or_else(|| "Nobody is to act on it.".to_owned());
             let result = |run: RunReminder| (run.run.clone(), run.items.is_empty().then(|| reason(&run)));
             return Ok(found.runs.into_iter().map(result).collect());

@@ -16,7 +16,7 @@ async fn start(server: &TestServer, version: u32, request: &str) -> Value {
 }
 
 /// A server at which so many items wait for mira.
-async fn with_items(count: usize) -> TestServer {
+pub(super) async fn with_items(count: usize) -> TestServer {
     let server = TestServer::new();
     server.import_and_publish(PROCESS, json!({})).await;
     for number in 0..count {
@@ -25,7 +25,7 @@ async fn with_items(count: usize) -> TestServer {
     server
 }
 
-async fn items_of(server: &TestServer, name: &str) -> Vec<Value> {
+pub(super) async fn items_of(server: &TestServer, name: &str) -> Vec<Value> {
     let page = server.ok("GET", &format!("/work?person={name}%40example.com"), "").await;
     page["items"].as_array().unwrap().iter().map(|item| item["id"].clone()).collect()
 }
