@@ -2,7 +2,7 @@
 //!
 //! | Tag | Key | Value |
 //! |---|---|---|
-//! | `c` | | the group's clock ([`Timestamp`](agentprocess::time::Timestamp)) |
+//! | `c` | | the group's clock ([`Timestamp`]) |
 //! | `l` | | the feature level of the cluster (`u32`) |
 //! | `k` | number | a signing key, 32 bytes |
 //! | `w` | number | [`WithdrawnKeyRow`](super::rows::WithdrawnKeyRow) of a deleted signing key |
@@ -22,6 +22,8 @@
 //! | `s` | org, process, number | the file as imported |
 //! | `j` | org, sequence | [`AuditRow`](super::rows::AuditRow) |
 //! | `u` | org, identity id | [`PersonRow`](super::rows::PersonRow) |
+//! | `S` | org, time of the last sign-in, identity id | the identity id of a person; since feature level 3 |
+//! | `P` | org | the number of people (`u32`); since feature level 3 |
 //! | `N` | org, identity id | [`NameRow`](super::names::NameRow); since feature level 2 |
 //! | `A` | org, e-mail address in lower case | the identity id of a name with this address; since feature level 2 |
 //! | `C` | org | the number of names (`u32`); since feature level 2 |
@@ -34,6 +36,8 @@
 //! Texts are encoded so that keys sort in the order of the texts, and no text is a prefix of another.
 
 use std::ops::Range;
+
+use agentprocess::time::Timestamp;
 
 use crate::key_bytes::{Reader, Writer, range};
 
@@ -67,6 +71,8 @@ pub enum Key<'a> {
     RetiredVersion(&'a str, &'a str, u32),
     Absence(&'a str, bool, &'a str),
     NameCount(&'a str),
+    SignIn(&'a str, i64, &'a str),
+    PersonCount(&'a str),
 }
 
 impl Key<'_> {
@@ -100,6 +106,8 @@ impl Key<'_> {
             Self::RetiredVersion(org, process, number) => Writer::new(b'R').text(org).text(process).u32(number),
             Self::Absence(org, is_address, person) => Writer::new(b'D').text(org).byte(is_address.into()).text(person),
             Self::NameCount(org) => Writer::new(b'C').text(org),
+            Self::SignIn(org, ms, id) => Writer::new(b'S').text(org).instant(Timestamp(ms)).text(id),
+            Self::PersonCount(org) => Writer::new(b'P').text(org),
         };
         key.done()
     }
@@ -135,6 +143,11 @@ pub(super) fn versions(org: &str, process: &str, before: u32) -> Range<Vec<u8>> 
 /// The people of an organization.
 pub(super) fn people(org: &str) -> Range<Vec<u8>> {
     range(Writer::new(b'u').text(org), None)
+}
+
+/// The last sign-ins of an organization's people, oldest first.
+pub(super) fn sign_ins(org: &str) -> Range<Vec<u8>> {
+    range(Writer::new(b'S').text(org), None)
 }
 
 /// The absent people of an organization.

@@ -4,6 +4,7 @@ mod keys;
 mod names;
 mod nodes;
 mod once;
+mod people;
 mod processes;
 mod publishing;
 
