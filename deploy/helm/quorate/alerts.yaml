@@ -52,12 +52,22 @@ groups:
           runbook_url: docs/operators/runbooks.md#a-group-has-no-leader
 
       - alert: QuorateSignInFails
-        expr: sum by (namespace, job) (increase(quorate_auth_refusals_total{reason="issuer unavailable"}[5m])) > 0
+        expr: |
+          sum by (namespace, job) (increase(quorate_auth_refusals_total{reason="issuer unavailable"}[5m])) > 0
+            or max by (namespace, job) (quorate_token_issuer_failing{reason="unavailable"}) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: Nobody can sign in, because the keys of a token issuer cannot be fetched
           runbook_url: docs/operators/runbooks.md#nobody-can-sign-in
+
+      - alert: QuorateTokensRefused
+        expr: quorate_token_issuer_failing{reason="refused"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses all tokens of {{ $labels.issuer }}"
+          runbook_url: docs/operators/runbooks.md#a-node-refuses-valid-tokens
 
       - alert: QuorateNotificationsStuck
         expr: max by (namespace, job, group) ({__name__=~"quorate_outbox_oldest_age_seconds|quorate_notices_unsent_age_seconds"}) > 900

@@ -20,6 +20,8 @@ use quorate_adapters::object_storage;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_http::admin::{self, Admin};
+use quorate_http::auth::Authenticator;
+use quorate_http::auth::health::{IssuerHealth, watch_issuers};
 use quorate_http::http::health::public_health;
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
@@ -105,6 +107,7 @@ impl Server {
             settings,
             organizations: live.map(|live| Arc::clone(&live.organizations)),
             settings_problems: live.map(|live| Arc::new(live.problems.clone())),
+            token_problems: authenticator.map(|authenticator| Arc::new(authenticator.problems())),
             operated_by: live.map(|live| Arc::new(live.operated_by.clone())),
             has_seen_group: has_seen_group(live.clone()),
             has_members: has_members(live),
@@ -119,8 +122,7 @@ impl Server {
             commit: COMMIT,
         };
         let node = Node::start(node, ports, &waiting_for).await?;
-        metrics.register(authenticator.get().metrics());
-        names::remember(&authenticator.get(), &node.api);
+        tasks.push(start_authentication(&authenticator, &node, &metrics, &stop));
 
         let administration = Arc::new(Admin {
             operations: Arc::clone(&node.operations),
@@ -209,6 +211,20 @@ impl Server {
         clock.advance(Span(u64::try_from(time.0 - clock.now().0).unwrap_or(0)));
         Ok(())
     }
+}
+
+/// Returns the task that watches the token issuers until `stop`.
+fn start_authentication(
+    authenticator: &Live<Authenticator>,
+    node: &Node,
+    metrics: &Metrics,
+    stop: &CancellationToken,
+) -> AbortOnDropHandle<()> {
+    metrics.register(authenticator.get().metrics());
+    metrics.register(Box::new(IssuerHealth(authenticator.clone())));
+    names::remember(&authenticator.get(), &node.api);
+    let watch = stop.clone().run_until_cancelled_owned(watch_issuers(authenticator.clone()));
+    AbortOnDropHandle::new(tokio::spawn(async move { watch.await.unwrap_or_default() }))
 }
 
 fn has_seen_group(live: Live<LiveSettings>) -> HasSeenGroup {

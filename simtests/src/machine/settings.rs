@@ -50,6 +50,7 @@ impl Machine {
                 [(ORG.to_owned(), Organization { members: members.into(), ..Organization::default() })].into(),
             ),
             settings_problems: Live::fixed(Vec::new()),
+            token_problems: Live::fixed(Vec::new()),
             // So each escalation causes a notification.
             has_members: Box::new(|_, _| false),
             has_seen_group: Arc::new(|_, _| true),

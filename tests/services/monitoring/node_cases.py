@@ -1,5 +1,6 @@
 """Alert cases with one node. After the alert, each checks what the runbook tells the operator to look at."""
 
+import json
 import shutil
 import uuid
 
@@ -240,15 +241,16 @@ def organization_is_at_its_limit(experiment: Experiment) -> None:
 
 @cases.add(Onset.AT_START, "QuorateSignInFails")
 def issuer_never_answers(experiment: Experiment) -> None:
-    cluster, node = single_node(experiment)
+    _, node = single_node(experiment)
     issuer, url = node.settings["auth"]["issuers"][0], f"{experiment.service().url}/keys"
     del issuer["jwks"]
     issuer["jwks_url"] = url
     experiment.start()
     # Without this series, Prometheus would miss the first refusal.
     experiment.wait_for_series('quorate_auth_refusals_total{reason="issuer unavailable"} == 0')
-    experiment.keep_calling(lambda: cluster.call("describe", {}))
+    # Nobody calls.
     experiment.wait_for_alerts()
+    wait_for_text(lambda: request(node.admin_port, "/readyz")[1], "it cannot check the tokens of")
     lines = [line for line in node.log().splitlines() if "cannot fetch the keys of a token issuer" in line]
     assert lines and url in lines[0], lines
 
@@ -269,6 +271,30 @@ def issuer_of_opaque_tokens_stops(experiment: Experiment) -> None:
     experiment.wait_for_alerts()
     lines = [line for line in node.log().splitlines() if "cannot check tokens" in line]
     assert lines and issuer.url in lines[-1], lines
+
+
+def check_refused_tokens(experiment: Experiment, cluster: Cluster, reason: str) -> None:
+    node = cluster.nodes[0]
+    experiment.keep_calling(lambda: cluster.call("describe", {}))
+    experiment.wait_for_alerts(instance=node.instance)
+    wait_for_text(lambda: request(node.admin_port, "/readyz")[1], reason)
+
+
+@cases.add(Onset.AT_START, "QuorateTokensRefused")
+def audience_is_mistyped(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    node.settings["auth"]["issuers"][0]["audience"] = ["mistyped"]
+    experiment.start()
+    check_refused_tokens(experiment, cluster, 'the setting audience has ["mistyped"]')
+
+
+@cases.add(Onset.LATER, "QuorateTokensRefused")
+def issuer_is_mistyped_in_a_reload(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    experiment.start_healthy()
+    node.settings["auth"]["issuers"][0]["issuer"] = "mistyped"
+    (node.folder / "quorate.yaml").write_text(json.dumps(node.settings))
+    check_refused_tokens(experiment, cluster, "it refuses all tokens of mistyped")
 
 
 @cases.add(Onset.LATER, "QuorateDiskSpaceLow")

@@ -52,6 +52,8 @@ pub struct IssuerConfig {
     pub emails_verified: bool,
     /// Lets people sign in to the pages with this issuer.
     pub sign_in: Option<SignInConfig>,
+    /// Whether clients are told to get their tokens here. By default, they are if people can sign in here.
+    pub advertise: Option<bool>,
     /// Exactly one rule must match a token. Otherwise its caller is refused.
     pub identities: Vec<RuleConfig>,
 }
@@ -164,6 +166,8 @@ pub struct ConditionConfig {
     pub pointer: String,
     pub equals: Option<Value>,
     pub one_of: Option<Vec<Value>>,
+    /// The claim neither equals nor contains any of these values. It may be missing.
+    pub none_of: Option<Vec<Value>>,
     /// `true`: the claim is present and not null.
     pub exists: Option<bool>,
     /// `true`: the claim is missing or null.

@@ -141,11 +141,13 @@ fn time_limits(claims: &Value) -> String {
 }
 
 fn explain_unmet(condition: &ConditionConfig, claims: &Value) -> Unmet {
-    let ConditionConfig { pointer, equals, one_of, exists: _, absent, prefix, contains } = condition;
+    let ConditionConfig { pointer, equals, one_of, none_of, exists: _, absent, prefix, contains } = condition;
     let expected = if let Some(value) = equals {
         value.to_string()
     } else if let Some(values) = one_of {
         format!("one of {}", json!(values))
+    } else if let Some(values) = none_of {
+        format!("none of {}", json!(values))
     } else if let Some(prefix) = prefix {
         format!("a string that starts with {}", json!(prefix))
     } else if let Some(value) = contains {

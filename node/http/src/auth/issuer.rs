@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use jsonwebtoken::{Algorithm, Validation};
+use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use serde_json::Value;
 use tokio::sync::SemaphorePermit;
 
 use super::config::IssuerConfig;
+use super::health::{Outage, Verdicts};
 use super::introspection::Introspection;
 use super::key_source::{KeyError, KeySource, RemoteKeys};
 use super::keys::KeySet;
@@ -18,6 +19,7 @@ pub struct Issuer {
     pub config: IssuerConfig,
     /// If people can sign in with this issuer.
     pub sign_in: Option<SignIn>,
+    pub(super) verdicts: Verdicts,
     verifier: Verifier,
 }
 
@@ -49,7 +51,34 @@ impl Issuer {
     /// Keeps the fetched keys of `previous`, so that new settings work while an issuer is down.
     pub fn new(config: &IssuerConfig, previous: &[Self], metrics: &ProviderMetrics) -> Result<Self, String> {
         let sign_in = config.sign_in.as_ref().map(|sign_in| SignIn::new(config, sign_in, metrics)).transpose()?;
-        Ok(Self { config: config.clone(), sign_in, verifier: verifier(config, previous, metrics)? })
+        let verifier = verifier(config, previous, metrics)?;
+        Ok(Self { config: config.clone(), sign_in, verdicts: Verdicts::default(), verifier })
+    }
+
+    /// Calls the issuer if its keys are missing or old, or if it is not known to answer.
+    pub(super) async fn check(&self) {
+        match &self.verifier {
+            Verifier::Keys(KeySource::Fixed(_)) => {}
+            Verifier::Keys(KeySource::Remote(keys)) => keys.refresh().await,
+            Verifier::Introspection(introspection) => introspection.check(&self.config.issuer).await,
+        }
+    }
+
+    pub(super) fn outage(&self) -> Option<Outage> {
+        match &self.verifier {
+            Verifier::Keys(KeySource::Fixed(_)) => None,
+            Verifier::Keys(KeySource::Remote(keys)) => keys.outage(),
+            Verifier::Introspection(introspection) => introspection.outage(),
+        }
+    }
+
+    /// Whether the token has the signature of a key that is at hand, whatever the settings allow. It must grant no access.
+    pub(super) fn has_signed(&self, token: &str) -> bool {
+        let (Verifier::Keys(keys), Ok(header)) = (&self.verifier, jsonwebtoken::decode_header(token)) else {
+            return false;
+        };
+        let key = keys.find_cached(header.kid.as_deref(), header.alg);
+        key.is_some_and(|key| signed_claims(token, &key, header.alg).is_ok())
     }
 
     /// For an issuer that is asked about each token: waits until it can be asked.
@@ -99,18 +128,21 @@ impl Issuer {
             }
             KeyError::Unavailable(error) => Refusal::unavailable(format!("cannot fetch the issuer's keys: {error}")),
         })?;
-        // Only the signature: `validity` checks the claims.
-        let mut validation = Validation::new(algorithm);
-        validation.validate_exp = false;
-        validation.validate_aud = false;
-        validation.required_spec_claims.clear();
-        let data = jsonwebtoken::decode::<Value>(token, &key, &validation).map_err(|error| {
+        signed_claims(token, &key, algorithm).map_err(|error| {
             let is_signature = matches!(error.kind(), jsonwebtoken::errors::ErrorKind::InvalidSignature);
             let detail = format!("the signature does not match the issuer's key: {error}");
             if is_signature { Refusal::invalid("bad signature", detail) } else { malformed(error) }
-        })?;
-        Ok(data.claims)
+        })
     }
+}
+
+/// Verifies only the signature: `validity` checks the claims.
+fn signed_claims(token: &str, key: &DecodingKey, algorithm: Algorithm) -> jsonwebtoken::errors::Result<Value> {
+    let mut validation = Validation::new(algorithm);
+    validation.validate_exp = false;
+    validation.validate_aud = false;
+    validation.required_spec_claims.clear();
+    Ok(jsonwebtoken::decode::<Value>(token, key, &validation)?.claims)
 }
 
 fn verifier(config: &IssuerConfig, previous: &[Issuer], metrics: &ProviderMetrics) -> Result<Verifier, String> {

@@ -7,6 +7,7 @@ use jsonwebtoken::{Algorithm, DecodingKey};
 use reqwest::Method;
 use tokio::time::Instant;
 
+use super::health::Outage;
 use super::keys::KeySet;
 use super::provider::Provider;
 
@@ -34,6 +35,8 @@ pub enum KeySource {
 pub struct RemoteKeys {
     pub(super) provider: Provider,
     cached: Mutex<Option<(Instant, Arc<KeySet>)>>,
+    /// Why the latest fetch failed.
+    error: Mutex<Option<String>>,
     /// Locked during a fetch, so that concurrent callers share it.
     last_fetch: tokio::sync::Mutex<Option<Fetch>>,
 }
@@ -51,12 +54,35 @@ impl KeySource {
             Self::Remote(remote) => remote.find(kid, algorithm).await,
         }
     }
+
+    /// The same without a call to the issuer.
+    pub fn find_cached(&self, kid: Option<&str>, algorithm: Algorithm) -> Option<DecodingKey> {
+        match self {
+            Self::Fixed(keys) => keys.find(kid, algorithm).cloned(),
+            Self::Remote(remote) => remote.usable()?.1.find(kid, algorithm).cloned(),
+        }
+    }
 }
 
 impl RemoteKeys {
     /// Fetches the keys when they are first needed.
     pub fn new(provider: Provider) -> Self {
-        Self { provider, cached: Mutex::new(None), last_fetch: tokio::sync::Mutex::new(None) }
+        Self { provider, cached: Mutex::new(None), error: Mutex::new(None), last_fetch: tokio::sync::Mutex::new(None) }
+    }
+
+    /// Fetches the keys if they are missing or old, or if the last fetch failed. This does not count for the minimum interval, so
+    /// that a caller is served as soon as the issuer is back.
+    pub async fn refresh(&self) {
+        let is_fresh = self.usable().is_some_and(|(at, _)| at.elapsed() < REFRESH_AFTER);
+        if !is_fresh || self.outage().is_some() {
+            // `outage` has the error.
+            drop(self.fetch_now().await);
+        }
+    }
+
+    pub(super) fn outage(&self) -> Option<Outage> {
+        let error = self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        Some(Outage { error, has_keys: self.usable().is_some() })
     }
 
     async fn find(&self, kid: Option<&str>, algorithm: Algorithm) -> Result<DecodingKey, KeyError> {
@@ -106,7 +132,9 @@ impl RemoteKeys {
 
     async fn fetch_now(&self) -> Result<(), String> {
         let set = self.provider.send(self.provider.request(Method::GET)).await;
-        let keys = set.and_then(|set| KeySet::parse(&set)).inspect_err(|error| {
+        let keys = set.and_then(|set| KeySet::parse(&set));
+        *self.error.lock().unwrap_or_else(PoisonError::into_inner) = keys.as_ref().err().cloned();
+        let keys = keys.inspect_err(|error| {
             tracing::warn!(error, "cannot fetch the keys of a token issuer");
         })?;
         let fetched = Some((Instant::now(), Arc::new(keys)));

@@ -1,8 +1,10 @@
 //! OAuth 2.1 resource server: verifies a bearer token and maps it to exactly one caller (AUTH-401).
 
+mod advertised;
 pub mod config;
 pub mod dev;
 pub mod explain;
+pub mod health;
 mod introspection;
 mod issuer;
 mod key_source;
@@ -150,17 +152,6 @@ impl Authenticator {
         self.seen_groups.contains(org, group)
     }
 
-    /// The issuers where clients can get a token (RFC 9728 `authorization_servers`).
-    pub fn authorization_servers(&self) -> Vec<&str> {
-        let names = self.issuers.iter().map(|issuer| issuer.config.issuer.as_str());
-        names.filter(|name| name.starts_with("https://") || name.starts_with("http://")).collect()
-    }
-
-    /// The scopes that clients must request (RFC 9728 `scopes_supported`).
-    pub fn scopes(&self) -> &[String] {
-        &self.scopes
-    }
-
     pub fn metrics(&self) -> Box<dyn Collector> {
         Box::new(self.metrics.clone())
     }
@@ -171,7 +162,7 @@ impl Authenticator {
     }
 
     async fn decide(&self, token: &str) -> Result<Caller, Refusal> {
-        let issuer = self.issuer(token)?;
+        let issuer = self.issuer(token).inspect_err(|_| self.record_unknown_issuer(token))?;
         let permit = issuer.permit().await?;
         // Another call may have asked about the same token while this one waited.
         if permit.is_some()
@@ -195,14 +186,40 @@ impl Authenticator {
 
     /// Also returns when the token expires.
     async fn caller(&self, issuer: &Issuer, token: &str) -> Result<(Caller, Duration), Refusal> {
-        let claims = issuer.claims(token).await?;
+        let claims = issuer.claims(token).await.inspect_err(|refusal| {
+            if refusal.error == AuthError::Invalid("algorithm not allowed") && issuer.has_signed(token) {
+                issuer.verdicts.refused(&refusal.detail);
+            }
+        })?;
         let name = &issuer.config.issuer;
         if let Some(fault) = validity::faults(&issuer.config, &claims, now(), self.leeway_s).first() {
+            match *fault {
+                // Clients find out in this way that they need a new token.
+                "expired" => {}
+                "wrong audience" => issuer.verdicts.refused(&format!(
+                    "the setting audience has {:?}, but the last token is for {}",
+                    issuer.config.audience,
+                    claims.get("aud").unwrap_or(&Value::Null)
+                )),
+                _ => issuer.verdicts.refused(&format!("the last token is {fault}")),
+            }
             return Err(Refusal::invalid(fault, format!("a token of {name}: {fault}")));
         }
-        let caller = identify(&issuer.config, &claims)?;
+        let caller = identify(&issuer.config, &claims)
+            .inspect_err(|_| issuer.verdicts.refused("the identity rules do not accept them"))?;
+        issuer.verdicts.accepted();
         self.people.report(&caller, &claims);
         Ok((caller, validity::expires(&claims, self.leeway_s)))
+    }
+
+    /// If a known issuer has signed the token, its name in the settings may be mistyped.
+    fn record_unknown_issuer(&self, token: &str) {
+        if token.len() <= TOKEN_BYTES_MAX
+            && let Some(issuer) = self.issuers.iter().find(|issuer| issuer.has_signed(token))
+        {
+            let claims = unverified_claims(token).unwrap_or_default();
+            issuer.verdicts.refused(&format!("the last token has its signature, but the issuer (iss) {}", claims["iss"]));
+        }
     }
 
     /// The issuer of a token. Its claims are not verified yet: they only select the issuer.

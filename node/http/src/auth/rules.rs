@@ -59,17 +59,22 @@ pub fn has_group_overage(rule: &RuleConfig, claims: &Value) -> bool {
 
 /// The condition must have exactly one operator, as `AuthConfig::validate` checks.
 fn holds(condition: &ConditionConfig, claims: &Value) -> bool {
-    let ConditionConfig { pointer, equals, one_of, exists, absent, prefix, contains } = condition;
+    let ConditionConfig { pointer, equals, one_of, none_of, exists, absent, prefix, contains } = condition;
     let claim = claims.pointer(pointer).filter(|claim| !claim.is_null());
     let operators = [
         equals.as_ref().map(|value| claim == Some(value)),
         one_of.as_ref().map(|values| claim.is_some_and(|claim| values.contains(claim))),
+        none_of.as_ref().map(|values| !claim.is_some_and(|claim| has_any(claim, values))),
         exists.map(|_| claim.is_some()),
         absent.map(|_| claim.is_none()),
         prefix.as_ref().map(|prefix| claim.and_then(Value::as_str).is_some_and(|text| text.starts_with(prefix))),
         contains.as_ref().map(|value| claim.is_some_and(|claim| contains_value(claim, value))),
     ];
     operators.into_iter().flatten().eq([true])
+}
+
+fn has_any(claim: &Value, values: &[Value]) -> bool {
+    values.iter().any(|value| claim == value || contains_value(claim, value))
 }
 
 fn contains_value(claim: &Value, value: &Value) -> bool {

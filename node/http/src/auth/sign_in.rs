@@ -16,6 +16,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
+use super::advertised::sign_in_scopes;
 use super::config::{IssuerConfig, SignInConfig};
 use super::issuer::{Issuer, Refusal};
 use super::provider::{Provider, ProviderMetrics, TIMEOUT, oauth_error};
@@ -218,7 +219,7 @@ impl SignIn {
                 ("response_type", "code"),
                 ("client_id", &self.config.client_id),
                 ("redirect_uri", callback),
-                ("scope", &self.config.scopes.join(" ")),
+                ("scope", &sign_in_scopes(&self.id_tokens).join(" ")),
                 ("state", &attempt.state),
                 ("nonce", &attempt.nonce),
                 ("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(&attempt.verifier))),

@@ -215,13 +215,14 @@ fn validate_condition(condition: &ConditionConfig, path: &str, errors: &mut Erro
     let operators = [
         condition.equals.is_some(),
         condition.one_of.is_some(),
+        condition.none_of.is_some(),
         condition.exists.is_some(),
         condition.absent.is_some(),
         condition.prefix.is_some(),
         condition.contains.is_some(),
     ];
     if operators.iter().filter(|given| **given).count() != 1 {
-        errors.add(path, "set exactly one of equals, one_of, exists, absent, prefix, contains");
+        errors.add(path, "set exactly one of equals, one_of, none_of, exists, absent, prefix, contains");
     }
     if condition.exists == Some(false) || condition.absent == Some(false) {
         errors.add(path, "exists and absent accept only true");

@@ -41,8 +41,13 @@ impl BearerAuth {
         if !servers.is_empty() {
             metadata["authorization_servers"] = json!(servers);
         }
-        if !authenticator.scopes().is_empty() {
-            metadata["scopes_supported"] = json!(authenticator.scopes());
+        let scopes = authenticator.scopes();
+        if !scopes.is_empty() {
+            metadata["scopes_supported"] = json!(scopes);
+        }
+        let sign_in_scopes = authenticator.sign_in_scopes();
+        if !sign_in_scopes.is_empty() {
+            metadata["quorate_sign_in_scopes"] = json!(sign_in_scopes);
         }
         Json(metadata)
     }

@@ -131,6 +131,7 @@ impl Node {
         tasks.extend(start_tasks(&api, &groups, &ports, rules, &stop));
         tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
         tasks.push(start_notices(&groups, &ports, options.settings, options.organizations.clone(), &stop));
+        let problems = problems.map(move |own| Arc::new([&own[..], &options.token_problems.get()[..]].concat()));
         let warnings =
             warnings::warnings(peers.clone(), backup.as_ref().map(|backup| backup.monitor.clone()), problems);
         groups.set_warnings(&warnings);

@@ -31,6 +31,8 @@ pub struct NodeOptions {
     pub organizations: Live<BTreeMap<String, Organization>>,
     /// Changes of the settings file that are not applied, and what to do.
     pub settings_problems: Live<Vec<String>>,
+    /// Why this node refuses valid access tokens, and what to do.
+    pub token_problems: Live<Vec<String>>,
     pub has_members: HasMembers,
     pub has_seen_group: HasSeenGroup,
     pub operated_by: Live<OperatedBy>,

@@ -4,6 +4,7 @@
 mod issuer;
 pub(super) mod logins;
 
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
@@ -70,14 +71,25 @@ struct Metadata {
     authorization_servers: Vec<String>,
     #[serde(default)]
     scopes_supported: Vec<String>,
+    /// The scopes of the pages, by issuer.
+    #[serde(default)]
+    quorate_sign_in_scopes: BTreeMap<String, Vec<String>>,
 }
 
 impl Metadata {
     /// What to ask the issuer for, given the value of `--scope`.
-    fn scope(&self, given: &str) -> String {
-        let named = self.scopes_supported.iter().map(String::as_str);
-        let added = named.filter(|scope| given == DEFAULT_SCOPE && !given.split(' ').any(|own| own == *scope));
-        std::iter::once(given).chain(added).collect::<Vec<_>>().join(" ")
+    fn scope(&self, given: &str, issuer: &str) -> String {
+        if given != DEFAULT_SCOPE {
+            return given.to_owned();
+        }
+        let mut scopes: Vec<&str> = given.split(' ').collect();
+        let of_pages = self.quorate_sign_in_scopes.get(issuer).into_iter().flatten();
+        for scope in self.scopes_supported.iter().chain(of_pages) {
+            if !scopes.contains(&scope.as_str()) {
+                scopes.push(scope);
+            }
+        }
+        scopes.join(" ")
     }
 }
 
@@ -141,7 +153,7 @@ impl Login {
                 anyhow::bail!("the server has several token issuers; set --issuer to one of {}", several.join(", "))
             }
         };
-        let scope = metadata.scope(&self.scope);
+        let scope = metadata.scope(&self.scope, issuer);
         let request = Request { client_id: &self.client_id, scope: &scope, resource: &metadata.resource };
         Issuer::find(http, issuer).await?.sign_in(http, &request).await
     }
@@ -192,9 +204,13 @@ mod tests {
 
     #[test]
     fn a_login_asks_for_the_scopes_of_the_server() {
-        let scopes_supported = vec!["openid".to_owned(), "processes".to_owned()];
-        let metadata = Metadata { resource: String::new(), authorization_servers: Vec::new(), scopes_supported };
-        assert_eq!(metadata.scope(DEFAULT_SCOPE), "openid email offline_access processes");
-        assert_eq!(metadata.scope("openid other"), "openid other");
+        let metadata = serde_json::json!({
+            "resource": "", "scopes_supported": ["openid", "processes"],
+            "quorate_sign_in_scopes": { "a": ["openid", "profile", "processes"] },
+        });
+        let metadata: Metadata = serde_json::from_value(metadata).expect("valid metadata");
+        assert_eq!(metadata.scope(DEFAULT_SCOPE, "a"), "openid email offline_access processes profile");
+        assert_eq!(metadata.scope(DEFAULT_SCOPE, "b"), "openid email offline_access processes");
+        assert_eq!(metadata.scope("openid other", "a"), "openid other");
     }
 }

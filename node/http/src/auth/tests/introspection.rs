@@ -154,3 +154,15 @@ async fn a_token_is_only_sent_to_its_own_issuer() {
     let errors = Authenticator::new(&serde_json::from_value(both).unwrap()).err().unwrap();
     assert!(errors[0].message.contains("only one issuer can have introspection"), "{errors:?}");
 }
+
+#[tokio::test]
+async fn an_issuer_that_is_down_is_reported_until_it_answers() {
+    let (provider, server) = Provider::start(json!({ "active": false })).await;
+    let answer = provider.answer.lock().unwrap().take();
+    server.check_issuers().await;
+    assert!(server.problems().concat().contains("cannot check the tokens of"), "{:?}", server.problems());
+    *provider.answer.lock().unwrap() = answer;
+    server.check_issuers().await;
+    server.check_issuers().await;
+    assert_eq!((server.problems(), provider.requests()), (vec![], 2));
+}

@@ -41,14 +41,14 @@ fn unusable_keys_are_ignored() {
 }
 
 /// A JWK set endpoint. A test can change its answer; `None` is an error 500.
-struct JwksEndpoint {
+pub(super) struct JwksEndpoint {
     url: String,
-    answer: Arc<Mutex<Option<Value>>>,
+    pub(super) answer: Arc<Mutex<Option<Value>>>,
     requests: Arc<AtomicUsize>,
 }
 
 impl JwksEndpoint {
-    async fn start(keys: Value) -> Self {
+    pub(super) async fn start(keys: Value) -> Self {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/jwks", listener.local_addr().unwrap());
         let answer = Arc::new(Mutex::new(Some(json!({ "keys": keys }))));
@@ -63,11 +63,11 @@ impl JwksEndpoint {
         Self { url, answer, requests }
     }
 
-    fn authenticator(&self) -> Authenticator {
+    pub(super) fn authenticator(&self) -> Authenticator {
         Authenticator::new(&config(&json!({ "jwks": null, "jwks_url": self.url }))).unwrap()
     }
 
-    fn requests(&self) -> usize {
+    pub(super) fn requests(&self) -> usize {
         self.requests.load(Ordering::SeqCst)
     }
 }

@@ -1,8 +1,10 @@
 //! Verification of tokens, and the identities that claims map to (AUTH-401, IDENT-KINDS, OPERATOR, HUMAN-CRED).
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod advertised;
 mod directories;
 mod explain;
+mod health;
 mod hostile_issuers;
 mod identities;
 mod introspection;

@@ -51,7 +51,7 @@ async fn check_assistant(server: &Authenticator, person: &Value, client: Value) 
     let assistant = caller(server, person, client).await.unwrap();
     assert_eq!((assistant.kind, assistant.id), (CallerKind::Agent, format!("assistant:{}", mira.id)));
     assert!(assistant.person.is_none() && assistant.groups.is_empty() && !assistant.operator);
-    assert_eq!(server.scopes().len(), 1);
+    assert!(!server.scopes().is_empty());
 }
 
 #[tokio::test]
@@ -97,6 +97,7 @@ async fn entra_id() {
     });
     check(&server, &person, &agent, ("o-1", "c0ffee00-0000-4000-8000-000000000006")).await;
     check_assistant(&server, &person, json!({ "azp": "e7d2b5f0-0000-4000-8000-000000000007" })).await;
+    assert_eq!(server.scopes(), ["https://quorate.example.com/mcp/access", "profile"], "for the claim oid");
     let without_role = caller(&server, &agent, json!({ "roles": null })).await;
     assert_eq!(without_role, Err(AuthError::NoIdentity), "any application of the tenant can get such a token");
     let portal = json!({ "azp": "a3c4e2d9-0000-4000-8000-000000000003", "roles": null });
@@ -143,6 +144,12 @@ async fn auth0() {
     check(&server, &person, &agent, ("auth0|1", "screening-agent")).await;
     check_assistant(&server, &person, json!({ "azp": "assistant" })).await;
     assert_eq!(caller(&server, &agent, json!({ "azp": "work-portal" })).await, Err(AuthError::NoIdentity));
+    for grant in [json!("refresh_token"), json!(["refresh_token", "urn:ietf:params:oauth:grant-type:device_code"])] {
+        let refreshed = caller(&server, &person, json!({ "gty": grant })).await;
+        assert_eq!(refreshed.map(|caller| caller.kind), Ok(CallerKind::Human), "{grant}");
+    }
+    let in_a_list = caller(&server, &agent, json!({ "azp": "work-portal", "gty": ["client-credentials"] })).await;
+    assert_eq!(in_a_list, Err(AuthError::NoIdentity));
 }
 
 #[tokio::test]
