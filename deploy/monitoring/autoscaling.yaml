@@ -1,6 +1,7 @@
 # Scales the workers of one process with KEDA. See docs/operators/monitoring.md#scale-agents-with-their-work.
 #
 # The names are those of the release `acme` in the namespace `quorate`, with the worker `screening`.
+# Set `workers.screening.autoscaled: true` in the chart's values.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

@@ -23,7 +23,9 @@ metadata:
   name: {{ $name }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
+  {{- if not .autoscaled }}
   replicas: {{ dig "replicaCount" 1 . }}
+  {{- end }}
   selector:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template:
