@@ -1,5 +1,6 @@
 //! The network between nodes: gRPC over TCP, with or without TLS.
 
+mod certificate_errors;
 mod client;
 mod connector;
 mod listener;

@@ -17,6 +17,7 @@ use serde::Deserialize;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
+use super::certificate_errors::explain;
 use crate::http_client::install_tls;
 
 const ALPN: &[u8] = b"h2";
@@ -66,7 +67,7 @@ pub fn check_certificate(files: &ClusterTls) -> Result<(), TlsError> {
     verifier
         .verify_client_cert(certificate, intermediates, UnixTime::now())
         .map(drop)
-        .map_err(|e| error(&files.certificate, format!("other nodes would not accept it: {e}")))
+        .map_err(|e| error(&files.certificate, format!("other nodes would not accept it: {}", explain(&e))))
 }
 
 impl Tls {
@@ -159,13 +160,15 @@ fn verifier(path: &Path, roots: Arc<RootCertStore>) -> Result<Arc<dyn ClientCert
 
 fn parse(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<TlsConfig, TlsError> {
     let chain = certificates(&files.certificate, &contents[0])?;
-    let key = PrivateKeyDer::from_pem_slice(&contents[1]).map_err(|e| error(&files.key, e))?;
+    let key = PrivateKeyDer::from_pem_slice(&contents[1]).map_err(|e| {
+        error(&files.key, format!("{e}; it must have a private key in PEM without a passphrase, as openssl pkey writes it"))
+    })?;
     let roots = roots(&files.authority, &contents[2])?;
     let verifier = verifier(&files.authority, Arc::clone(&roots))?;
     let mut server = ServerConfig::builder_with_protocol_versions(&[&TLS13])
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain.clone(), key.clone_key())
-        .map_err(|e| error(&files.certificate, e))?;
+        .map_err(|e| error(&files.certificate, explain(&e)))?;
     server.alpn_protocols = vec![ALPN.to_vec()];
     // Resumed sessions would not check the certificates again.
     server.session_storage = Arc::new(NoServerSessionStorage {});
@@ -174,7 +177,7 @@ fn parse(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<TlsConfig, TlsErr
     let mut client = ClientConfig::builder_with_protocol_versions(&[&TLS13])
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
-        .map_err(|e| error(&files.certificate, e))?;
+        .map_err(|e| error(&files.certificate, explain(&e)))?;
     client.alpn_protocols = vec![ALPN.to_vec()];
     client.resumption = rustls::client::Resumption::disabled();
     Ok(TlsConfig { contents, client: Arc::new(client), server: Arc::new(server) })

@@ -182,6 +182,44 @@ fn a_certificate_that_other_nodes_would_refuse_is_found() {
     assert!(error.contains("expired"), "{error}");
 }
 
+/// From `openssl x509 -req` of OpenSSL 3.0, without `-extfile`.
+const VERSION_1: &str = "-----BEGIN CERTIFICATE-----
+MIHYMIGLAhR+jZkwJ0/9pOwzBqjgYWMtyKPo3TAFBgMrZXAwDTELMAkGA1UEAwwC
+Y2EwIBcNMjYxMjI2MjM0NzI2WhgPMjEyNjEyMDIyMzQ3MjZaMA8xDTALBgNVBAMM
+BG5vZGUwKjAFBgMrZXADIQAtro/MzWpYGWe2SUHx9wwXV9raqjeT6l8zZfEoEQqt
+pzAFBgMrZXADQQApACh0MfTsSKDEG2pDg0mjxnAxzb4rD7X7SHgbeCAv78M6Uig9
+hQ19zLCOLSk71EtJNDFOowAjcLNPBHAERLMN
+-----END CERTIFICATE-----
+";
+
+#[test]
+fn usual_mistakes_with_openssl_name_their_cause_and_repair() {
+    let (folder, ours) = (Folder::new(), Authority::new("ours"));
+    let (files, key) = (folder.files(), KeyPair::generate().unwrap());
+    let signed = |change: fn(&mut CertificateParams)| {
+        let mut params = CertificateParams::new(vec![HOST.to_owned()]).unwrap();
+        change(&mut params);
+        params.signed_by(&key, &ours.issuer).unwrap().pem()
+    };
+    let for_servers = signed(|params| params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth]);
+    let of_a_ca = signed(|params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
+    let (own_key, other_key) = (key.serialize_pem(), KeyPair::generate().unwrap().serialize_pem());
+    let encrypted_key = own_key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
+    std::fs::write(&files.authority, &ours.pem).unwrap();
+    for (certificate, key, cause, repair) in [
+        (VERSION_1.to_owned(), &own_key, "node.pem: it is an X.509 version 1 certificate", "-extfile"),
+        (for_servers, &own_key, "not valid for clients", "serverAuth,clientAuth"),
+        (of_a_ca, &own_key, "it is the certificate of a CA", "without CA:TRUE"),
+        (signed(|_| {}), &other_key, "does not belong to the private key", "one pair"),
+        (signed(|_| {}), &encrypted_key, "node.key: ", "without a passphrase"),
+    ] {
+        std::fs::write(&files.certificate, certificate).unwrap();
+        std::fs::write(&files.key, key).unwrap();
+        let error = check_certificate(&files).unwrap_err().to_string();
+        assert!(error.contains(cause) && error.contains(repair), "{error}");
+    }
+}
+
 async fn start_with_tls(number: u64, folder: &Folder) -> TestNode {
     let (network, (listener, address)) = (GrpcNetwork::new(Some(folder.files())).unwrap(), bind().await);
     let peers =
