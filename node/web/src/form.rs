@@ -5,6 +5,7 @@
 //! macros of `fields.html`.
 
 mod answer;
+mod budget;
 mod people;
 mod posted;
 
@@ -16,6 +17,7 @@ use quorate_model::sentence::title;
 use super::time::Clock;
 
 use answer::{Answer, Question, answer};
+use budget::{Budget, declaration};
 pub(super) use people::warn_of_strangers;
 pub(super) use posted::Posted;
 
@@ -90,9 +92,10 @@ pub(super) fn fields(
     (prefix, issues): (&str, &[String]),
     clock: &Clock,
 ) -> Vec<Field> {
+    let mut budget = Budget::default();
     let field = |(index, (name, source)): (usize, (&str, &Value))| {
-        let (declared, id) = (Declared::parse(source), format!("f{index}"));
-        let answer = answer(name, &declared, posted, clock);
+        let (declared, id) = (declaration(name, source), format!("f{index}"));
+        let answer = answer(name, &declared, posted, clock, &mut budget);
         let control = if declared.kind == FieldType::List {
             rows(name, &declared, &id, &answer, posted.one("add") == Some(name))
         } else {
@@ -102,9 +105,10 @@ pub(super) fn fields(
             if is_yes_no { Control::YesNo(input) } else { Control::One(input) }
         };
         let refused = issues_of(&format!("{prefix}.{}", truncate_for_issue(name)), issues);
+        // The form knows more about a text than the tool does.
+        let has_own_issues = answer.is_too_long || (!refused.is_empty() && !answer.issues.is_empty());
         Field {
-            // The form knows more about a text than the tool does.
-            issues: if refused.is_empty() || answer.issues.is_empty() { refused } else { answer.issues },
+            issues: if has_own_issues { answer.issues } else { refused },
             label: title(name),
             help: help(&declared, answer.has_columns, clock),
             name: name.to_owned(),
@@ -138,8 +142,9 @@ fn help(declared: &Declared, has_columns: bool, clock: &Clock) -> String {
 
 /// The arguments that were posted. An empty control counts as not answered.
 pub(super) fn read(declared: &Object, posted: &Posted, clock: &Clock) -> Object {
+    let mut budget = Budget::default();
     let value = |(name, source): (&str, &Value)| {
-        Some((name.to_owned(), answer(name, &Declared::parse(source), posted, clock).value?))
+        Some((name.to_owned(), answer(name, &declaration(name, source), posted, clock, &mut budget).value?))
     };
     object(declared.iter().filter_map(value)).unwrap_or_default()
 }
@@ -148,16 +153,17 @@ pub(super) fn read(declared: &Object, posted: &Posted, clock: &Clock) -> Object 
 pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> Posted {
     let (zone, mut posted) = (clock.zone(), Posted::default());
     for (name, source) in declared.iter() {
-        let (declared, Some(value)) = (Declared::parse(source), values.get(name)) else { continue };
+        let (declared, Some(value)) = (declaration(name, source), values.get(name)) else { continue };
         let items = if declared.kind == FieldType::List { value.as_array() } else { None };
         let Some(items) = items else {
             posted.add(control_name(name), input::text(&declared, value, zone));
             continue;
         };
         let has_columns = !declared.columns.is_empty() && items.iter().all(|item| declared.fits_columns(item));
+        let element = declared.item();
         for item in items {
             if !has_columns {
-                posted.add(control_name(name), input::text(&declared.item(), item, zone));
+                posted.add(control_name(name), input::text(&element, item, zone));
                 continue;
             }
             for (index, column) in declared.columns.iter().enumerate() {

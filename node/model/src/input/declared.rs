@@ -1,7 +1,12 @@
 //! The declaration of a field (§2.3), as far as a form or a question needs it. The server has validated it.
 
+use std::collections::BTreeSet;
+
 use agentprocess::FieldType;
 use agentprocess::json::Value;
+
+/// A description with more names no columns.
+const COLUMNS_MAX: usize = 100;
 
 #[derive(Clone, Debug)]
 pub struct Declared {
@@ -81,9 +86,9 @@ fn columns(description: &str) -> Option<Vec<Column>> {
         let is_simple = !matches!(kind, FieldType::List | FieldType::Object) && !name.trim().is_empty();
         is_simple.then(|| Column { name: name.trim().to_owned(), kind })
     };
-    let columns = description.split(',').map(column).collect::<Option<Vec<_>>>()?;
-    let is_unique = |column: &Column| columns.iter().filter(|other| other.name == column.name).count() == 1;
-    columns.iter().all(is_unique).then_some(columns)
+    let columns = description.split(',').take(COLUMNS_MAX + 1).map(column).collect::<Option<Vec<_>>>()?;
+    let names: BTreeSet<&str> = columns.iter().map(|column| column.name.as_str()).collect();
+    (columns.len() <= COLUMNS_MAX && names.len() == columns.len()).then_some(columns)
 }
 
 #[cfg(test)]
@@ -100,5 +105,8 @@ mod tests {
         for other in ["", "Rooms, with seats", "Note: string theory", "a: string, a: number", "a: object", ": string"] {
             assert_eq!(columns(other), None, "{other}");
         }
+        let many = |count| (0..count).map(|number| format!("c{number}: date")).collect::<Vec<_>>().join(", ");
+        assert_eq!(columns(&many(COLUMNS_MAX)).map(|columns| columns.len()), Some(COLUMNS_MAX));
+        assert_eq!(columns(&many(COLUMNS_MAX + 1)), None);
     }
 }

@@ -85,8 +85,10 @@ pub fn pasted_rows(columns: &[Column], typed: &str) -> Result<Vec<Vec<String>>, 
     let simple = |name: &str| name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
     let mut rows = table(typed);
     let header = rows.first().map(Vec::as_slice).unwrap_or_default();
-    let position = |name: &String| columns.iter().position(|column| simple(&column.name) == simple(name));
-    let positions: Vec<usize> = header.iter().filter_map(position).collect();
+    let known: Vec<String> = columns.iter().map(|column| simple(&column.name)).collect();
+    let position = |name: String| known.iter().position(|column| *column == name);
+    // A longer first row is refused anyway.
+    let positions: Vec<usize> = header.iter().take(columns.len() + 1).map(|name| simple(name)).filter_map(position).collect();
     let names = columns.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ");
     let order = if positions.is_empty() {
         (0..columns.len()).collect()

@@ -5,6 +5,7 @@ use agentprocess::json::{Object, Value};
 use quorate_model::input::{self, Column, Declared, Reading, Unclear, object};
 use quorate_model::sentence::title;
 
+use super::budget::{Budget, row_bytes, too_many_rows};
 use super::{Posted, column_name, control_name, paste_name};
 use crate::time::Clock;
 
@@ -33,12 +34,14 @@ pub(super) struct Answer {
     pub(super) has_columns: bool,
     /// Pasted rows that do not fit the columns.
     pub(super) unread: String,
+    /// Whether the list has more rows than the form can show.
+    pub(super) is_too_long: bool,
 }
 
-pub(super) fn answer(name: &str, declared: &Declared, posted: &Posted, clock: &Clock) -> Answer {
+pub(super) fn answer(name: &str, declared: &Declared, posted: &Posted, clock: &Clock, budget: &mut Budget) -> Answer {
     let mut reader = Reader { name, posted, clock, answer: Answer::default() };
     reader.answer.value = if declared.kind == FieldType::List {
-        reader.list(declared)
+        reader.list(declared, budget)
     } else {
         posted.one(&control_name(name)).and_then(|text| reader.value(declared, text, ""))
     };
@@ -89,8 +92,18 @@ impl Reader<'_> {
         chosen.map_or(Err(unclear), |chosen| input::read(declared, chosen, self.clock.zone()))
     }
 
-    fn list(&mut self, declared: &Declared) -> Option<Value> {
-        let (item, rows) = (declared.item(), self.rows(declared));
+    fn list(&mut self, declared: &Declared, budget: &mut Budget) -> Option<Value> {
+        let has_columns = !declared.columns.is_empty() && self.posted.all(&control_name(self.name)).is_empty();
+        self.answer.has_columns = has_columns;
+        let row_bytes = row_bytes(self.name, declared, has_columns);
+        let rows_max = budget.rows_left(row_bytes);
+        let Some(rows) = self.rows(declared, budget, row_bytes) else {
+            let issues = vec![too_many_rows(rows_max)];
+            self.answer = Answer { issues, has_columns, is_too_long: true, ..Answer::default() };
+            // The tool refuses a text for a list.
+            return Some("too many rows".into());
+        };
+        let item = declared.item();
         let mut items = Vec::new();
         for (row, number) in rows.iter().zip(1_usize..) {
             let place = format!("Row {number}: ");
@@ -118,35 +131,37 @@ impl Reader<'_> {
         if self.answer.issues.len() > issues { Some(row.join("\t").into()) } else { members.map(Value::from) }
     }
 
-    /// The rows that are not empty.
-    fn rows(&mut self, declared: &Declared) -> Vec<Vec<String>> {
+    /// The rows that are not empty. `None` if they exceed the budget.
+    fn rows(&mut self, declared: &Declared, budget: &mut Budget, row_bytes: usize) -> Option<Vec<Vec<String>>> {
         let (name, posted) = (self.name, self.posted);
-        let plain = posted.all(&control_name(name));
-        self.answer.has_columns = !declared.columns.is_empty() && plain.is_empty();
-        let mut given: Vec<Vec<String>> = if self.answer.has_columns {
-            cells(name, &declared.columns, posted)
+        // A form sends one empty row for a list without any.
+        let given_max = budget.rows_left(row_bytes) + 1;
+        let columns: Vec<&[String]> = if self.answer.has_columns {
+            (0..declared.columns.len()).map(|index| posted.all(&column_name(name, index))).collect()
         } else {
-            plain.iter().map(|text| vec![text.clone()]).collect()
+            vec![posted.all(&control_name(name))]
         };
+        let mut given = cells(&columns, given_max)?;
         if let Some((row, _)) = posted.removed_row().filter(|(row, field)| *field == name && *row < given.len()) {
             given.remove(row);
         }
         let (kind, mut rows) = (declared.item().kind, Vec::new());
+        let mut add = |more: Vec<Vec<String>>| budget.spend(&more, row_bytes).then(|| rows.extend(more));
         for row in given {
             let filled: Vec<String> = row.iter().filter(|text| !text.is_empty()).cloned().collect();
             match filled.as_slice() {
                 [] => {}
                 [text] if !self.answer.has_columns => {
-                    rows.extend(input::elements(kind, text).into_iter().map(|text| vec![text]));
+                    add(input::elements(kind, text).into_iter().map(|text| vec![text]).collect())?;
                 }
-                [text] if text.contains('\t') => rows.extend(self.paste(&declared.columns, text)),
-                _ => rows.push(row),
+                [text] if text.contains('\t') => add(self.paste(&declared.columns, text))?,
+                _ => add(vec![row])?,
             }
         }
         if let Some(text) = posted.filled(&paste_name(name)).filter(|_| self.answer.has_columns) {
-            rows.extend(self.paste(&declared.columns, text));
+            add(self.paste(&declared.columns, text))?;
         }
-        rows
+        Some(rows)
     }
 
     fn paste(&mut self, columns: &[Column], text: &str) -> Vec<Vec<String>> {
@@ -158,10 +173,9 @@ impl Reader<'_> {
     }
 }
 
-/// The rows of a list with columns. A row that lacks a column gets an empty text.
-fn cells(name: &str, columns: &[Column], posted: &Posted) -> Vec<Vec<String>> {
-    let texts: Vec<&[String]> = (0..columns.len()).map(|index| posted.all(&column_name(name, index))).collect();
-    let length = texts.iter().map(|column| column.len()).max().unwrap_or(0);
-    let row = |row| texts.iter().map(|column| column.get(row).cloned().unwrap_or_default()).collect();
-    (0..length).map(row).collect()
+/// The rows of these columns. A row that lacks a column gets an empty text. `None` if there are more than `rows_max`.
+fn cells(columns: &[&[String]], rows_max: usize) -> Option<Vec<Vec<String>>> {
+    let length = columns.iter().map(|column| column.len()).max().unwrap_or(0);
+    let row = |row| columns.iter().map(|column| column.get(row).cloned().unwrap_or_default()).collect();
+    (length <= rows_max).then(|| (0..length).map(row).collect())
 }

@@ -92,3 +92,33 @@ async fn only_operators_continue_to_publish() {
     assert_eq!(text(&browser.show(Operator, draft).await), changed);
     assert_eq!(browser.open(Person, draft).await.status, StatusCode::FORBIDDEN);
 }
+
+fn process_with_list(items: &str) -> String {
+    let steps = "steps:\n  - { id: a, agent: do it, next: z }\n  - { id: z, finish: ok }";
+    format!("---\nname: p\ndescription: d\ninputs:\n  l: {{ type: list, items: {{ {items} }} }}\n{steps}\n---\n")
+}
+
+#[tokio::test]
+async fn a_small_form_cannot_ask_for_a_huge_page() {
+    let browser = Browser::new().await;
+    let names = |count: usize, rest: &str| (0..count).map(|n| format!("c{n}{rest}")).collect::<Vec<_>>().join(", ");
+    let choices = process_with_list(&format!("type: string, one_of: [{}]", names(1000, "")));
+    let columns = process_with_list(&format!("type: object, description: '{}'", names(100, ": string")));
+    let (pasted, numbers) = ("a\tb\n".repeat(1000), "1;".repeat(100_000));
+    for (process, rows) in [
+        (&choices, vec![("field.l", "c1"); 2000]),
+        (&columns, vec![("column.0.l", "a"); 2000]),
+        (&columns, vec![("column.0.l", pasted.as_str()); 50]),
+        (&process_with_list("type: number"), vec![("field.l", numbers.as_str())]),
+    ] {
+        for button in ["check", "start"] {
+            let fields = [&[("text", process.as_str()), ("do", button)], &rows[..]].concat();
+            let page = browser.post(Person, "/editor", &fields).await.text;
+            assert!(page.len() < 500_000, "{} bytes", page.len());
+            assert_in_order(&page, &["too many rows", "8 MiB", "Start the rehearsal"]);
+            assert_eq!(text(&page), *process);
+        }
+    }
+    let fields = [&[("text", choices.as_str()), ("do", "start")], &[("field.l", "c1"); 100][..]].concat();
+    assert_eq!(hidden(&browser.post(Person, "/editor", &fields).await.text, "turn"), "a", "fewer rows start a rehearsal");
+}
