@@ -77,6 +77,16 @@ groups:
           summary: Notifications of shard {{ $labels.group }} have waited for {{ $value | humanizeDuration }}
           runbook_url: docs/operators/runbooks.md#notifications-are-not-sent
 
+      - alert: QuorateNoticesRefused
+        # The second part sees a refusal before the first scrape.
+        expr: |
+          increase(quorate_notice_messages_abandoned_total[1h]) > 0
+            or (quorate_notice_messages_abandoned_total > 0 unless quorate_notice_messages_abandoned_total offset 1h)
+        labels: { severity: warning }
+        annotations:
+          summary: A channel or the mail server refuses the notices of {{ $labels.instance }}
+          runbook_url: docs/operators/runbooks.md#a-receiver-refuses-notices
+
       - alert: QuorateWorkUnclaimed
         expr: max by (namespace, job, organization, process) (quorate_ready_steps_oldest_age_seconds) > 3600
         for: 5m

@@ -101,6 +101,9 @@ pub enum DeliveryError {
     /// The mail server does not accept this message, and probably never will.
     #[error("{0}")]
     Refused(String),
+    /// The channel will never accept this message, for example because it is archived.
+    #[error("{0}")]
+    Permanent(String),
     /// Other e-mails would fail, too.
     #[error("{0}")]
     ServerUnavailable(String),

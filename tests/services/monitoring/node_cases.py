@@ -5,7 +5,7 @@ import shutil
 import uuid
 
 from experiment import Cases, Experiment, Onset
-from outside import Service, SmtpHandler, renew_certificate, small_disk, use_tls
+from outside import ArchivedChannel, Service, SmtpHandler, renew_certificate, small_disk, use_tls
 from testbed import Cluster, Faults, Node, request, wait_for, wait_for_text
 
 MINUTE_S, HOUR_S, DAY_S = 60, 3600, 86400
@@ -271,6 +271,37 @@ def issuer_of_opaque_tokens_stops(experiment: Experiment) -> None:
     experiment.wait_for_alerts()
     lines = [line for line in node.log().splitlines() if "cannot check tokens" in line]
     assert lines and issuer.url in lines[-1], lines
+
+
+def use_archived_channel(experiment: Experiment) -> Cluster:
+    (cluster, node), channel = single_node(experiment), experiment.service(ArchivedChannel)
+    node.settings["organizations"] = {"demo": {"members": {"g_ops": [f"slack+{channel.url}"]}}}
+    channel.start()
+    return cluster
+
+
+def cause_refused_notice(cluster: Cluster) -> None:
+    cluster.publish(*APPROVAL)
+    cluster.start_run()
+    wait_for_text(cluster.nodes[0].log, "a channel of g_ops in demo")
+
+
+@cases.add(Onset.AT_START, "QuorateNoticesRefused")
+def channel_refuses_before_the_first_scrape(experiment: Experiment) -> None:
+    cluster = use_archived_channel(experiment)
+    cluster.start()
+    cluster.wait_until_ready()
+    cause_refused_notice(cluster)
+    experiment.start_prometheus()
+    experiment.wait_for_alerts()
+
+
+@cases.add(Onset.LATER, "QuorateNoticesRefused")
+def channel_is_archived(experiment: Experiment) -> None:
+    cluster = use_archived_channel(experiment)
+    experiment.start_healthy()
+    cause_refused_notice(cluster)
+    experiment.wait_for_alerts()
 
 
 def check_refused_tokens(experiment: Experiment, cluster: Cluster, reason: str) -> None:

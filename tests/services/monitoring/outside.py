@@ -38,6 +38,16 @@ class HttpHandler(BaseHTTPRequestHandler):
         pass
 
 
+class ArchivedChannel(HttpHandler):
+    """Answers as Slack does."""
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["content-length"]))
+        self.send_response(410)
+        self.end_headers()
+        self.wfile.write(b"channel_is_archived")
+
+
 class SmtpHandler(socketserver.StreamRequestHandler):
     """Accepts each e-mail."""
 

@@ -8,11 +8,12 @@ use lettre::message::header::{HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MultiPart};
 use lettre::{Address, Message};
 use quorate_env::delivery::{
-    ChannelFormat, DeliveryError, Item, Letter, NoticeSender, channel_name, is_channel, parse_channel,
+    ChannelFormat, DeliveryError, Item, Letter, NoticeSender, WebhookError, channel_name, is_channel, parse_channel,
 };
 use serde_json::json;
 
 use super::oauth::OAuthClient;
+use super::slack::slack_message;
 use super::smtp::{Secret, SmtpServer};
 use super::teams::teams_message;
 use crate::outbox::Webhook;
@@ -114,7 +115,7 @@ impl Delivery {
                 ChannelFormat::Slack => slack_message(letter, public_url),
                 ChannelFormat::Teams => teams_message(letter, public_url),
             };
-            return Ok(channel.post(id, body.to_string()).await?);
+            return channel.post(id, body.to_string()).await.map_err(|error| channel_error(error, *format));
         }
         let mail = self.mail.as_ref();
         let mail = mail.ok_or_else(|| DeliveryError::Failed("the settings have no mail server".to_owned()))?;
@@ -142,18 +143,16 @@ impl NoticeSender for Delivery {
     }
 }
 
-/// For Slack and compatible programs.
-pub fn slack_message(letter: &Letter, public_url: &str) -> serde_json::Value {
-    // Such as a mention of everybody.
-    let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    let line = |item: &Item| {
-        let due =
-            item.due.as_ref().map(|due| format!(", {} {due}", if item.is_overdue { "overdue since" } else { "until" }));
-        let text = escape(&format!("{}. {} ({}{})", item.title, item.ask, item.process, due.unwrap_or_default()));
-        format!("{text} <{}|Open>", item.url)
+/// Slack, Mattermost and Teams say with these codes that the channel or its webhook is gone, or that they will never take the
+/// message. Another receiver may only be in the middle of a deployment.
+fn channel_error(error: WebhookError, format: ChannelFormat) -> DeliveryError {
+    let WebhookError::Refused(rejection) = &error else { return error.into() };
+    let is_permanent = match rejection.status.as_u16() {
+        410 => true,
+        400 | 401 | 403 | 404 | 413 => format != ChannelFormat::Json,
+        _ => false,
     };
-    let more = (letter.more > 0).then(|| format!("{} more in the <{public_url}/|inbox>", letter.more));
-    json!({ "text": letter.items.iter().map(line).chain(more).collect::<Vec<_>>().join("\n") })
+    if is_permanent { DeliveryError::Permanent(error.to_string()) } else { error.into() }
 }
 
 fn channel_message(id: &str, letter: &Letter) -> serde_json::Value {

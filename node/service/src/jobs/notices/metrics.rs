@@ -14,15 +14,17 @@ use super::plan::QUIET_TIME;
 pub struct NoticeMetrics {
     pub(super) sent: Counter,
     pub(super) failed: Counter,
+    pub(super) abandoned: Counter,
     pub(super) dropped: Counter,
     pub(super) no_receiver: Counter,
 }
 
 impl Collector for NoticeMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
-        let metrics: [(&str, &str, &dyn EncodeMetric); 4] = [
+        let metrics: [(&str, &str, &dyn EncodeMetric); 5] = [
             ("notice_messages_sent", "Messages to people that the mail server or channel accepted", &self.sent),
             ("notice_messages_failed", "Failed attempts to send a message to people", &self.failed),
+            ("notice_messages_abandoned", "Messages to people that a receiver refused for good", &self.abandoned),
             ("notices_dropped", "Notices only written to the log because too many waited", &self.dropped),
             ("notices_without_receiver", "Notices that nobody gets", &self.no_receiver),
         ];

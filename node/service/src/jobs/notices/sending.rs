@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX, is_channel};
+use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX, channel_name, is_channel};
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::GroupId;
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
@@ -145,8 +145,10 @@ impl Notices<'_> {
             }
             Err(error) => {
                 metrics.failed.inc();
-                let gives_up = error.is_refusal() && message.at.plus(GIVE_UP_AFTER) <= now;
-                let address = if is_mail { &receiver.address } else { "a channel" };
+                let gives_up = matches!(error, DeliveryError::Permanent(_))
+                    || (error.is_refusal() && message.at.plus(GIVE_UP_AFTER) <= now);
+                metrics.abandoned.inc_by(gives_up.into());
+                let address = if is_mail { receiver.address.clone() } else { self.describe_channel(&receiver) };
                 tracing::warn!(self.shard, address, %error, gives_up, "cannot send a notice");
                 let (_, delay) = self.retries.get(&receiver).copied().unwrap_or((Instant::now(), Duration::ZERO));
                 let delay = if error.is_refusal() { BACKOFF.max } else { BACKOFF.next(delay) };
@@ -172,6 +174,14 @@ impl Notices<'_> {
             }
             self.sent.insert(receiver);
         }
+    }
+
+    /// For the log, which must not have the secret in its URL.
+    fn describe_channel(&self, NoticeReceiver { org, address }: &NoticeReceiver) -> String {
+        let organizations = self.context.organizations.get();
+        let mut groups = organizations.get(org).into_iter().flat_map(|organization| &organization.members);
+        let group = groups.find(|(_, members)| members.iter().any(|member| channel_name(member) == *address));
+        group.map_or_else(|| "a channel".to_owned(), |(group, _)| format!("a channel of {group} in {org}"))
     }
 }
 

@@ -181,3 +181,29 @@ async fn a_channel_gets_the_pause_that_it_asks_for() {
     let error = delivery.send(&channel_name(&address), "1", &letter, PUBLIC_URL).await.unwrap_err();
     assert!(error.to_string().ends_with("429 Too Many Requests: rate_limited"), "{error}");
 }
+
+#[tokio::test]
+async fn a_permanent_error_of_a_channel_is_reported_once() {
+    for (format, status, is_permanent) in [
+        ("slack+", 410, true),
+        ("slack+", 404, true),
+        ("teams+", 401, true),
+        ("", 410, true),
+        ("", 404, false),
+        ("slack+", 500, false),
+    ] {
+        let refuse = post(move || std::future::ready((StatusCode::from_u16(status).unwrap(), "channel_is_archived")));
+        let address = format!("{format}{}", serve(Router::new().route("/", refuse)).await);
+        let (mut world, definitions) = (World::new().await, Definitions::new());
+        let context = context(&[("g_finance", &address)], None);
+        world.start("Acme").await;
+        let mut notices = Notices::new(&world.groups, 0, &context, &definitions);
+        for _ in 0..3 {
+            notices.poll_and_wait().await;
+            // The pause before the next attempt is over.
+            notices.retries.clear();
+        }
+        let counts = (context.metrics.failed.get(), context.metrics.abandoned.get());
+        assert_eq!(counts, if is_permanent { (1, 1) } else { (3, 0) }, "{format} {status}");
+    }
+}
