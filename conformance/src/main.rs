@@ -100,20 +100,28 @@ enum Format {
 fn main() -> ExitCode {
     let options = Options::parse();
     if options.rules {
-        print!("{}", rules::document());
-        return ExitCode::SUCCESS;
+        return write_output(&rules::document(), ExitCode::SUCCESS);
     }
     let format = options.report;
     match judge(options) {
-        Ok(report) => {
-            print!("{}", print(&report, format));
-            ExitCode::from(u8::from(report.failed > 0))
-        }
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::from(2)
-        }
+        Ok(report) => write_output(&print(&report, format), ExitCode::from(u8::from(report.failed > 0))),
+        Err(error) => fail(&error),
     }
+}
+
+/// Unlike `print!`, it does not panic if the reader has closed the pipe.
+fn write_output(text: &str, status: ExitCode) -> ExitCode {
+    match std::io::stdout().write_all(text.as_bytes()) {
+        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
+            fail(&format!("cannot write the output: {error}"))
+        }
+        Ok(()) | Err(_) => status,
+    }
+}
+
+fn fail(error: &str) -> ExitCode {
+    let _ = writeln!(std::io::stderr(), "error: {error}");
+    ExitCode::from(2)
 }
 
 fn judge(options: Options) -> Result<Report, String> {

@@ -9,6 +9,7 @@ use super::client::Client;
 use super::output::print_version;
 use super::process::encode;
 use super::reassign::{reassign, waiting};
+use super::suggestion::{quote, suggest};
 use super::terminal::line;
 
 /// With a `reason`, also reassigns the open work items of the changed roles.
@@ -31,7 +32,8 @@ pub(super) async fn bind(
     });
     let changes: Vec<_> = changes.collect();
     if changes.is_empty() && reason.is_some() {
-        anyhow::bail!("no role has changed, so nothing was reassigned; use: quorate work reassign --group GROUP");
+        let instead = suggest("work reassign --group GROUP --to-group GROUP --reason TEXT");
+        anyhow::bail!("no role has changed, so nothing was reassigned; use: {instead}");
     }
     for change in changes {
         if let Some(reason) = &reason {
@@ -75,22 +77,19 @@ impl Change<'_> {
         let count = if with_items { self.open_items(client).await?.len() } else { 0 };
         if count > 0 {
             println!("Open work items that {from} can still decide: {count}. To move them:");
-            println!(
-                "  quorate work reassign --group {from} --process {name} --version {number} --role {role} --to-group {to} --reason TEXT"
-            );
+            let selection = format!("--group {from} --process {name} --version {number} --role {}", quote(role));
+            println!("  {}", suggest(format!("work reassign {selection} --to-group {to} --reason TEXT")));
         }
         let page: VersionPage = client.get(&format!("/processes/{}?limit=100", encode(name))).await?;
         let others = page.items.iter().filter(|other| other.roles.get(role).is_some_and(|group| group == self.from));
         for Version { version, .. } in others {
             println!("In version {version}, {role} is still {from}. To change that for its runs:");
-            println!("  quorate process bind {name} --version {version} --role {role}={to} --reassign REASON");
+            let binding = quote(&format!("{role}={}", self.to));
+            println!(
+                "  {}",
+                suggest(format!("process bind {name} --version {version} --role {binding} --reassign REASON"))
+            );
         }
         Ok(())
     }
-}
-
-/// A group id as one word of a shell.
-fn quote(group: &str) -> String {
-    let is_plain = group.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:@".contains(c));
-    if is_plain { group.to_owned() } else { format!("'{}'", line(group).replace('\'', r"'\''")) }
 }

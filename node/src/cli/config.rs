@@ -7,6 +7,7 @@ use quorate_adapters::peers::check_certificate;
 use quorate_http::auth::config::AuthConfig;
 use quorate_model::settings::ConfigError;
 
+use super::environment::{unreadable_settings, variables};
 use super::setup::{Certificate, Init};
 use crate::config::{self, LoadedConfig};
 
@@ -41,7 +42,12 @@ impl File {
     }
 
     pub(super) fn load(&self) -> LoadedConfig {
-        let mut loaded = config::Config::load(self.config.as_deref(), &std::env::vars().collect());
+        let mut loaded = config::Config::load(self.config.as_deref(), &variables());
+        let unreadable = unreadable_settings();
+        if !unreadable.is_empty() {
+            loaded.errors.extend(unreadable);
+            loaded.config = None;
+        }
         let tls = loaded.config.as_ref().and_then(|config| config.cluster.as_ref()?.tls.as_ref());
         if let Some(Err(error)) = tls.map(check_certificate) {
             loaded.errors.push(ConfigError::new("cluster.tls", error.to_string()));
@@ -61,7 +67,7 @@ impl File {
 
     /// Only the settings of authentication, even if others have errors.
     pub(super) fn read_auth(&self) -> anyhow::Result<AuthConfig> {
-        let loaded = config::Config::load(self.config.as_deref(), &std::env::vars().collect());
+        let loaded = config::Config::load(self.config.as_deref(), &variables());
         loaded.auth.ok_or_else(|| {
             for error in &loaded.errors {
                 eprintln!("{error}");

@@ -15,6 +15,7 @@ use super::devfile::{self, OPERATOR};
 use super::login::logins::{Login, Logins};
 use super::mcp::Mcp;
 use super::output::warn_of_ignored;
+use super::suggestion::set_server_options;
 
 pub(super) const METADATA: &str = "/.well-known/oauth-protected-resource/mcp";
 
@@ -123,8 +124,21 @@ impl Connection {
         warn_of_ignored(&[("--json", self.json)], reason);
     }
 
+    fn remember_options(&self) {
+        let path = |path: &PathBuf| path.display().to_string();
+        let variable = std::env::var("QUORATE_SERVER").ok();
+        set_server_options(&[
+            ("--server", self.server.clone().filter(|_| self.server != variable)),
+            ("--token-file", self.token_file.as_ref().map(path)),
+            ("--ca-file", self.ca_file.as_ref().map(path)),
+            ("--data", (self.data.as_os_str() != DEFAULT_DATA).then(|| path(&self.data))),
+            ("--as", (self.dev_name != OPERATOR).then(|| self.dev_name.clone())),
+        ]);
+    }
+
     /// `quorate dev` in this folder comes before the login, so that nobody changes another server by mistake.
     fn find(&self) -> anyhow::Result<Server> {
+        self.remember_options();
         let logins = Logins::read()?;
         let Some(server) = self.server.as_deref().map(base_url).transpose()? else {
             let is_dev = devfile::exists(&self.data) || self.data.as_os_str() != DEFAULT_DATA;

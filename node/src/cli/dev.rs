@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use agentprocess::time::{Span, Timestamp};
 use anyhow::{Context, anyhow, bail, ensure};
@@ -26,6 +27,7 @@ use quorate_service::evaluator::{Endpoint, Evaluator, Limits, Scripted};
 use quorate_service::jobs::retention::Rules;
 use quorate_service::operations::OperatedBy;
 
+use super::suggestion::quote;
 use super::{conformance, devcluster, devfile, examples, log, signal};
 use crate::config::{LogFormat, validate_service_url};
 use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server};
@@ -87,6 +89,7 @@ impl Dev {
         devfile::remove(&self.data)?;
         let issuer = DevIssuer::open(&self.data)?;
         let clock = Arc::new(if self.test_clock { Clock::test(Timestamp(0)) } else { Clock::system() });
+        let is_prepared = Arc::new(AtomicBool::new(false));
         let mut nodes = Vec::new();
         for (number, cluster) in (0..).zip(devcluster::options(self.nodes, self.shards.unwrap_or(1)).await?) {
             let skewed = self.test_clock_skew.filter(|(node, _)| *node == number + 1).map(|(_, ms)| {
@@ -95,14 +98,15 @@ impl Dev {
             });
             let options = self.options(number, cluster, skewed.as_ref().unwrap_or(&clock), &issuer)?;
             let diagnostics = Diagnostics::new(&serde_json::Value::Null, log.clone());
-            nodes.push(Box::pin(Server::start(Options { diagnostics, ..options })));
+            nodes
+                .push(Box::pin(Server::start_unprepared(Options { diagnostics, ..options }, Arc::clone(&is_prepared))));
         }
         let nodes = tokio::select! {
             nodes = try_join_all(nodes) => nodes?,
             () = stop.wait() => return Ok(()),
         };
         let ended = tokio::select! {
-            ended = self.serve(&nodes, &issuer) => ended,
+            ended = self.serve(&nodes, &issuer, &is_prepared) => ended,
             () = stop.wait() => Ok(()),
         };
         // One after another, so that the remaining nodes can take over the groups.
@@ -115,7 +119,7 @@ impl Dev {
     }
 
     /// Publishes the examples, which can take a while if the catalog has no leader. Returns only after a failure.
-    async fn serve(&self, nodes: &[Server], issuer: &DevIssuer) -> anyhow::Result<()> {
+    async fn serve(&self, nodes: &[Server], issuer: &DevIssuer, is_prepared: &AtomicBool) -> anyhow::Result<()> {
         let first = nodes.first().context("no node was started")?;
         if self.test_clock {
             examples::retry(async || first.resume_test_clock().await.map_err(|error| Unavailable(error.message)))
@@ -124,7 +128,9 @@ impl Dev {
         examples::publish(&*first.groups, ORGANIZATION).await?;
         // Before dev.json, whose existence means that the server is ready.
         conformance::write(&self.data, issuer, nodes, self.test_clock)?;
-        self.print_urls(&devfile::write(&self.data, issuer, nodes)?, nodes);
+        let dev_file = devfile::write(&self.data, issuer, nodes)?;
+        is_prepared.store(true, Ordering::Release);
+        self.print_urls(&dev_file, nodes);
         let (error, ..) = select_all(nodes.iter().map(|node| Box::pin(node.failed()))).await;
         bail!("the store failed; start quorate dev again: {error}")
     }
@@ -169,9 +175,9 @@ impl Dev {
             "Next: connect an MCP client to the MCP URL, with one of the tokens as bearer token. To list the processes:"
         );
         // The program may not be on the PATH.
-        let program = std::env::args().next().unwrap_or_else(|| "quorate".to_owned());
+        let program = quote(&std::env::args_os().next().unwrap_or_else(|| "quorate".into()).to_string_lossy());
         let is_default = self.data.as_os_str() == DEFAULT_DATA;
-        let data = if is_default { String::new() } else { format!(" --data {}", self.data.display()) };
+        let data = if is_default { String::new() } else { format!(" --data {}", quote(&self.data.to_string_lossy())) };
         println!("  {program} process list{data}");
     }
 

@@ -16,6 +16,7 @@ use quorate_statemachine::catalog::read;
 use quorate_web::EXAMPLES;
 
 use super::devfile::OPERATOR;
+use super::suggestion::quote;
 
 /// Time limit for the catalog group to elect a leader after a start.
 const LEADER_TIMEOUT: Duration = Duration::from_mins(1);
@@ -38,7 +39,10 @@ impl Examples {
     pub(super) fn run(&self) -> anyhow::Result<()> {
         extract(&EXAMPLES, &self.folder)?;
         println!("The examples are in {}.", self.folder.display());
-        println!("Next, while quorate dev runs in the current folder: {}", self.folder.join("walk").display());
+        println!(
+            "Next, while quorate dev runs in the current folder: {}",
+            quote(&self.folder.join("walk").to_string_lossy())
+        );
         Ok(())
     }
 }

@@ -9,7 +9,8 @@ use quorate_model::figures::tables::{Table, parts, warnings};
 use reqwest::Method;
 
 use super::client::Client;
-use super::terminal::{line, table};
+use super::output::print_file;
+use super::terminal::{column_width, line, table};
 
 #[derive(Args)]
 pub(super) struct Figures {
@@ -54,7 +55,7 @@ impl Figures {
         }
         let figures: ProcessFigures = client.get(&path).await?;
         if self.csv {
-            print!("{}", csv(&figures));
+            print_file(&csv(&figures));
         } else {
             client.print(&figures, print_figures)?;
         }
@@ -90,8 +91,7 @@ fn print_table(table: &Table) {
     }
     for row in &rows {
         let cells = row.iter().enumerate().map(|(column, text)| {
-            let width =
-                rows.iter().filter_map(|row| row.get(column)).map(|text| text.chars().count()).max().unwrap_or(0);
+            let width = column_width(rows.iter().filter_map(|row| row.get(column)));
             if column == 0 { format!("{text:<width$}") } else { format!("{text:>width$}") }
         });
         println!("  {}", cells.collect::<Vec<_>>().join("  ").trim_end());

@@ -1,12 +1,16 @@
 //! Prints to standard output and standard error, and formats responses of the administration API.
 //!
 //! The macros of std panic if the reader has closed the pipe, as in `quorate process list | head -1`.
+//! These also escape control codes, so that no text of a user or a server can change the terminal.
 
 use std::fmt::Arguments;
-use std::io::{ErrorKind, Write};
+use std::io::{ErrorKind, IsTerminal as _, Write};
 use std::process::exit;
 
 use quorate_model::admin::{Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
+
+use super::suggestion::{complete_suggestion, quote, suggest};
+use super::terminal::escape_controls;
 
 macro_rules! print {
     ($($text:tt)*) => { $crate::cli::output::print(format_args!($($text)*)) };
@@ -20,9 +24,18 @@ macro_rules! eprintln {
     ($($text:tt)*) => { $crate::cli::output::print_error(format_args!($($text)*)) };
 }
 
-/// Ends the process if the output cannot be written, such as to a full disk. A reader that has seen enough is no error.
 pub(super) fn print(text: Arguments<'_>) {
-    match std::io::stdout().write_fmt(text) {
+    write(&escape_controls(&text.to_string()));
+}
+
+/// For the content of a file, which stays as it is unless it goes to a terminal.
+pub(super) fn print_file(content: &str) {
+    if std::io::stdout().is_terminal() { print!("{content}") } else { write(content) }
+}
+
+/// Ends the process if the output cannot be written, such as to a full disk. A reader that has seen enough is no error.
+fn write(text: &str) {
+    match std::io::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             eprintln!("quorate: cannot write the output: {error}");
             exit(1);
@@ -33,7 +46,7 @@ pub(super) fn print(text: Arguments<'_>) {
 
 pub(super) fn print_error(text: Arguments<'_>) {
     // There is nowhere else to report an error.
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = writeln!(std::io::stderr(), "{}", escape_controls(&text.to_string()));
 }
 
 /// `options`: names, and whether they are set. It is no error, since scripts may pass the same options to all commands.
@@ -53,7 +66,7 @@ pub(super) fn print_error_body(body: &ErrorBody, json: bool) -> anyhow::Error {
     for issue in &error.issues {
         eprintln!("{issue}");
     }
-    anyhow::anyhow!("{}: {}", error.code, error.message)
+    anyhow::anyhow!("{}: {}", error.code, complete_suggestion(&error.message))
 }
 
 pub(super) fn print_drafts(page: &DraftPage) {
@@ -87,9 +100,10 @@ pub(super) fn print_draft(draft: &Draft) {
     if draft.not_offered.is_empty() && !draft.identical {
         let roles = draft.roles.iter().map(|role| {
             let group = role.group.as_deref().unwrap_or("GROUP");
-            format!(" --role {}={group}", role.role)
+            format!(" --role {}", quote(&format!("{}={group}", role.role)))
         });
-        println!("Next: quorate process publish {} --hash {}{}", draft.process, draft.hash, roles.collect::<String>());
+        let roles: String = roles.collect();
+        println!("Next: {}", suggest(format!("process publish {} --hash {}{roles}", draft.process, draft.hash)));
     }
 }
 
@@ -101,17 +115,16 @@ pub(super) fn print_published(published: &Published, has_roles: bool) {
     } else {
         println!("Nothing changed: version {} of {} already has this content", version.version, version.process);
         if has_roles {
-            println!(
-                "To change its roles: quorate process bind {} --version {} --role ROLE=GROUP",
-                version.process, version.version
-            );
+            let bind = format!("process bind {} --version {} --role ROLE=GROUP", version.process, version.version);
+            println!("To change its roles: {}", suggest(bind));
         }
     }
     for warning in &published.warnings {
         println!("warning: {warning}");
     }
     if version.retired {
-        println!("warning: {0} is retired; to restore it: quorate process restore {0}", version.process);
+        let name = &version.process;
+        println!("warning: {name} is retired; to restore it: {}", suggest(format!("process restore {name}")));
     }
 }
 

@@ -11,9 +11,10 @@ use reqwest::Method;
 
 use super::bind::bind;
 use super::client::{Client, Connection};
-use super::output::{print_draft, print_drafts, print_published, print_versions};
+use super::output::{print_draft, print_drafts, print_file, print_published, print_versions};
 use super::process_file::ProcessFile;
 use super::rehearse::Try;
+use super::suggestion::suggest;
 
 /// Check, import, publish and manage processes
 ///
@@ -151,7 +152,7 @@ impl Process {
             ProcessCommand::Map { path, narrow, .. } => {
                 let process = ProcessFile::read(&path)?.document(self.connection.json)?.process;
                 self.connection.ignore_json("the map is SVG");
-                print!("{}", map::svg(&process, &MapOptions { narrow, standalone: true, run: None }));
+                print_file(&map::svg(&process, &MapOptions { narrow, standalone: true, run: None }));
                 Ok(())
             }
             ProcessCommand::Import { path } => import(&client()?, &path).await,
@@ -175,7 +176,7 @@ impl Process {
                 let path = format!("/processes/{}/versions/{version}/source", encode(&name));
                 let source = client()?.call(Method::GET, &path, "").await?;
                 self.connection.ignore_json("--source prints the file as it is");
-                print!("{source}");
+                print_file(&source);
                 Ok(())
             }
             ProcessCommand::Show { name, draft: true, .. } => {
@@ -239,9 +240,8 @@ async fn set_retired(client: &Client, name: &str, version: Option<u32>, action: 
         let print_state = |version: &Version| {
             println!("version {number} of {name} is {}", if version.retired { "retired" } else { "active" });
             if action == "retire" {
-                println!(
-                    "Its runs continue. To see them: quorate runs find --process {name} --version {number} --state open"
-                );
+                let find = suggest(format!("runs find --process {name} --version {number} --state open"));
+                println!("Its runs continue. To see them: {find}");
             }
         };
         return client.run(Method::POST, &path, "", print_state).await;

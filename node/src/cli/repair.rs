@@ -9,6 +9,7 @@ use reqwest::Method;
 use super::client::Client;
 use super::process::encode;
 use super::reassign::{PAGES_MAX, named, subject_text, with_query};
+use super::suggestion::suggest;
 use super::terminal::{confirm, line, relative, table};
 
 /// The administration API lists and cancels at most this many runs at once.
@@ -207,8 +208,10 @@ impl CancelVersion {
 impl Stop {
     async fn run(self, client: &Client, action: &str, done: &str) -> anyhow::Result<()> {
         let Self { run, reason } = self;
-        let id: RunId =
-            run.parse().ok().with_context(|| format!("{run} is no id of a run; to see them: quorate runs list"))?;
+        let id: RunId = run
+            .parse()
+            .ok()
+            .with_context(|| format!("{run} is no id of a run; to see them: {}", suggest("runs list")))?;
         let body = serde_json::to_string(&StopReason { reason })?;
         client.run(Method::POST, &format!("/runs/{id}/{action}"), body, |_: &FoundRun| println!("{done}")).await
     }

@@ -10,7 +10,7 @@ use quorate_model::view::shown::{self, Cell, Table};
 use quorate_model::view::{Ended, Escalation, Handoff, Note, Run, RunContext, RunData, RunView, WorkItem};
 
 use super::mcp::Mcp;
-use super::terminal::{Colour, complete_table, line, paint, plain, relative, table};
+use super::terminal::{Colour, column_width, complete_table, line, paint, plain, relative, table};
 
 /// The body of a run's process, and the names of its people. Without them, a command still works with ids.
 pub(super) async fn context(mcp: &Mcp, run: &str) -> RunContext {
@@ -151,7 +151,7 @@ fn data_text(data: &RunData, context: &RunContext) -> String {
 
 fn table_text(table: &Table) -> String {
     let rows = || [&table.columns].into_iter().chain(&table.rows);
-    let width = |column: usize| rows().map(|row| line(&row[column].text).chars().count()).max().unwrap_or(0);
+    let width = |column: usize| column_width(rows().map(|row| line(&row[column].text)));
     let widths: Vec<_> = (0..table.columns.len()).map(width).collect();
     let cell = |(cell, width): (&Cell, &usize)| {
         let (text, width) = (line(&cell.text), *width);

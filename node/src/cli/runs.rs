@@ -15,6 +15,7 @@ use super::fields::{
 use super::mcp::{Mcp, read};
 use super::repair::Repair;
 use super::run_view::{context, run_text, state_text};
+use super::suggestion::suggest;
 use super::terminal::{confirm, is_interactive, relative, table};
 use super::watch::watch;
 
@@ -239,7 +240,8 @@ impl Start {
         let started = mcp.change(None, "start_run", arguments).await?;
         mcp.print(&started, |view: &RunView| {
             let run = &view.run;
-            println!("Run {} of {} has started. To follow it: quorate runs watch {}", run.id, run.process, run.id);
+            let watch = suggest(format!("runs watch {}", run.id));
+            println!("Run {} of {} has started. To follow it: {watch}", run.id, run.process);
         })
     }
 }

@@ -20,6 +20,7 @@ use super::mcp::{Mcp, read};
 use super::reassign::{Reassign, Waiting};
 use super::run_view::{context, item_text, read_context};
 use super::runs::get_run;
+use super::suggestion::suggest;
 use super::terminal::{line, relative, table};
 
 /// The case and the requester need a request for each row. Later rows do not have them.
@@ -147,13 +148,18 @@ async fn contexts(mcp: &Mcp, items: &[ListItem]) -> BTreeMap<String, RunContext>
 
 /// The run of an open work item, and the item's position in it.
 pub(super) async fn find(mcp: &Mcp, item: &str) -> anyhow::Result<(RunView, usize)> {
-    let id: WorkItemId =
-        item.parse().ok().with_context(|| format!("{item} is no id of a work item; to see them: quorate work list"))?;
+    let id: WorkItemId = item
+        .parse()
+        .ok()
+        .with_context(|| format!("{item} is no id of a work item; to see them: {}", suggest("work list")))?;
     let view: RunView = read(&get_run(mcp, &id.run.to_string()).await?)?;
     let is_item = |candidate: &WorkItem| candidate.id == item;
     let position = view.work_items.iter().position(is_item);
     let position = position.with_context(|| {
-        format!("{item} is not open any more. To see what has happened: quorate runs show {}", view.run.id)
+        format!(
+            "{item} is not open any more. To see what has happened: {}",
+            suggest(format!("runs show {}", view.run.id))
+        )
     })?;
     Ok((view, position))
 }

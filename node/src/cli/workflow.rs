@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::output::print_error_body;
 use super::process_file::texts;
+use super::suggestion::quote;
 
 /// Check agentd workflows
 #[derive(Args)]
@@ -41,7 +42,7 @@ impl Workflow {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let WorkflowCommand::Check { file, json } = self.command;
         let is_process = file.ends_with("PROCESS.md") || file.join("PROCESS.md").exists();
-        ensure!(!is_process, "this is a process; run: quorate process check {}", file.display());
+        ensure!(!is_process, "this is a process; run: quorate process check {}", quote(&file.to_string_lossy()));
         let mut bytes = Vec::new();
         std::fs::File::open(&file)
             .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes))

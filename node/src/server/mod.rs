@@ -10,6 +10,7 @@ mod process_metrics;
 mod startup;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use agentprocess::time::{Span, Timestamp};
@@ -60,6 +61,11 @@ pub struct Server {
 impl Server {
     /// Returns once the node is ready for requests. Until then, its listeners respond with what it is waiting for.
     pub async fn start(options: Options) -> anyhow::Result<Self> {
+        Self::start_unprepared(options, Arc::new(AtomicBool::new(true))).await
+    }
+
+    /// The same for `quorate dev`: `/readyz` fails until `is_prepared` is set.
+    pub async fn start_unprepared(options: Options, is_prepared: Arc<AtomicBool>) -> anyhow::Result<Self> {
         let ((public_listener, public_address), (admin_listener, admin_address)) =
             listeners::bind(options.listen, options.admin_listen, &options.live)?;
         let own_url = listeners::url(&public_listener, public_address);
@@ -124,11 +130,12 @@ impl Server {
         let node = Node::start(node, ports, &waiting_for).await?;
         tasks.push(start_authentication(&authenticator, &node, &metrics, &stop));
 
+        let readiness = startup::once_prepared(Arc::clone(&node.readiness), is_prepared);
         let administration = Arc::new(Admin {
             operations: Arc::clone(&node.operations),
             authenticator: authenticator.clone(),
             metrics: Arc::clone(&metrics),
-            readiness: Arc::clone(&node.readiness),
+            readiness: Arc::clone(&readiness),
             guard: admin_guard,
             public_url: public_url.clone(),
             tracker: admin_tracker,
@@ -157,7 +164,7 @@ impl Server {
             metrics,
             tracker: public_tracker,
         });
-        public_router.set(routes.merge(public_health(Arc::clone(&node.readiness))));
+        public_router.set(routes.merge(public_health(readiness)));
         admin_router.set(admin::admin(&administration));
         Ok(Self { mcp_url, admin_url, groups: Arc::clone(&node.groups), node, closing, stop, tasks })
     }

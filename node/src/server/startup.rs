@@ -1,6 +1,7 @@
 //! Responds to requests while the node is starting.
 
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
@@ -9,6 +10,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use quorate_http::http::serve::close_connection;
+use quorate_service::node::Readiness;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
@@ -53,4 +55,18 @@ pub(super) fn unavailable(waiting_for: watch::Receiver<String>) -> Router {
         let reason = format!("not ready: {}\n", *waiting_for.borrow());
         std::future::ready((StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], reason))
     }))
+}
+
+/// Not ready until `is_prepared` is set.
+pub(super) fn once_prepared(readiness: Readiness, is_prepared: Arc<AtomicBool>) -> Readiness {
+    Arc::new(move || {
+        let (problems, is_prepared) = (readiness(), Arc::clone(&is_prepared));
+        Box::pin(async move {
+            let mut problems = problems.await;
+            if !is_prepared.load(Ordering::Acquire) {
+                problems.blocking.push("it is still publishing the examples and writing dev.json".to_owned());
+            }
+            problems
+        })
+    })
 }

@@ -17,6 +17,7 @@ mod people;
 mod rehearse;
 mod released_names;
 mod reload;
+mod robust;
 mod serve;
 mod stores;
 mod version;

@@ -22,7 +22,7 @@
 //! | `s` | org, process, number | the file as imported |
 //! | `j` | org, sequence | [`AuditRow`](super::rows::AuditRow) |
 //! | `u` | org, identity id | [`PersonRow`](super::rows::PersonRow) |
-//! | `S` | org, time of the last sign-in, identity id | the identity id of a person; since feature level 3 |
+//! | `U` | org, time of the last sign-in, identity id | the identity id of a person; since feature level 3 |
 //! | `P` | org | the number of people (`u32`); since feature level 3 |
 //! | `N` | org, identity id | [`NameRow`](super::names::NameRow); since feature level 2 |
 //! | `A` | org, e-mail address in lower case | the identity id of a name with this address; since feature level 2 |
@@ -106,7 +106,7 @@ impl Key<'_> {
             Self::RetiredVersion(org, process, number) => Writer::new(b'R').text(org).text(process).u32(number),
             Self::Absence(org, is_address, person) => Writer::new(b'D').text(org).byte(is_address.into()).text(person),
             Self::NameCount(org) => Writer::new(b'C').text(org),
-            Self::SignIn(org, ms, id) => Writer::new(b'S').text(org).instant(Timestamp(ms)).text(id),
+            Self::SignIn(org, ms, id) => Writer::new(b'U').text(org).instant(Timestamp(ms)).text(id),
             Self::PersonCount(org) => Writer::new(b'P').text(org),
         };
         key.done()
@@ -147,7 +147,7 @@ pub(super) fn people(org: &str) -> Range<Vec<u8>> {
 
 /// The last sign-ins of an organization's people, oldest first.
 pub(super) fn sign_ins(org: &str) -> Range<Vec<u8>> {
-    range(Writer::new(b'S').text(org), None)
+    range(Writer::new(b'U').text(org), None)
 }
 
 /// The absent people of an organization.

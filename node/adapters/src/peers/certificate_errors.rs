@@ -15,7 +15,9 @@ pub(super) fn explain(error: &Error) -> String {
     // rustls hides some errors of its parser in a type without a public name.
     let is = |name: &str| format!("{cause:?}").contains(name);
     if is("UnsupportedCertVersion") {
-        format!("it is an X.509 version 1 certificate, which openssl x509 -req creates without extensions; {EXTENSIONS}")
+        format!(
+            "it is an X.509 version 1 certificate, which openssl x509 -req creates without extensions; {EXTENSIONS}"
+        )
     } else if is("CaUsedAsEndEntity") {
         format!("it is the certificate of a CA, which openssl req -x509 creates; without CA:TRUE, {EXTENSIONS}")
     } else if is("InvalidPurpose") {

@@ -161,7 +161,10 @@ fn verifier(path: &Path, roots: Arc<RootCertStore>) -> Result<Arc<dyn ClientCert
 fn parse(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<TlsConfig, TlsError> {
     let chain = certificates(&files.certificate, &contents[0])?;
     let key = PrivateKeyDer::from_pem_slice(&contents[1]).map_err(|e| {
-        error(&files.key, format!("{e}; it must have a private key in PEM without a passphrase, as openssl pkey writes it"))
+        error(
+            &files.key,
+            format!("{e}; it must have a private key in PEM without a passphrase, as openssl pkey writes it"),
+        )
     })?;
     let roots = roots(&files.authority, &contents[2])?;
     let verifier = verifier(&files.authority, Arc::clone(&roots))?;

@@ -97,7 +97,9 @@ fn problem(issuer: &Issuer) -> Option<String> {
     if let Some(Outage { error, has_keys }) = issuer.outage() {
         let error = one_line(&error, REASON_CHARS_MAX);
         return Some(if has_keys {
-            format!("it cannot refresh the keys of {name}: {error}; it uses the old ones for a day, but not after a restart")
+            format!(
+                "it cannot refresh the keys of {name}: {error}; it uses the old ones for a day, but not after a restart"
+            )
         } else {
             format!("it cannot check the tokens of {name}: {error}; check the issuer, and the network between the two")
         });

@@ -27,7 +27,13 @@ impl Introspection {
     /// `client_secret` is the value of the environment variable in the settings.
     pub fn new(config: &IntrospectionConfig, client_secret: &str, provider: Provider) -> Self {
         let (client_id, client_secret) = (config.client_id.clone(), client_secret.to_owned());
-        Self { provider, client_id, client_secret, running: Semaphore::new(CONCURRENT_MAX), last_result: Mutex::default() }
+        Self {
+            provider,
+            client_id,
+            client_secret,
+            running: Semaphore::new(CONCURRENT_MAX),
+            last_result: Mutex::default(),
+        }
     }
 
     /// Asks about a token that does not exist, unless the issuer has answered the latest request.

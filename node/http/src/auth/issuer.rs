@@ -27,7 +27,7 @@ enum Verifier {
     /// Verifies signatures.
     Keys(KeySource),
     /// Asks the issuer.
-    Introspection(Introspection),
+    Introspection(Box<Introspection>),
 }
 
 /// Why a token is refused. The caller sees the error, operators also see the detail.
@@ -150,7 +150,7 @@ fn verifier(config: &IssuerConfig, previous: &[Issuer], metrics: &ProviderMetric
     if let Some(introspection) = &config.introspection {
         let secret = std::env::var(&introspection.client_secret_env).unwrap_or_default();
         let provider = provider(&introspection.url)?;
-        return Ok(Verifier::Introspection(Introspection::new(introspection, &secret, provider)));
+        return Ok(Verifier::Introspection(Box::new(Introspection::new(introspection, &secret, provider))));
     }
     if let Some(url) = &config.jwks_url {
         let provider = provider(url)?;

@@ -218,7 +218,9 @@ impl Authenticator {
             && let Some(issuer) = self.issuers.iter().find(|issuer| issuer.has_signed(token))
         {
             let claims = unverified_claims(token).unwrap_or_default();
-            issuer.verdicts.refused(&format!("the last token has its signature, but the issuer (iss) {}", claims["iss"]));
+            issuer
+                .verdicts
+                .refused(&format!("the last token has its signature, but the issuer (iss) {}", claims["iss"]));
         }
     }
 

@@ -88,7 +88,8 @@ pub fn pasted_rows(columns: &[Column], typed: &str) -> Result<Vec<Vec<String>>, 
     let known: Vec<String> = columns.iter().map(|column| simple(&column.name)).collect();
     let position = |name: String| known.iter().position(|column| *column == name);
     // A longer first row is refused anyway.
-    let positions: Vec<usize> = header.iter().take(columns.len() + 1).map(|name| simple(name)).filter_map(position).collect();
+    let positions: Vec<usize> =
+        header.iter().take(columns.len() + 1).map(|name| simple(name)).filter_map(position).collect();
     let names = columns.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ");
     let order = if positions.is_empty() {
         (0..columns.len()).collect()

@@ -26,7 +26,7 @@ impl Secrets {
         for name in ["url", "base_url"] {
             secrets.add_url(settings["evaluator"][name].as_str().unwrap_or_default(), false);
         }
-        for (name, value) in std::env::vars() {
+        for (name, value) in crate::cli::environment::variables() {
             let name = name.to_uppercase();
             let is_name = ["_ENV", "_FILE", "_PATH"].iter().any(|suffix| name.ends_with(suffix));
             if name.ends_with("_PROXY") {

@@ -111,10 +111,12 @@ async fn a_repeated_publish_gets_its_version() {
 async fn each_change_refuses_its_key_with_another_body() {
     let server = with_items(4).await;
     let items = items_of(&server, "mira").await;
-    let run = |index: usize| items[index].as_str().unwrap().parse::<quorate_proto::WorkItemId>().unwrap().run.to_string();
+    let run =
+        |index: usize| items[index].as_str().unwrap().parse::<quorate_proto::WorkItemId>().unwrap().run.to_string();
     server.import_and_publish(&BASE.replace("name: p", "name: q"), json!({})).await;
     server.import_and_publish(&with_role("Body.").replace("name: p", "name: r"), json!({ "lead": "g_1" })).await;
-    let started = server.call_tool("demo", "start_run", json!({ "process": "q", "inputs": {}, "requestId": "q" })).await;
+    let started =
+        server.call_tool("demo", "start_run", json!({ "process": "q", "inputs": {}, "requestId": "q" })).await;
     let agent_run = started["data"]["run"]["id"].as_str().unwrap();
     let reasons = || [json!({ "reason": "One." }), json!({ "reason": "Two." })];
     let (sam, kim) = (json!({ "person": "sam@example.com" }), json!({ "person": "kim@example.com" }));
@@ -125,7 +127,10 @@ async fn each_change_refuses_its_key_with_another_body() {
         (format!("/runs/{}/hold", run(0)), reasons()),
         (format!("/runs/{}/release", run(0)), reasons()),
         (format!("/runs/{}/erase", run(2)), reasons()),
-        (format!("/runs/{agent_run}/escalate"), ["One.", "Two."].map(|reason| json!({ "step": "a", "reason": reason }))),
+        (
+            format!("/runs/{agent_run}/escalate"),
+            ["One.", "Two."].map(|reason| json!({ "step": "a", "reason": reason })),
+        ),
         ("/retention/pause".to_owned(), reasons()),
         ("/deputies".to_owned(), [&sam, &kim].map(|deputy| json!({ "deputy": deputy }))),
         ("/deputies/remove".to_owned(), [json!({}), json!({ "person": "mira@example.com" })]),

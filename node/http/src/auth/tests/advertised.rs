@@ -45,6 +45,7 @@ fn clients_are_told_the_scopes_that_the_rules_need() {
     assert_eq!(server(&[], &[&entra]).scopes(), ["api://q/access", "profile"]);
     assert_eq!(server(&[], &[&entra]).sign_in_scopes()[ISSUER], ["openid", "api://q/access", "profile"]);
     // Applications have `oid` without a scope, and some issuers refuse them `openid`.
-    let others = json!({ "sign_in": { "client_id": "web", "client_secret_env": "PATH" }, "identities": rule("agent", "/oid") });
+    let others =
+        json!({ "sign_in": { "client_id": "web", "client_secret_env": "PATH" }, "identities": rule("agent", "/oid") });
     assert_eq!(server(&[], &[&others]).scopes(), [""; 0]);
 }

@@ -49,9 +49,14 @@ impl Api {
         let found = self.find_run(org, run).await?;
         let text = |name| found.get(name).and_then(Value::as_str).unwrap_or_default();
         let (issue, message) = if found.get("legalHold") == Some(&Value::Bool(true)) {
-            ("held", format!("Run {run} has a legal hold. If it is no longer needed: quorate runs release {run}"))
+            (
+                "held",
+                format!(
+                    "Run {run} has a legal hold. If it is no longer needed: quorate runs release {run} --reason TEXT"
+                ),
+            )
         } else if matches!(text("state"), "active" | "waiting") {
-            ("not_ended", format!("Run {run} has not ended. Cancel it first: quorate runs cancel {run}"))
+            ("not_ended", format!("Run {run} has not ended. Cancel it first: quorate runs cancel {run} --reason TEXT"))
         } else {
             return Ok(text("process").to_owned());
         };

@@ -159,6 +159,7 @@ fn write_name_and_reindex_samples(server: &RaftServer) {
     let [org, id, name, address] = ["demo", "mira", "Mira Lee", "mira@example.com"].map(str::to_owned);
     server.catalog(CatalogCommand::NamePerson { org, id, name: Some(name), address: Some(address) });
     server.catalog(CatalogCommand::ReserveChange);
+    wait(server.api.remember_person(&caller("mira"), None)).unwrap();
     let key = quorate_statemachine::shard::keys::Key::Reindex.encode();
     let keys = key.clone()..vec![0x20];
     let rows = vec![quorate_proto::StateRow { key, value: vec![0x20] }];

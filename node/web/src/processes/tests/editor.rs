@@ -120,5 +120,9 @@ async fn a_small_form_cannot_ask_for_a_huge_page() {
         }
     }
     let fields = [&[("text", choices.as_str()), ("do", "start")], &[("field.l", "c1"); 100][..]].concat();
-    assert_eq!(hidden(&browser.post(Person, "/editor", &fields).await.text, "turn"), "a", "fewer rows start a rehearsal");
+    assert_eq!(
+        hidden(&browser.post(Person, "/editor", &fields).await.text, "turn"),
+        "a",
+        "fewer rows start a rehearsal"
+    );
 }
