@@ -94,9 +94,12 @@ async fn the_files_of_config_init_give_a_cluster_with_tls() {
     }
     let (status, _, err) = site.init("https://quorate.test", "");
     assert!(status == 1 && err.contains("does not exist yet") && site.path("ca.key").exists(), "{err}");
+    // The second node accepts only the public name, which no DNS knows.
+    let second = site.path(&site.hosts[1]).join("quorate.yaml");
+    let settings = std::fs::read_to_string(&second).unwrap();
+    std::fs::write(second, settings.replace("allowed_hosts:", "#allowed_hosts:")).unwrap();
     let servers = site.start_three().await;
 
-    // The nodes accept only the public name, which no DNS knows.
     let ca = "--ca-file quorate-setup/web-ca.pem";
     let nodes: Vec<_> = site.hosts[..3].iter().map(|host| format!("https://{host}:8443")).collect();
     site.succeed(&format!("ready {} {ca}", nodes.join(" ")));
@@ -124,7 +127,7 @@ async fn the_files_of_config_init_give_a_cluster_with_tls() {
         std::fs::copy(site.path(first).join(name), site.path(fourth).join(name)).unwrap();
     }
     let settings = std::fs::read_to_string(site.path(first).join("quorate.yaml")).unwrap();
-    let own = |line: &str| if line.contains("join:") { line.to_owned() } else { line.replace(first, fourth) };
+    let own = |line: &str| if line.contains(": [") { line.to_owned() } else { line.replace(first, fourth) };
     std::fs::write(site.path(fourth).join("quorate.yaml"), settings.lines().map(own).collect::<Vec<_>>().join("\n"))
         .unwrap();
     site.start(3).wait_until_ready(&site.admin_url(3)).await;
@@ -187,7 +190,7 @@ async fn a_single_node_moves_to_a_cluster_by_backup_and_restore() {
     std::fs::rename(&data, site.folder.0.join("old")).unwrap();
     site.succeed(&format!("restore --config {}", file.display()));
     let mut servers = site.start_three().await;
-    site.succeed(&format!("retention resume --server {admin}"));
+    site.succeed(&format!("retention resume --yes --server {admin}"));
 
     // The cluster has the run even without the node that was restored.
     let status = async || http("GET", &format!("{admin}/admin/v1/cluster"), &site.operator, "").await.1;

@@ -83,8 +83,7 @@ impl Drill {
             check_writable(file)?;
         }
         let target = Target::open(connection.endpoints().await?, &self.nodes).await?;
-        let status: ClusterStatus = target.get("/cluster").await?;
-        observer::check_start(&status, self.watch)?;
+        let status = observer::status_at_start(&target, self.watch).await?;
 
         // From here on, there is something to undo.
         let (mut signal, stop) = (StopSignal::listen()?, CancellationToken::new());

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use quorate_model::admin::ClusterStatus;
+use quorate_model::admin::{ClusterStatus, NodeStatus};
 use quorate_proto::FeatureLevels;
 use reqwest::Method;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::ledger::{EventKind, Recorder};
@@ -15,11 +15,24 @@ use super::target::Target;
 use crate::cli::terminal::line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const START_TIMEOUT: Duration = Duration::from_secs(2);
 /// Groups that one event names.
 const NAMED_MAX: usize = 6;
 
+/// Returns the status if a drill may start. A leader that moves right now is no reason to refuse.
+pub(super) async fn status_at_start(target: &Target, is_watching: bool) -> anyhow::Result<ClusterStatus> {
+    let deadline = Instant::now() + START_TIMEOUT;
+    loop {
+        let status = target.get("/cluster").await?;
+        match check_start(&status, is_watching) {
+            Err(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+            checked => return checked.map(|()| status),
+        }
+    }
+}
+
 /// A drill must not add a failure to a cluster that has one already.
-pub(super) fn check_start(status: &ClusterStatus, is_watching: bool) -> anyhow::Result<()> {
+fn check_start(status: &ClusterStatus, is_watching: bool) -> anyhow::Result<()> {
     let leaderless = status.groups.iter().filter(|group| group.leader.is_none()).count();
     ensure!(
         leaderless == 0,
@@ -35,8 +48,8 @@ pub(super) fn check_start(status: &ClusterStatus, is_watching: bool) -> anyhow::
         return Ok(());
     }
     ensure!(status.nodes.len() > 1, "a single node has no other node to lead; add --watch, and restart it yourself");
-    if let Some(node) = status.nodes.iter().find(|node| node.state != "ready") {
-        let state = line(&node.state).replace('_', " ");
+    if let Some(node) = status.nodes.iter().find(|node| node.state != "ready" || node.removed) {
+        let state = state_text(node);
         bail!("node {} is {state}, so the drill drains no node; see quorate cluster status, or add --watch", node.node);
     }
     Ok(())
@@ -70,14 +83,23 @@ pub(super) async fn watch(target: &Target, recorder: &Recorder, mut last: Cluste
     }
 }
 
+fn state_text(node: &NodeStatus) -> String {
+    if node.removed { "being removed".to_owned() } else { line(&node.state).replace('_', " ") }
+}
+
+fn state_event(node: &NodeStatus) -> (EventKind, String) {
+    let reason = node.reason.as_deref().filter(|_| node.state == "not_ready");
+    let reason = reason.map_or_else(String::new, |reason| format!(": {}", line(reason).trim_end_matches('.')));
+    (EventKind::Node, format!("Node {} is {}{reason}.", node.node, state_text(node)))
+}
+
 fn changes(before: &ClusterStatus, after: &ClusterStatus) -> Vec<(EventKind, String)> {
     let states = |status: &ClusterStatus| -> BTreeMap<u64, String> {
-        status.nodes.iter().map(|node| (node.node, line(&node.state).replace('_', " "))).collect()
+        status.nodes.iter().map(|node| (node.node, state_text(node))).collect()
     };
     let (old, new) = (states(before), states(after));
-    let changed = new.iter().filter(|(node, state)| old.get(node) != Some(state));
-    let mut events: Vec<_> =
-        changed.map(|(node, state)| (EventKind::Node, format!("Node {node} is {state}."))).collect();
+    let changed = after.nodes.iter().filter(|node| old.get(&node.node) != new.get(&node.node));
+    let mut events: Vec<_> = changed.map(state_event).collect();
     let gone = old.keys().filter(|node| !new.contains_key(node));
     events.extend(gone.map(|node| (EventKind::Node, format!("Node {node} has left the cluster."))));
 

@@ -10,8 +10,10 @@ use super::ledger::{Event, EventKind, Ledger, seconds};
 use super::runs::{Record, Run};
 use crate::cli::terminal::complete_table;
 
-/// A shorter gap is not in the timeline.
+/// A shorter gap is not listed.
 const NOTABLE_GAP_MS_MIN: u64 = 250;
+/// The longest gaps are listed. On a slow cluster, all would hide the other events.
+const GAPS_MAX: usize = 16;
 /// Different errors that are listed, the most frequent first.
 const ERRORS_MAX: usize = 50;
 
@@ -56,7 +58,7 @@ pub(super) struct Report {
     pub(super) longest_gap_ms: u64,
     /// The time between two writes to a shard. A gap cannot be measured more exactly.
     pub(super) resolution_ms: u64,
-    /// The gaps that are much longer than that.
+    /// The longest gaps that are much longer than that, the longest first.
     pub(super) gaps: Vec<Gap>,
     pub(super) violations: Vec<Violation>,
     /// Why the drill is incomplete.
@@ -98,7 +100,9 @@ impl Report {
         let (counts, violations) = check(ledger, runs, records, &setup.urls);
         let resolution_ms = (runs.len() as u64 * 1000).div_ceil(setup.rate.into());
         let mut gaps = gaps(ledger, runs);
-        let longest_gap_ms = gaps.iter().map(|gap| gap.ms).max().unwrap_or(0);
+        gaps.sort_by_key(|gap| std::cmp::Reverse(gap.ms));
+        let longest_gap_ms = gaps.first().map_or(0, |gap| gap.ms);
+        gaps.truncate(GAPS_MAX);
         gaps.retain(|gap| gap.ms >= NOTABLE_GAP_MS_MIN.max(4 * resolution_ms));
 
         let mut problems = Vec::new();

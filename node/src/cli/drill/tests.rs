@@ -99,6 +99,14 @@ fn a_gap_lasts_from_one_acknowledged_write_to_the_next() {
 }
 
 #[test]
+fn the_timeline_of_a_slow_cluster_has_only_the_longest_gaps() {
+    let writes: Vec<_> = (1..=100).map(|number| (Acknowledged, number * 300 + number / 50 * 2000)).collect();
+    let slow = Ledger { until_ms: 34_000, ..ledger(&writes) };
+    let report = Report::new(setup(), &slow, &runs(), &[Err(String::new())], Vec::new());
+    assert_eq!((report.timeline.len(), report.longest_gap_ms, report.gaps[1].ms), (16, 2300, 2300));
+}
+
+#[test]
 fn a_record_that_is_cut_off_is_not_a_loss() {
     let change = json!({ "events": [{ "what": "event_held", "name": "w1" }, { "what": "started" }] });
     assert_eq!(events(&format!("{change}\n{{\"signature\":\"s\"}}\n")).unwrap(), ["w1"]);

@@ -40,10 +40,12 @@ impl Settings<'_> {
         // Several nodes can share a machine if each uses only its own loopback address.
         let own = is_loopback(node).then_some(node);
         let listen = |default, port| quote(&address(own.unwrap_or(default), port));
+        let hosts: Vec<_> = self.nodes.iter().map(|node| url_host(node)).collect();
         let mut lines = vec![
             "# Settings of one node. All settings: docs/operators/settings.md".to_owned(),
             format!("data_dir: {data}"),
             format!("public_url: {}", quote(self.url)),
+            format!("allowed_hosts: {}", list(&hosts)),
             format!("listen: {}", listen("::", self.client_port()?)),
             format!("admin_listen: {}", listen("127.0.0.1", ADMIN_PORT)),
         ];
@@ -78,7 +80,11 @@ pub(super) fn is_loopback(host: &str) -> bool {
 }
 
 fn address(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    format!("{}:{port}", url_host(host))
+}
+
+fn url_host(host: &str) -> String {
+    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
 }
 
 /// A string of YAML, whatever the text is.
