@@ -98,17 +98,20 @@ groups:
       # Causes: nobody notices these yet.
       - alert: QuorateBackupFails
         # While the store fails, the age starts at 0 again after each restart and each change of the leader.
+        # The last part is for a leader that stores its groups elsewhere, with another key, or not at all.
         expr: |
           max by (namespace, job, group) (quorate_backup_age_seconds) > 3600
           or (
             sum by (namespace, job) (increase(quorate_backup_errors_total[5m])) > 0
               and sum by (namespace, job) (increase(quorate_backup_bytes_total[1h])) == 0
           )
+          or on (namespace, job) quorate_backup_oldest_age_seconds > 3600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: >-
             {{ if $labels.group }}The backup of group {{ $labels.group }} has had no new data for {{ $value | humanizeDuration }}
+            {{- else if $labels.instance }}{{ $labels.instance }} has found no restorable backup of some group for {{ $value | humanizeDuration }}
             {{- else }}The backup fails, and has stored nothing in the last hour{{ end }}
           runbook_url: docs/operators/runbooks.md#the-backup-fails
 
@@ -119,6 +122,24 @@ groups:
         annotations:
           summary: Expired runs and old backups are not deleted until an operator confirms it
           runbook_url: docs/operators/runbooks.md#deletion-is-paused
+
+      - alert: QuorateScrubOverdue
+        expr: quorate_scrub_overdue == 1
+        # A node tries again every hour.
+        for: 3h
+        labels: { severity: warning }
+        annotations:
+          summary: Deleted data are still on the disk of {{ $labels.instance }}
+          runbook_url: docs/operators/runbooks.md#deleted-data-stay-on-a-disk
+
+      - alert: QuorateSettingsUnequal
+        expr: max by (namespace, job) (quorate_settings_unequal) > 0
+        # Each rolling change has a difference for a while.
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The nodes have different settings, keys or stores
+          runbook_url: docs/operators/runbooks.md#the-settings-differ
 
       - alert: QuorateNodeDown
         # A node that has not joined the cluster is nobody's peer.

@@ -11,6 +11,7 @@ use crate::caller::ClientInfo;
 use crate::homes::HomeMove;
 use crate::id::RunId;
 use crate::retention::Rules;
+use crate::settings::SettingsReport;
 
 /// A command for the catalog group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,6 +154,8 @@ pub enum CatalogCommand {
     },
     /// Changes nothing. Within [`Self::Once`], it reserves the id of a change that then writes to shards. Since feature level 3.
     ReserveChange,
+    /// Stores what a node has to compare with the others. Since feature level 3.
+    ReportSettings { node: u64, report: SettingsReport },
 }
 
 /// What a person wants to be told by e-mail.

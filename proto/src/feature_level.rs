@@ -43,6 +43,8 @@ impl FeatureLevels {
     pub const PEOPLE_INDEX: u32 = 3;
     /// The first level at which the catalog remembers the ids of changes that write to several runs.
     pub const RESERVED_CHANGES: u32 = 3;
+    /// The first level at which the catalog has the settings of all nodes, and nodes take turns to scrub.
+    pub const COMPARED_SETTINGS: u32 = 3;
     /// The first level at which a claim can be given back, and its holder can report its model, tools and tokens.
     pub const GIVE_BACK: u32 = 3;
 

@@ -19,6 +19,7 @@ pub mod reply;
 pub mod request;
 pub mod retention;
 mod runs_key;
+pub mod settings;
 pub mod shard;
 pub mod stored_process;
 pub mod usage;

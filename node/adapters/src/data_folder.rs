@@ -12,7 +12,9 @@ use futures_util::future::BoxFuture;
 use quorate_env::engine::{Engine, EngineError};
 use quorate_env::volume::{Store, Volume};
 
+use crate::engine::leftovers;
 use crate::engine::rocks::Rocks;
+pub use crate::free_space::free_bytes;
 
 /// The store's folder in the data folder.
 pub const STORE: &str = "store";
@@ -72,6 +74,14 @@ impl Volume for DataFolder {
         })
     }
 
+    fn remove_leftovers(&self) -> BoxFuture<'_, Result<u64, EngineError>> {
+        let path = self.path(Store::Current);
+        Box::pin(async move {
+            let removed = tokio::task::spawn_blocking(move || leftovers::remove(&path)).await;
+            removed.map_err(|error| EngineError::Failed(error.to_string()))?
+        })
+    }
+
     fn rename(&self, from: Store, to: Store) -> anyhow::Result<()> {
         self.move_to(from, &self.path(to))
     }
@@ -83,12 +93,6 @@ impl Volume for DataFolder {
         }
         remove_folder(&deleted)
     }
-}
-
-/// Free space on the disk of a folder, in bytes, if the system reports it.
-pub fn free_bytes(folder: &Path) -> Option<u64> {
-    let disk = rustix::fs::statvfs(folder).ok()?;
-    disk.f_bavail.checked_mul(disk.f_frsize)
 }
 
 fn remove_folder(folder: &Path) -> anyhow::Result<()> {

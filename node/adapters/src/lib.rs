@@ -6,6 +6,7 @@ pub mod connections;
 pub mod data_folder;
 pub mod engine;
 pub mod evaluator;
+mod free_space;
 pub mod http_client;
 pub mod listener_tls;
 pub mod notices;

@@ -28,6 +28,12 @@ pub trait Volume: Display + Send + Sync {
     /// Creates the store if there is none.
     fn open(&self, store: Store) -> BoxFuture<'_, Result<Arc<dyn Engine>, EngineError>>;
 
+    /// Deletes the unfinished files that a crash has left in the current store, which must be closed. Returns their size. Needs no
+    /// free space.
+    fn remove_leftovers(&self) -> BoxFuture<'_, Result<u64, EngineError>> {
+        Box::pin(async { Ok(0) })
+    }
+
     /// `from` must be closed, and `to` must not exist.
     fn rename(&self, from: Store, to: Store) -> anyhow::Result<()>;
 

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 
 use super::config::File;
 use super::log::SetFilter;
-use crate::config::{Config, need_restart, parse_network};
+use crate::config::{Config, compared_settings, need_restart, parse_network};
 use crate::server::LiveSettings;
 
 /// Kubernetes replaces mounted files without a signal.
@@ -31,7 +31,7 @@ pub(super) struct Reload {
     live: watch::Sender<Arc<LiveSettings>>,
     /// The settings at start.
     started_with: Value,
-    public_url: String,
+    started: Config,
     /// The files that the settings name.
     files: Vec<PathBuf>,
     /// Digest of the files that were read last.
@@ -46,13 +46,13 @@ impl Reload {
         settings: Value,
         set_filter: SetFilter,
     ) -> anyhow::Result<(Self, Live<LiveSettings>)> {
-        let (live, receiver) = watch::channel(Arc::new(live_settings(config, None)?));
+        let (live, receiver) = watch::channel(Arc::new(live_settings(config, config, None)?));
         let reload = Self {
             hangup: signal(SignalKind::hangup())?,
             set_filter,
             live,
             started_with: settings,
-            public_url: config.public_url.clone(),
+            started: config.clone(),
             applied: [0; 32],
             files: files(config),
             file,
@@ -100,9 +100,9 @@ impl Reload {
         for ConfigError { path, message } in loaded.warnings {
             tracing::warn!(setting = path, "{message}");
         }
-        config.public_url.clone_from(&self.public_url);
+        config.public_url.clone_from(&self.started.public_url);
         let fault = |error: anyhow::Error| vec![ConfigError::new("settings", format!("{error:#}"))];
-        let live = live_settings(&config, Some(&**self.live.borrow())).map_err(fault)?;
+        let live = live_settings(&self.started, &config, Some(&**self.live.borrow())).map_err(fault)?;
         (self.set_filter)(&config.log.filter).map_err(fault)?;
         self.live.send_replace(Arc::new(live));
         self.files = files(&config);
@@ -125,11 +125,18 @@ impl Reload {
 
 fn files(config: &Config) -> Vec<PathBuf> {
     let issuers = config.auth.issuers.iter();
+    let secret = config.cluster.as_ref().and_then(|cluster| cluster.secret_file.as_ref());
     let tls = config.tls.iter().flat_map(|tls| [&tls.certificate, &tls.key]);
-    issuers.flat_map(|issuer| issuer.jwks_file.iter().chain(&issuer.ca_file)).chain(tls).cloned().collect()
+    issuers
+        .flat_map(|issuer| issuer.jwks_file.iter().chain(&issuer.ca_file))
+        .chain(tls)
+        .chain(secret)
+        .cloned()
+        .collect()
 }
 
-fn live_settings(config: &Config, previous: Option<&LiveSettings>) -> anyhow::Result<LiveSettings> {
+/// `started`: the settings at start.
+fn live_settings(started: &Config, config: &Config, previous: Option<&LiveSettings>) -> anyhow::Result<LiveSettings> {
     let secret = config.notifications.secret_env.as_ref();
     let secret = secret.map(|name| std::env::var(name).with_context(|| format!("notifications.secret_env: {name}")));
     let secret = secret.transpose()?.unwrap_or_default();
@@ -154,6 +161,7 @@ fn live_settings(config: &Config, previous: Option<&LiveSettings>) -> anyhow::Re
         config.organizations.clone(),
         destination,
     )?;
+    let compared = Arc::new(compared_settings(started, config, &|name| std::env::var(name).ok()));
     let tls = config.tls.as_ref().map(ListenerTls::read).transpose().map_err(anyhow::Error::msg).context("tls")?;
-    Ok(LiveSettings { delivery: Arc::new(delivery), tls: Arc::new(tls), ..live })
+    Ok(LiveSettings { delivery: Arc::new(delivery), tls: Arc::new(tls), compared, ..live })
 }

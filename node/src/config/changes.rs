@@ -23,8 +23,13 @@ const LIVE: [&str; 11] = [
 pub fn need_restart(old: &Value, new: &Value) -> Vec<String> {
     let mut changed = Vec::new();
     compare("", old, new, &mut changed);
-    changed.retain(|path| !LIVE.iter().any(|live| is_within(path, live)) || is_fixed(path));
+    changed.retain(|path| !is_live(path));
     changed
+}
+
+/// Whether a setting takes effect without a restart.
+pub(super) fn is_live(path: &str) -> bool {
+    LIVE.iter().any(|live| is_within(path, live)) && !is_fixed(path)
 }
 
 /// These settings of an organization need a restart, too.

@@ -39,22 +39,30 @@ pub(super) fn apply(settings: &mut Value, environment: &BTreeMap<String, String>
     }
 }
 
-/// The variables with secrets. Their names may start with the prefix too.
+/// The variables with secrets: the values of all settings that end in `_env`. Their names may start with the prefix too.
 fn secret_names(settings: &Value, environment: &BTreeMap<String, String>) -> Vec<String> {
-    let settings_with_names = [
-        ("/notices/email/password_env", "QUORATE_NOTICES__EMAIL__PASSWORD_ENV"),
-        ("/notices/email/oauth/client_secret_env", "QUORATE_NOTICES__EMAIL__OAUTH__CLIENT_SECRET_ENV"),
-        ("/notifications/secret_env", "QUORATE_NOTIFICATIONS__SECRET_ENV"),
-        ("/evaluator/api_key_env", "QUORATE_EVALUATOR__API_KEY_ENV"),
-        ("/backup/key_env", "QUORATE_BACKUP__KEY_ENV"),
-    ];
-    let names = settings_with_names.into_iter().flat_map(|(pointer, variable)| {
-        let in_file = settings.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
-        in_file.into_iter().chain(environment.get(variable).cloned())
-    });
-    let issuers = settings.pointer("/auth/issuers").and_then(Value::as_array).into_iter().flatten();
-    let client_secrets = issuers.filter_map(|issuer| issuer.pointer("/introspection/client_secret_env")?.as_str());
-    names.chain(client_secrets.map(str::to_owned)).collect()
+    let mut names = Vec::new();
+    add_secret_names(settings, &mut names);
+    for (variable, text) in environment.iter().filter(|(variable, _)| variable.starts_with(PREFIX)) {
+        if variable.ends_with("_ENV") {
+            names.push(text.clone());
+        } else if let Ok(section) = parse_yaml(text) {
+            add_secret_names(&section, &mut names);
+        }
+    }
+    names
+}
+
+fn add_secret_names(settings: &Value, names: &mut Vec<String>) {
+    for item in settings.as_array().into_iter().flatten() {
+        add_secret_names(item, names);
+    }
+    for (key, value) in settings.as_object().into_iter().flatten() {
+        match value.as_str() {
+            Some(name) if key.ends_with("_env") => names.push(name.to_owned()),
+            Some(_) | None => add_secret_names(value, names),
+        }
+    }
 }
 
 /// Replaces parents that are not objects.

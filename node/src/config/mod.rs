@@ -6,6 +6,7 @@
 mod backup;
 mod changes;
 mod cluster;
+mod compared;
 mod environment;
 mod evaluator;
 mod notices;
@@ -29,6 +30,7 @@ use serde_json::Value;
 pub use backup::BackupConfig;
 pub use changes::need_restart;
 pub use cluster::{ClusterConfig, REPLICATION_FACTOR, UPGRADE_AFTER_S, validate_zone};
+pub use compared::compared_settings;
 pub use evaluator::{EvaluatorConfig, EvaluatorKind};
 pub use notices::{EmailConfig, NoticesConfig, OAuthConfig};
 pub(crate) use parse::read_file;

@@ -405,3 +405,43 @@ organizations: { acme: { retention: { ended_runs: 1y, processes: { refund: never
     ];
     assert_eq!(errors(bad), expected);
 }
+
+#[test]
+fn the_variable_of_each_secret_may_have_the_prefix() {
+    let sign_in = "      sign_in: { client_id: portal, client_secret_env: QUORATE_LEASE_S }\n      identities:";
+    let loaded = load(&VALID.replace("      identities:", sign_in), &[("QUORATE_LEASE_S", "77")]);
+    assert_eq!(loaded.settings.get("lease_s"), None);
+    let in_variable = [("QUORATE_BACKUP", "{ url: 'file:///b', key_env: QUORATE_KEY }"), ("QUORATE_KEY", "k")];
+    assert!(!paths(&load(VALID, &in_variable).warnings).contains(&"QUORATE_KEY"));
+}
+
+#[test]
+fn settings_are_compared_by_what_they_are() {
+    let config = |more: &str| serde_json::from_value::<Config>(super::parse::parse_yaml(more).unwrap()).unwrap();
+    let with = |more: &str| format!("{VALID}{more}");
+    let environment = |name: &str| Some(name.trim_end_matches("_COPY").to_owned());
+    let unequal = |one: &str, started: &str, reloaded: &str| {
+        let one = super::compared_settings(&config(one), &config(one), &environment).digests;
+        let other = super::compared_settings(&config(started), &config(reloaded), &environment).digests;
+        let differs = |name: &&String| other.get(*name).is_some_and(|digest| *digest != one[*name]);
+        one.keys().filter(differs).cloned().collect::<Vec<_>>().join(" ")
+    };
+    let key = |name: &str| with(&format!("backup: {{ url: 'file:///b', key_env: {name} }}"));
+    let audience = |list: &str| VALID.replace("[https://quorate.example.com/mcp]", list);
+    for (one, other, expected) in [
+        (with(""), with("lease_s: 600\nlisten: '127.0.0.1:1'\norganizations: { acme: {} }\noperated_by: acme"), ""),
+        (key("A"), key("A_COPY"), ""),
+        (key("A"), key("B"), "backup.key_env"),
+        (key("A"), key("null"), "backup.key_env"),
+        (with(""), with("operated_by: other"), "operated_by"),
+        (with(""), with("organizations: { acme: { escalation_group: g } }"), "organizations.*.escalation_group"),
+        (audience("[a, b]"), audience("[b, a]"), ""),
+        (audience("[a]"), audience("[b]"), "auth.issuers[https://login.example.com/].audience"),
+        (with(""), VALID.replace("[portal]", "[other]"), "auth.issuers[https://login.example.com/].identities"),
+        (with(""), VALID.replace("issuer: https://login", "issuer: https://other"), "auth.issuers"),
+    ] {
+        assert_eq!(unequal(&one, &other, &other), expected, "{other}");
+    }
+    // The lease needs a restart.
+    assert_eq!(unequal(VALID, VALID, &with("lease_s: 5\noperated_by: other")), "operated_by");
+}

@@ -114,6 +114,7 @@ impl Server {
             organizations: live.map(|live| Arc::clone(&live.organizations)),
             settings_problems: live.map(|live| Arc::new(live.problems.clone())),
             token_problems: authenticator.map(|authenticator| Arc::new(authenticator.problems())),
+            compared: live.map(|live| Arc::clone(&live.compared)),
             operated_by: live.map(|live| Arc::new(live.operated_by.clone())),
             has_seen_group: has_seen_group(live.clone()),
             has_members: has_members(live),

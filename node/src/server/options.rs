@@ -26,6 +26,7 @@ use quorate_service::api::Settings;
 use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::Evaluator;
 use quorate_service::jobs::retention::Rules;
+use quorate_service::jobs::settings::ComparedSettings;
 use quorate_service::node::MemberOptions;
 use quorate_service::operations::OperatedBy;
 use quorate_service::organization::Organization;
@@ -85,6 +86,8 @@ pub struct LiveSettings {
     pub delivery: Arc<Delivery>,
     /// Changes of the settings file that are not applied, and what to do.
     pub problems: Vec<String>,
+    /// What the nodes of a cluster compare.
+    pub compared: Arc<ComparedSettings>,
 }
 
 impl LiveSettings {
@@ -113,6 +116,7 @@ impl LiveSettings {
             destination: Arc::new(destination),
             delivery: Arc::default(),
             problems: Vec::new(),
+            compared: Arc::default(),
         })
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate::engine::rocks::Rocks;
-use quorate::engine::{Batch, Engine as _, EngineRead as _, Table, flush, keys};
+use quorate::engine::{Batch, Engine as _, EngineRead as _, ScrubLimits, Table, flush, keys};
 use quorate_proto::GroupId;
 use serde_json::json;
 
@@ -68,7 +68,7 @@ async fn a_damaged_node_stops_and_can_be_replaced() {
 /// Flips a byte of the text in the table file with the state of a stopped node. Damage in the log would stop its start.
 fn flip_byte(folder: &Path, text: &str) {
     let engine = Rocks::open(&folder.join("store")).unwrap();
-    engine.compact().unwrap();
+    engine.scrub(ScrubLimits::default()).unwrap();
     engine.close().unwrap();
     let files = std::fs::read_dir(folder.join("store")).unwrap().map(|file| file.unwrap().path());
     for file in files.filter(|file| file.extension().is_some_and(|extension| extension == "sst")) {

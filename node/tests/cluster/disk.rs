@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use super::remove::command_of;
 use super::*;
 
 const MIB: u64 = 1 << 20;
@@ -25,9 +26,10 @@ impl Disk {
 
     /// Fills the disk except for some bytes.
     fn fill(&self, free_bytes: u64) {
-        let filler = std::fs::File::create(self.filler()).unwrap();
+        let filler = std::fs::File::options().create(true).truncate(false).write(true).open(self.filler()).unwrap();
         let stats = rustix::fs::statvfs(&self.0).unwrap();
-        let length = (stats.f_bavail * stats.f_frsize).saturating_sub(free_bytes);
+        let length = (filler.metadata().unwrap().len() + stats.f_bavail * stats.f_frsize).saturating_sub(free_bytes);
+        filler.set_len(length).unwrap();
         rustix::fs::fallocate(&filler, rustix::fs::FallocateFlags::empty(), 0, length).unwrap();
     }
 }
@@ -95,6 +97,76 @@ async fn a_full_disk_stops_only_its_node() {
     cluster.start_run(0, "four").await;
     cluster.kill(0);
     cluster.kill(2);
+}
+
+/// The files of the store that contain a text. `grep` is much faster than a test without optimization.
+fn files_with(disk: &Disk, text: &str) -> String {
+    let found = Command::new("grep").args(["-rlsF", text]).arg(disk.0.join("store")).output().unwrap();
+    String::from_utf8(found.stdout).unwrap()
+}
+
+/// The uploads are larger than the free space, so they cannot be rewritten at once.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_erasure_on_a_mostly_full_disk_stops_no_writes() {
+    use base64::Engine as _;
+
+    const SIZE_MIB: u64 = 700;
+    let mut cluster = Cluster::new(1);
+    let Some(disk) = Disk::mount(&cluster.folder.0.join("node-0"), SIZE_MIB) else {
+        eprintln!("skipped: cannot mount a file system (requires root or CAP_SYS_ADMIN)");
+        return;
+    };
+    cluster.set(0, "watch", &json!({ "disk_free_bytes_min": 16 * MIB, "scrub_every_s": 1 }));
+    cluster.start_first(1).await;
+    cluster.admin(0, "POST", "/drafts", super::scrub::PROCESS).await;
+    cluster.admin(0, "POST", "/processes/note/publish", "{}").await;
+    let content = "AAAA".repeat(2 << 20);
+    for number in 0..26 {
+        let upload = json!({
+            "fileName": "f", "contentType": "text/plain", "contentBase64": content, "requestId": format!("file-{number}"),
+        });
+        assert_eq!(cluster.tool(0, "upload", upload).await["ok"], true);
+    }
+    let mut runs = Vec::new();
+    for text in ["first5d1c9e7b3a", "second8f2a6c4e0d"] {
+        // Large enough for a blob file.
+        let file = base64::engine::general_purpose::STANDARD.encode(text.repeat(10_000));
+        runs.push((super::scrub::run_with_file(&cluster, text, text, &file).await, text));
+    }
+    let mut writes = 0;
+    let mut write_until = async |cluster: &Cluster, done: &dyn Fn(&str) -> bool| {
+        let start = Instant::now();
+        while !done(&cluster.readiness(0).await) {
+            assert!(start.elapsed() < 2 * TIMEOUT, "{}", cluster.log(0));
+            writes += 1;
+            cluster.start_run(0, &format!("write-{writes}")).await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let erase = |run: &str| assert_eq!(command_of(&cluster, 0, "runs", &["erase", run, "--reason", "r", "--yes"]).0, 0);
+    let is_gone = |text: &str| files_with(&disk, text).is_empty();
+    let scrubs = || cluster.log(0).matches("scrubbed deleted data").count();
+    // This also removes the log, which would give the next scrub more space.
+    erase(&runs[0].0);
+    write_until(&cluster, &|_| scrubs() > 0 && is_gone(runs[0].1)).await;
+
+    disk.fill(40 * MIB);
+    erase(&runs[1].0);
+    write_until(&cluster, &|readiness| readiness.contains("MiB left, and rewriting the files needs")).await;
+    assert!(!is_gone(runs[1].1) && cluster.status(0).await["problems"].to_string().contains("deleted data are still"));
+
+    disk.fill(SIZE_MIB / 5 * MIB);
+    write_until(&cluster, &|readiness| readiness == "ready\n").await;
+    assert_eq!(files_with(&disk, runs[1].1), "");
+
+    // A crash during a compaction leaves a file that takes the rest of the disk.
+    cluster.kill(0);
+    disk.fill(0);
+    std::fs::rename(disk.filler(), disk.0.join("store/999999.blob")).unwrap();
+    cluster.start(0);
+    cluster.wait_until_ready(0).await;
+    cluster.start_run(0, "after").await;
+    cluster.kill(0);
 }
 
 /// The number of groups that the node with the full disk leads.

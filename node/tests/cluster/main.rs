@@ -29,6 +29,7 @@ mod retention;
 mod returning;
 mod scrub;
 mod secret;
+mod settings;
 mod shards;
 mod timers;
 mod traces;

@@ -46,6 +46,9 @@ async fn nodes_agree_on_retention_and_operators_erase_runs() {
     assert!(preview["rules"]["endedRunsDays"] == 1 && preview["unusedUploadsDays"] == 7, "{preview}");
 
     check(&cluster, "retention pause --reason Audit", 0, "Deletion is paused by");
+    let readiness = cluster.wait_for_readiness(0, &["Deletion is paused by an operator"]).await;
+    assert!(!readiness.contains("Audit") && !readiness.contains('@'), "{readiness}");
+    check(&cluster, "cluster status", 0, "\"Audit\"");
     let run = cluster.start_run(0, "one").await;
     check(&cluster, &format!("runs erase {run} --dry-run"), 1, "has not ended");
     cluster.admin(0, "POST", "/runs/cancel", &json!({ "runs": [run], "reason": "r" }).to_string()).await;

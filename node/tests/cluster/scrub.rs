@@ -10,7 +10,7 @@ use super::*;
 
 /// One word in lower case, as the search index stores it.
 const CANARY: &str = "canary7f3a9c1e5b";
-const PROCESS: &str = "---\nname: note\ndescription: d\ninputs: {text: string}\nsteps:\n  \
+pub(super) const PROCESS: &str = "---\nname: note\ndescription: d\ninputs: {text: string}\nsteps:\n  \
     - { id: a, agent: Work., output: {text: string}, evidence: [file], next: z }\n  - { id: z, finish: ok }\n---\n";
 
 /// The store compresses nothing. Keys can share their first bytes with the previous key, so the end of the text is enough.
@@ -28,6 +28,10 @@ fn files_with(folder: &Path, text: &str) -> Vec<PathBuf> {
 
 /// Has the text in its input, output, summary and file.
 async fn finished_run(cluster: &Cluster, text: &str, request: &str) -> String {
+    run_with_file(cluster, text, request, &STANDARD.encode(text)).await
+}
+
+pub(super) async fn run_with_file(cluster: &Cluster, text: &str, request: &str, base64: &str) -> String {
     let call = async |tool: &str, mut arguments: serde_json::Value| {
         arguments["requestId"] = json!(format!("{request}-{tool}"));
         let answer = cluster.tool(0, tool, arguments).await;
@@ -36,7 +40,7 @@ async fn finished_run(cluster: &Cluster, text: &str, request: &str) -> String {
     };
     let run = call("start_run", json!({ "process": "note", "inputs": { "text": text } })).await["run"]["id"].clone();
     let token = call("claim", json!({ "runId": run, "stepId": "a" })).await["token"].clone();
-    let file = json!({ "fileName": text, "contentType": "text/plain", "contentBase64": STANDARD.encode(text) });
+    let file = json!({ "fileName": text, "contentType": "text/plain", "contentBase64": base64 });
     let evidence = json!([{ "kind": "file", "ref": call("upload", file).await["id"] }]);
     call("submit", json!({ "token": token, "output": { "text": text }, "summary": text, "evidence": evidence })).await;
     run.as_str().unwrap().to_owned()

@@ -112,7 +112,7 @@ async fn continues_years_later(sample: &Sample) {
         cluster.start(index);
     }
     if sample.recording["clusterRecord"][0]["what"] == "deletion_paused" {
-        cluster.wait_for_readiness(0, &["ready\nDeletion is paused by ops@example.com"]).await;
+        cluster.wait_for_readiness(0, &["ready\nDeletion is paused by an operator"]).await;
         cluster.admin(0, "POST", "/retention/resume", "").await;
     }
     cluster.wait_until_ready(0).await;

@@ -15,6 +15,7 @@ use quorate_service::api::Settings;
 use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::{Evaluator, Limits};
 use quorate_service::jobs::retention::{OrganizationRules, Rules};
+use quorate_service::jobs::settings::{BACKUP, ComparedSettings};
 use quorate_service::node::{MemberOptions, NodeOptions, Ports};
 use quorate_service::operations::OperatedBy;
 use quorate_service::organization::Organization;
@@ -51,6 +52,10 @@ impl Machine {
             ),
             settings_problems: Live::fixed(Vec::new()),
             token_problems: Live::fixed(Vec::new()),
+            compared: Live::fixed(ComparedSettings {
+                digests: [("lease_s".to_owned(), [u8::from(self.has_other_settings.get()); 32])].into(),
+                stores: setup.has_backup.then(|| (BACKUP.to_owned(), "s3://backup".to_owned())).into_iter().collect(),
+            }),
             // So each escalation causes a notification.
             has_members: Box::new(|_, _| false),
             has_seen_group: Arc::new(|_, _| true),

@@ -74,6 +74,10 @@ pub(super) fn execute(
             super::names::remember(store, (org, id), NameRow { name: name.clone(), address: address.clone() })?
         }
         CatalogCommand::ReportRetention { node, rules } => Ok(retention::report(store, *node, rules)),
+        CatalogCommand::ReportSettings { node, report } => {
+            store.put(Key::Settings(*node).encode(), codec::encode(report));
+            Ok(CatalogReply::Done)
+        }
         CatalogCommand::CheckClock { previous, now, jumped_from } => {
             Ok(retention::check_clock(store, *previous, *now, *jumped_from)?)
         }

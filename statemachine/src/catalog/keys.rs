@@ -29,6 +29,7 @@
 //! | `C` | org | the number of names (`u32`); since feature level 2 |
 //! | `r` | sequence | [`ExecutedRow`](super::rows::ExecutedRow) of a recent command |
 //! | `t` | number | the retention [`Rules`](quorate_proto::retention::Rules) of a node; since feature level 2 |
+//! | `S` | number | the [`SettingsReport`](quorate_proto::settings::SettingsReport) of a node; since feature level 3 |
 //! | `x` | | [`DeletionRow`](super::rows::DeletionRow); since feature level 2, and after each restore |
 //! | `R` | org, process, number | nothing; exists if this version is retired; since feature level 2 |
 //! | `D` | org, whether by address, address in lower case or identity id | [`AbsenceRow`](super::rows::AbsenceRow); since feature level 2 |
@@ -65,6 +66,7 @@ pub enum Key<'a> {
     Executed(u64),
     Person(&'a str, &'a str),
     RetentionRules(u64),
+    Settings(u64),
     Deletion,
     Name(&'a str, &'a str),
     Address(&'a str, &'a str),
@@ -100,6 +102,7 @@ impl Key<'_> {
             Self::Executed(sequence) => Writer::new(b'r').u64(sequence),
             Self::Person(org, id) => Writer::new(b'u').text(org).text(id),
             Self::RetentionRules(number) => Writer::new(b't').u64(number),
+            Self::Settings(number) => Writer::new(b'S').u64(number),
             Self::Deletion => Writer::new(b'x'),
             Self::Name(org, id) => Writer::new(b'N').text(org).text(id),
             Self::Address(org, address) => Writer::new(b'A').text(org).text(address),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::Timestamp;
 use quorate_proto::homes::HomeMove;
 use quorate_proto::retention::Rules;
+use quorate_proto::settings::SettingsReport;
 use quorate_proto::{AuditKey, codec};
 use serde::de::DeserializeOwned;
 
@@ -76,6 +77,11 @@ pub fn drained(store: &dyn Read) -> Result<BTreeMap<u64, DrainRow>, Fatal> {
 /// The retention rules of a node. It deletes nothing until it has reported some.
 pub fn retention_rules(store: &dyn Read, node: u64) -> Result<Rules, Fatal> {
     Ok(row(store, &Key::RetentionRules(node))?.unwrap_or_default())
+}
+
+/// `None` until the node has reported its settings.
+pub fn settings_report(store: &dyn Read, node: u64) -> Result<Option<SettingsReport>, Fatal> {
+    row(store, &Key::Settings(node))
 }
 
 pub fn deletion(store: &dyn Read) -> Result<DeletionRow, Fatal> {

@@ -116,6 +116,20 @@ tests:
               summary: A shard lacks 1 of the replicas that replication_factor asks for
               runbook_url: docs/operators/runbooks.md#replicas-are-missing
 
+  - name: A node finds no backup of a group, although its leader reports none as old
+    interval: 1m
+    input_series:
+      - { series: 'quorate_backup_age_seconds{job="q", instance="b", group="0"}', values: 30x20 }
+      - { series: 'quorate_backup_oldest_age_seconds{job="q", instance="a"}', values: 7200x20 }
+    alert_rule_test:
+      - alertname: QuorateBackupFails
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: q, instance: a }
+            exp_annotations:
+              summary: a has found no restorable backup of some group for 2h 0m 0s
+              runbook_url: docs/operators/runbooks.md#the-backup-fails
+
   - name: A dead node causes one alert, and the targets of other jobs cause none
     interval: 1m
     input_series:

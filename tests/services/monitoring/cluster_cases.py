@@ -219,6 +219,26 @@ def second_cluster_is_killed(experiment: Experiment) -> None:
     experiment.wait_for_alerts(job=killed.job)
 
 
+@cases.add(Onset.AT_START, "QuorateSettingsUnequal")
+def node_has_its_own_upload_store(experiment: Experiment) -> None:
+    cluster = experiment.cluster(2)
+    for node in cluster.nodes:
+        node.settings["upload_store"] = f"file://{node.folder}/uploads"
+    experiment.start()
+    experiment.wait_for_alerts()
+    wait_for_text(cluster.status, "its setting upload_store differs")
+
+
+@cases.add(Onset.LATER, "QuorateSettingsUnequal")
+def node_reloads_another_origin(experiment: Experiment) -> None:
+    cluster = experiment.cluster(2)
+    node = cluster.nodes[1]
+    experiment.start_healthy()
+    (node.folder / "quorate.yaml").write_text(json.dumps({**node.settings, "allowed_origins": ["https://a.example"]}))
+    experiment.wait_for_alerts()
+    wait_for_text(cluster.status, "its setting allowed_origins differs")
+
+
 # The last of these cases, so that few other clusters run: on an overloaded machine, calls are really slow.
 @cases.add(Onset.AT_START)
 def cluster_is_healthy(experiment: Experiment) -> None:

@@ -226,6 +226,40 @@ def backup_store_never_answers(experiment: Experiment) -> None:
         experiment.wait_for_alerts()
 
 
+def erase_a_run(cluster: Cluster, node: Node) -> None:
+    cluster.publish()
+    cluster.start_run()
+    run = json.loads(request(node.admin_port, "/admin/v1/runs", token=cluster.operator)[1])["items"][0]["id"]
+    request(node.admin_port, "/admin/v1/runs/cancel", {"runs": [run], "reason": "r"}, cluster.operator)
+    assert cluster.run("runs", "erase", run, "--reason", "r", "--yes").returncode == 0
+
+
+@cases.add(Onset.LATER, "QuorateScrubOverdue")
+def backup_keeps_the_log_of_an_erased_run(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    cluster.set(backup={"url": f"file://{cluster.folder}/backup", "interval_s": DAY_S})
+    node.settings["watch"]["scrub_every_s"] = 1
+    experiment.start_healthy()
+    erase_a_run(cluster, node)
+    experiment.wait_for_alerts(instance=node.instance)
+    wait_for_text(cluster.status, "deleted data are still in its data folder: the backup has not stored")
+    assert cluster.run("backup", "now").returncode == 0
+    experiment.wait_until_quiet()
+
+
+@cases.add(Onset.AT_START, "QuorateScrubOverdue", "QuorateBackupFails")
+def node_restarts_with_an_erased_run_and_without_its_backup(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    node.start()
+    node.wait_until_ready()
+    erase_a_run(cluster, node)
+    node.stop()
+    cluster.set(backup={"url": f"file://{cluster.folder}/missing/backup", "interval_s": 1})
+    node.settings["watch"]["scrub_every_s"] = 1
+    experiment.start()
+    experiment.wait_for_alerts(instance=node.instance)
+
+
 @cases.add(Onset.AT_START, "QuorateCallsFail")
 def organization_is_at_its_limit(experiment: Experiment) -> None:
     cluster, _ = single_node(experiment)

@@ -9,7 +9,7 @@ use rocksdb::{DB, Options};
 use super::column_families::{COLUMN_FAMILIES, ColumnFamily};
 use super::rocks::Rocks;
 use super::tests::Folder;
-use super::{Batch, Engine as _, EngineRead as _, Table, keys};
+use super::{Batch, Engine as _, EngineRead as _, ScrubLimits, Table, keys};
 
 fn key(row: u8) -> Vec<u8> {
     [keys::state_prefix(GroupId::Shard(0), 0).as_slice(), &[0x71, row]].concat()
@@ -26,7 +26,7 @@ fn store_with_chunks(folder: &Path) -> Rocks {
         batch.put(table, key(row), chunk(row));
     }
     engine.write(batch).unwrap();
-    engine.compact().unwrap();
+    engine.scrub(ScrubLimits::default()).unwrap();
     engine
 }
 
@@ -45,7 +45,7 @@ fn a_deleted_value_leaves_the_blob_file_that_it_shares() {
     batch.delete(Table::State, key(0));
     batch.delete_range(Table::Log, key(0)..key(1));
     engine.write(batch).unwrap();
-    engine.compact().unwrap();
+    engine.scrub(ScrubLimits::default()).unwrap();
     assert_eq!(engine.get(Table::State, &key(1)), Ok(Some(chunk(1))));
     engine.close().unwrap();
     assert_eq!(files_with(folder.path(), 0), [""; 0]);

@@ -1,9 +1,11 @@
 //! The engine on `RocksDB`.
 
+mod blob_files;
 #[cfg(test)]
 mod blob_tests;
 mod column_families;
 mod gaps;
+pub mod leftovers;
 pub mod rocks;
 mod rocks_options;
 #[cfg(test)]
@@ -11,6 +13,9 @@ mod rocks_tests;
 mod scan;
 #[cfg(test)]
 mod scan_tests;
+mod scrub;
+#[cfg(test)]
+mod scrub_tests;
 mod store_health;
 #[cfg(test)]
 mod tests;

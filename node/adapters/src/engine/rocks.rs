@@ -7,19 +7,25 @@
 use std::ops::Range;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SendError, Sender, channel};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
-use rocksdb::{BottommostLevelCompaction, CompactOptions, DB, ReadOptions, Snapshot, WriteBatch};
+use rocksdb::{DB, ReadOptions, Snapshot, WriteBatch};
 use self_cell::self_cell;
 
-use super::column_families::{COLUMN_FAMILIES, ColumnFamily, move_queues};
+use super::blob_files::CopyLimit;
+use super::column_families::{ColumnFamily, move_queues};
 use super::gaps::Gaps;
-use super::rocks_options::{set_flush_trigger, set_rewrite_all_blobs};
+use super::rocks_options::{NEW_LOG_BYTES, set_flush_trigger};
 use super::scan::Scanner;
+use super::scrub::Scrub;
 use super::store_health::StoreHealthTracker;
 use super::wal_recovery::{self, FlushCounter, failed};
-use super::{Batch, Change, Engine, EngineError, EngineRead, FlushCallback, Result, Row, StoreHealth, Table};
+use super::{
+    Batch, Change, Engine, EngineError, EngineRead, FlushCallback, Result, Row, ScrubError, ScrubLimits, StoreHealth,
+    Table,
+};
+use crate::free_space::free_bytes;
 
 /// If a flush had at least this number of callers, the next one waits for [`GATHER`], so that more callers share it. On
 /// a fast disk, each flush costs more processor time than disk time. With a smaller number, a few callers that once share a
@@ -27,8 +33,8 @@ use super::{Batch, Change, Engine, EngineError, EngineRead, FlushCallback, Resul
 const BUSY_CALLERS_MIN: usize = 5;
 const GATHER: Duration = Duration::from_millis(4);
 
-/// A row in the default column family. Its value has no meaning.
-const COMPACTED: &[u8] = b"compacted";
+/// How often the limit of compactions follows the files and the free space.
+const COPY_LIMIT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time limit for open views when the store closes.
 const VIEWS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,14 +47,19 @@ pub struct Rocks {
     condition: Arc<StoreHealthTracker>,
     counter: Arc<FlushCounter>,
     gaps: Arc<Gaps>,
+    /// A scrub holds this lock, because it sets the limit itself.
+    copy_limit: Arc<Mutex<CopyLimit>>,
 }
 
 impl Rocks {
     /// Creates the store if `folder` has none.
     pub fn open(folder: &Path) -> Result<Self> {
-        let (opened, counter) = wal_recovery::open(folder)?;
-        set_flush_trigger(&opened)?;
-        move_queues(&opened)?;
+        let prepared = wal_recovery::open(folder).and_then(|(opened, counter)| {
+            set_flush_trigger(&opened)?;
+            move_queues(&opened)?;
+            Ok((opened, counter))
+        });
+        let (opened, counter) = prepared.map_err(|error| wal_recovery::explain_damage(folder, error))?;
         let database = Arc::new(RwLock::new(Some(Arc::new(opened))));
         let (flush_requests, requests) = channel();
         let (condition, counter) = (Arc::new(StoreHealthTracker::default()), Arc::new(counter));
@@ -57,16 +68,35 @@ impl Rocks {
             condition: Arc::clone(&condition),
             counter: Arc::clone(&counter),
         };
-        std::thread::Builder::new()
-            .name("flush".to_owned())
-            .spawn(move || flusher.flush_all(&requests))
-            .map_err(|e| EngineError::Failed(format!("cannot start the flush thread: {e}")))?;
-        Ok(Self { database, flush_requests, condition, counter, gaps: Arc::default() })
+        spawn("flush", move || flusher.flush_all(&requests))?;
+        let copy_limit = Arc::<Mutex<CopyLimit>>::default();
+        let (limited, limit) = (Arc::clone(&database), Arc::clone(&copy_limit));
+        spawn("copy-limit", move || limit_copies(&limited, &limit))?;
+        Ok(Self { database, flush_requests, condition, counter, gaps: Arc::default(), copy_limit })
     }
 
     fn with<T>(&self, work: impl FnOnce(&Arc<DB>) -> Result<T>) -> Result<T> {
         let database = self.database.read().unwrap_or_else(PoisonError::into_inner);
         work(database.as_ref().ok_or(EngineError::Closed)?)
+    }
+}
+
+fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<()> {
+    let started = std::thread::Builder::new().name(name.to_owned()).spawn(work);
+    started.map(drop).map_err(|e| EngineError::Failed(format!("cannot start the {name} thread: {e}")))
+}
+
+/// Runs until the store is closed.
+fn limit_copies(database: &RwLock<Option<Arc<DB>>>, limit: &Mutex<CopyLimit>) {
+    loop {
+        std::thread::sleep(COPY_LIMIT_INTERVAL);
+        let database = database.read().unwrap_or_else(PoisonError::into_inner);
+        let Some(database) = database.as_ref() else { return };
+        if let Ok(mut limit) = limit.try_lock()
+            && let Err(error) = limit.update(database, database.path())
+        {
+            tracing::debug!(%error, "cannot limit the compactions; trying again");
+        }
     }
 }
 
@@ -158,31 +188,20 @@ impl Engine for Rocks {
         self.condition.health()
     }
 
-    fn compact(&self) -> Result<()> {
-        // Without the lock, so that `close` can end the compaction.
+    fn scrub(&self, limits: ScrubLimits) -> std::result::Result<(), ScrubError> {
+        let mut copy_limit = self.copy_limit.lock().unwrap_or_else(PoisonError::into_inner);
+        *copy_limit = CopyLimit::default();
+        // Without the lock of the database, so that `close` can end the compaction.
         let database = self.with(|database| Ok(Arc::clone(database)))?;
-        // A write-ahead log is deleted once all column families are in table files.
-        let flush = || database.flush().map_err(failed);
-        flush()?;
-        let mut options = CompactOptions::default();
-        options.set_exclusive_manual_compaction(false);
-        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
-        for family in COLUMN_FAMILIES {
-            let family = family.handle(&database)?;
-            database.flush_cf(family).map_err(failed)?;
-            let compact = || database.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
-            set_rewrite_all_blobs(&database, family, true)?;
-            compact();
-            // A compaction that was running already can have left deleted values in blob files.
-            let garbage = database.property_int_value_cf(family, "rocksdb.live-blob-file-garbage-size");
-            if !matches!(garbage, Ok(Some(0))) {
-                compact();
-            }
-            set_rewrite_all_blobs(&database, family, false)?;
+        let (free_bytes, check_open) = (|| free_bytes(database.path()), || self.with(|_| self.condition.check()));
+        Scrub {
+            database: &database,
+            limits,
+            new_logs_bytes: 2 * NEW_LOG_BYTES,
+            free_bytes: &free_bytes,
+            check_open: &check_open,
         }
-        // A compaction returns no error, but after one that failed, writes fail. This flush also starts a manifest without the old files.
-        self.condition.record(self.with(|database| database.put(COMPACTED, []).map_err(failed)))?;
-        flush()
+        .run()
     }
 
     fn view(&self) -> Result<Arc<dyn EngineRead>> {

@@ -14,7 +14,9 @@ const MEMORY_FILTER_RATIO: f64 = 0.02;
 static BLOCK_CACHE: LazyLock<Cache> = LazyLock::new(|| Cache::new_lru_cache(128 << 20));
 /// Writes stay in memory up to this size, before `RocksDB` writes them to a file.
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
-/// The same for queues. Little of it is left in the file.
+/// Each new write-ahead log takes this much of the disk at once.
+pub(super) const NEW_LOG_BYTES: u64 = WRITE_BUFFER_BYTES as u64 * 11 / 10;
+/// The size of the write buffer for queues. Little of it is left in the file.
 const QUEUES_BUFFER_BYTES: usize = 8 << 20;
 /// A larger write-ahead log makes `RocksDB` write the oldest data to files.
 const WRITE_AHEAD_LOG_BYTES_MAX: u64 = 256 << 20;
@@ -30,9 +32,9 @@ const TOMBSTONE_WINDOW: usize = 2 * TOMBSTONES_MAX;
 
 /// Larger values, mostly chunks of uploads, go to blob files. Compactions then move only their keys.
 const BLOB_BYTES_MIN: u64 = 64 << 10;
-/// Compactions copy the values that are left in this oldest share of the blob files, so that these files can be deleted.
-const OLD_BLOB_FILES: f64 = 0.25;
-/// A compaction starts if this share of their bytes is deleted.
+/// A blob file is copied as a whole, so this is the smallest piece of a scrub.
+const BLOB_FILE_BYTES: u64 = 32 << 20;
+/// A compaction starts if this share of the bytes in the oldest blob files is deleted.
 const OLD_BLOB_GARBAGE_MAX: f64 = 0.5;
 
 pub(super) fn database_options() -> Options {
@@ -54,7 +56,7 @@ pub(super) fn database_options() -> Options {
 
 /// A quarter of the files that this process can open. Connections can use half of them, and merging files needs some, too.
 /// -1: no limit.
-fn open_files_max() -> i32 {
+pub(super) fn open_files_max() -> i32 {
     getrlimit(Resource::Nofile).current.map_or(-1, |files| i32::try_from(files / 4).unwrap_or(i32::MAX))
 }
 
@@ -63,6 +65,7 @@ pub(super) fn uncompressed() -> Options {
     let mut options = Options::default();
     // The default depends on how the library was built, and the library of a release cannot read compressed files.
     options.set_compression_type(DBCompressionType::None);
+    options.set_write_buffer_size(WRITE_BUFFER_BYTES);
     options
 }
 
@@ -76,13 +79,14 @@ pub(super) fn family_options(family: ColumnFamily) -> Options {
         options.set_memtable_whole_key_filtering(true);
         options.set_memtable_prefix_bloom_ratio(MEMORY_FILTER_RATIO);
     }
-    options.set_write_buffer_size(WRITE_BUFFER_BYTES);
     options.set_block_based_table_factory(&blocks);
     if matches!(family, ColumnFamily::Log | ColumnFamily::State) {
         options.set_enable_blob_files(true);
         options.set_min_blob_size(BLOB_BYTES_MIN);
         options.set_enable_blob_gc(true);
-        options.set_blob_gc_age_cutoff(OLD_BLOB_FILES);
+        options.set_blob_file_size(BLOB_FILE_BYTES);
+        // Until `CopyLimit` has looked at the free space.
+        options.set_blob_gc_age_cutoff(0.0);
         options.set_blob_gc_force_threshold(OLD_BLOB_GARBAGE_MAX);
     }
     if family == ColumnFamily::Queues {
@@ -98,10 +102,4 @@ pub(super) fn set_flush_trigger(database: &DB) -> super::Result<()> {
     let queues = ColumnFamily::Queues.handle(database)?;
     let limit = TOMBSTONES_MAX.to_string();
     database.set_options_cf(queues, &[("memtable_op_scan_flush_trigger", &limit)]).map_err(failed)
-}
-
-/// Whether compactions copy the values of all blob files, or only of the oldest.
-pub(super) fn set_rewrite_all_blobs(database: &DB, family: &rocksdb::ColumnFamily, all: bool) -> super::Result<()> {
-    let share = if all { 1.0 } else { OLD_BLOB_FILES }.to_string();
-    database.set_options_cf(family, &[("blob_garbage_collection_age_cutoff", &share)]).map_err(failed)
 }

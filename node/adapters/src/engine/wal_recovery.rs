@@ -21,6 +21,10 @@ const FILE: &str = "LAST_FLUSH";
 /// The row with the number of the last flush, in the default column family.
 const ROW: &[u8] = b"last flush";
 
+/// By another process, and by this one.
+const LOCKED: [&str; 2] = ["IO error: While lock file", "IO error: lock hold by current process"];
+const AFTER_DAMAGE: &str = "Replace this node or restore its backup (see \"Damage\" in the guide)";
+
 pub(super) struct FlushCounter {
     last: AtomicU64,
     /// Overwritten after each flush, but not flushed itself: it is exact after a kill, and can be half a minute old after a
@@ -51,19 +55,38 @@ pub(super) fn open(folder: &Path) -> Result<(DB, FlushCounter)> {
                 DB::open_for_read_only(&options(DBRecoveryMode::PointInTime), folder, false).map_err(failed)?;
             check_last_flush(&readable, flushed, e.as_ref())?;
             drop(readable);
-            tracing::warn!(reason = %e, "dropped the torn end of the write-ahead log; no flushed write was lost");
-            open_database(folder, DBRecoveryMode::PointInTime)
+            // The damage may be in another file, and then this fails, too.
+            open_database(folder, DBRecoveryMode::PointInTime).inspect(|_| {
+                tracing::warn!(reason = %e, "dropped the torn end of the write-ahead log; no flushed write was lost");
+            })
         }
         opened => opened,
     };
     let database = database.map_err(|e| {
-        // RocksDB has no error code for a locked database, only this text.
-        let in_use = ["lock", "LOCK"].iter().any(|text| e.as_ref().contains(text));
+        // RocksDB has no error code for a locked database, only these texts.
+        let in_use = LOCKED.iter().any(|text| e.as_ref().starts_with(text));
         if in_use { EngineError::InUse(folder.display().to_string()) } else { failed(e) }
     })?;
     // A log that was cut between two records looks intact.
     let last = check_last_flush(&database, flushed, "its end is missing")?;
     Ok((database, FlushCounter { last: AtomicU64::new(last), file }))
+}
+
+/// Fails if the database lacks writes that were flushed.
+pub(super) fn check_complete(database: &DB) -> Result<()> {
+    let (_, flushed) =
+        open_file(database.path()).map_err(|e| EngineError::Failed(format!("cannot open {FILE}: {e}")))?;
+    check_last_flush(database, flushed, "its end is missing").map(drop)
+}
+
+/// Says what to do if an error of the start is about a damaged or missing file.
+pub(super) fn explain_damage(folder: &Path, error: EngineError) -> EngineError {
+    match error {
+        EngineError::Failed(why) if why.starts_with("Corruption") => {
+            EngineError::Failed(format!("a file in {} is damaged: {why}. {AFTER_DAMAGE}", folder.display()))
+        }
+        EngineError::Failed(_) | EngineError::Closed | EngineError::InUse(_) => error,
+    }
 }
 
 /// Returns the file and its number. It is 0 for a new folder, and if a power cut left the file empty.
@@ -84,7 +107,7 @@ fn check_last_flush(database: &DB, flushed: u64, reason: &str) -> Result<u64> {
     }
     Err(EngineError::Failed(format!(
         "the write-ahead log in {} is damaged: flush {flushed} was completed, but the log can be read only up to flush {found} \
-         ({reason}). Replace this node or restore its backup (see \"Damage\" in the guide)",
+         ({reason}). {AFTER_DAMAGE}",
         database.path().display()
     )))
 }

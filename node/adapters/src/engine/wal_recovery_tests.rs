@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::rocks::Rocks;
 use super::tests::{Folder, flush_now, killed, put};
-use super::{EngineError, EngineRead as _, Table};
+use super::{Engine as _, EngineError, EngineRead as _, ScrubLimits, Table};
 
 const FLUSHED_ROWS: u8 = 30;
 const ALL_ROWS: u8 = 40;
@@ -115,4 +115,32 @@ fn an_older_log_that_became_shorter_stops_the_start() {
     oldest.set_len(between_records).unwrap();
     let error = Rocks::open(folder.path()).err().unwrap().to_string();
     assert!(error.contains("orruption"), "{error}");
+}
+
+/// The error has the words "block checksum mismatch".
+#[test]
+fn a_damaged_table_file_is_named_and_is_not_taken_for_a_lock() {
+    let folder = Folder::new();
+    let engine = Rocks::open(folder.path()).unwrap();
+    assert!(matches!(Rocks::open(folder.path()), Err(EngineError::InUse(_))));
+    put(&engine, Table::State, b"a", b"1");
+    engine.scrub(ScrubLimits::default()).unwrap();
+    engine.close().unwrap();
+    let names = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().file_name());
+    let tables: Vec<_> = names.map(PathBuf::from).filter(|name| name.extension() == Some("sst".as_ref())).collect();
+    let mut refused = 0;
+    for table in tables {
+        let intact = std::fs::read(folder.path().join(&table)).unwrap();
+        // The blocks that a start reads are at the end.
+        for back in [1, 70, 400] {
+            let (copy, mut bytes) = (killed(&folder), intact.clone());
+            bytes[intact.len() - back] ^= 1;
+            std::fs::write(copy.path().join(&table), bytes).unwrap();
+            let error = Rocks::open(copy.path()).map(drop).unwrap_err().to_string();
+            assert!(error.contains("is damaged") && error.contains("Replace this node"), "{error}");
+            assert!(error.contains(table.to_str().unwrap()), "{error}");
+            refused += usize::from(error.contains("block checksum mismatch"));
+        }
+    }
+    assert!(refused > 0);
 }

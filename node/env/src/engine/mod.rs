@@ -91,6 +91,34 @@ pub enum EngineError {
 
 pub type Result<T> = std::result::Result<T, EngineError>;
 
+/// For [`Engine::scrub`].
+#[derive(Clone, Copy, Debug)]
+pub struct ScrubLimits {
+    /// The scrub leaves this much of the disk free.
+    pub keep_free_bytes: u64,
+    /// How long it waits for readers of the old files.
+    pub patience: Duration,
+}
+
+impl Default for ScrubLimits {
+    fn default() -> Self {
+        Self { keep_free_bytes: 0, patience: Duration::from_mins(1) }
+    }
+}
+
+/// Why deleted rows are still in the files.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScrubError {
+    #[error("its disk has {} MiB left, and rewriting the files needs {} MiB; add disk space", free >> 20, needed.div_ceil(1 << 20))]
+    NoSpace { free: u64, needed: u64 },
+    #[error("a backup, a comparison or a copy of a replica is still reading them")]
+    OldView,
+    #[error("its file {0} was not rewritten; see the file LOG beside it")]
+    Incomplete(String),
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+}
+
 impl From<EngineError> for std::io::Error {
     fn from(e: EngineError) -> Self {
         Self::other(e)
@@ -125,8 +153,9 @@ pub trait Engine: EngineRead + 'static {
         StoreHealth::default()
     }
 
-    /// Rewrites all files without the deleted rows, except those that an open view needs. Blocks until it is done.
-    fn compact(&self) -> Result<()> {
+    /// Rewrites the files without the rows that were deleted before this call, and checks that the old files are gone. Blocks until it
+    /// is done. After an error, the next call continues.
+    fn scrub(&self, _: ScrubLimits) -> std::result::Result<(), ScrubError> {
         Ok(())
     }
 

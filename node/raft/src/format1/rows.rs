@@ -18,6 +18,8 @@ use crate::raft::StateRows;
 
 /// Progress is reported after this number of rows.
 const REPORT_ROWS: usize = 50_000;
+/// Progress is also reported after this many bytes, because the receiver checks the free space then.
+const REPORT_BYTES: usize = 16 << 20;
 
 #[derive(Deserialize)]
 enum OldRequest {
@@ -64,12 +66,15 @@ pub(super) fn convert(
     report: &dyn Fn(&str),
 ) -> Result<(), Fatal> {
     let (old_shard, mut done) = (OldShard { rows: old, shards, definitions: Definitions::new() }, 0);
+    let mut unreported_bytes = 0;
     for_each_page(old, |page| {
         let mut writes = Overlay::new(new);
         for (key, value) in page {
-            if done % REPORT_ROWS == 0 {
+            if done % REPORT_ROWS == 0 || unreported_bytes >= REPORT_BYTES {
                 report(&format!("{done} rows converted"));
+                unreported_bytes = 0;
             }
+            unreported_bytes += value.len();
             done += 1;
             let converted = match group {
                 GroupId::Catalog => convert_catalog_row(&key, value, &mut writes),

@@ -19,10 +19,12 @@ use quorate_statemachine::shard::read::next_tick;
 use tokio::sync::Notify;
 use tracing::Instrument as _;
 
+use super::disk_space::DiskSpace;
 use super::group::Group;
 use super::leadership::NodeHealth;
 use super::message::{LeaderRequest, LeaderResponse, ReadIndex, Request, Response};
 use super::open::GroupContext;
+use super::scrub::ScrubState;
 use super::status::Warnings;
 use super::transport::call_peer;
 use super::type_config::{Runtime, name};
@@ -64,8 +66,8 @@ pub struct RaftGroups {
     pub(super) backup_requested: Notify,
     pub(super) api: OnceLock<ApiHandler>,
     pub(super) warnings: OnceLock<Weak<Warnings>>,
-    /// Why the last scrub has failed.
-    pub(super) scrub_problem: Mutex<Option<String>>,
+    pub(super) scrub: ScrubState,
+    pub(super) disk_space: DiskSpace,
 }
 
 impl RaftGroups {

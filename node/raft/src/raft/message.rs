@@ -50,6 +50,8 @@ pub(super) enum Request {
     BackUp,
     /// Since feature level 3.
     Details,
+    /// Asks whether the node rewrites its files now, or is about to. Since feature level 3.
+    Scrubs,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -70,6 +72,7 @@ pub(super) enum Response {
     /// The replica cannot handle the request.
     Failed(String),
     Details(NodeDetails),
+    Scrubs(bool),
 }
 
 /// A request that only the leader can handle.
@@ -118,6 +121,7 @@ pub fn request_kind(request: &[u8]) -> Option<&'static str> {
         Request::Digest(_) => "digest",
         Request::Acknowledged { .. } => "acknowledged",
         Request::BackUp => "backup",
+        Request::Scrubs => "scrubs",
         Request::Api(_) => "api",
     })
 }

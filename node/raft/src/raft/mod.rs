@@ -31,6 +31,7 @@
 //! | `consistency_check` | Stops replicas with a wrong state |
 //! | `lost_entries` | Stops a node with an older copy of its data folder |
 //! | `divergence` | Stops a node with writes that the others have lost |
+//! | `disk_space` | Keeps background work from filling the disk |
 //! | `scrub` | Removes deleted data from the files |
 //! | `replica_cleanup` | Deletes replicas that moved to other nodes |
 //! | `recovery` | Continues with one node after a majority was lost |
@@ -40,6 +41,7 @@ mod archive;
 mod confirmations;
 mod consistency_check;
 mod details;
+mod disk_space;
 mod divergence;
 mod group;
 mod groups;

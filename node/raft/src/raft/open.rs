@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::consistency_check::{REPLACE, StateDigests, corruption};
+use super::disk_space::DiskSpace;
 use super::divergence::divergence;
 use super::group::{Group, LastPurge, PurgePolicy, Replica};
 use super::groups::RaftGroups;
@@ -25,6 +26,7 @@ use super::lost_entries::SenderMetrics;
 use super::network::NetworkFactory;
 use super::replica_cleanup::read_log_end;
 use super::rounds::Rounds;
+use super::scrub::ScrubState;
 use super::shared_read_index::SharedReadIndex;
 use super::snapshot::IncomingSnapshot;
 use super::state_machine::{GroupShared, StateMachineStore};
@@ -188,7 +190,8 @@ impl RaftGroups {
             backup_requested: Notify::new(),
             api: OnceLock::new(),
             warnings: OnceLock::new(),
-            scrub_problem: Mutex::default(),
+            scrub: ScrubState::default(),
+            disk_space: DiskSpace::default(),
         });
         opened.open_added_shards().await?;
         Ok(opened)

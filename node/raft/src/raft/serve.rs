@@ -66,6 +66,9 @@ impl RaftGroups {
                 raft.pre_vote(vote).await.map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
             }
             Request::SnapshotChunk { first, bytes } => {
+                if let Err(why) = self.check_space_for_snapshot(group.id) {
+                    return Response::Failed(why);
+                }
                 let new_writer = || group.state_machine().snapshot_writer();
                 let written = group.incoming_snapshot.write_chunk(first, &bytes, new_writer);
                 written.map_or_else(|e| Response::Failed(e.to_string()), |()| Response::Done)
@@ -98,6 +101,7 @@ impl RaftGroups {
                 self.backup_requested.notify_one();
                 Response::Done
             }
+            Request::Scrubs => Response::Scrubs(self.scrub.claims_turn()),
             Request::Api(request) => match self.api.get() {
                 Some(api) => Response::Api(api(request).await),
                 None => Response::Failed("the node is starting".to_owned()),

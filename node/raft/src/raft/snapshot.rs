@@ -11,6 +11,7 @@ use quorate_proto::GroupId;
 use quorate_statemachine::store::{Fatal, Overlay, Read};
 use quorate_statemachine::transfer::{self, Import, Position};
 
+use super::scrub::mark_deletion;
 use super::state_rows::StateRows;
 use super::type_config::{Snapshot, SnapshotMeta};
 
@@ -44,6 +45,8 @@ impl Drop for ReceivedSnapshot {
         if !self.installed {
             let mut batch = Batch::default();
             batch.delete_range(Table::State, generation_range(self.group, self.generation));
+            // Its rows take space until then, and this node may never hear of their deletion. No log has such an index.
+            mark_deletion(&mut batch, self.group, u64::MAX - u64::from(self.generation));
             if let Err(e) = self.engine.write(batch) {
                 tracing::warn!(error = %e, "cannot delete an unfinished snapshot; the next start deletes it");
             }

@@ -1,7 +1,7 @@
 //! The status of replicas and nodes, for readiness, metrics and operators.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
@@ -176,7 +176,7 @@ impl RaftGroups {
             }
         }
         if shards_with_leader == 0 { &mut problems.blocking } else { &mut problems.warnings }.extend(leaderless);
-        problems.warnings.extend(self.scrub_problem.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        problems.warnings.extend(self.scrub_problem().into_iter().chain(self.snapshot_problem()));
         problems
             .warnings
             .extend(self.warnings.get().and_then(Weak::upgrade).into_iter().flat_map(|warnings| warnings()));

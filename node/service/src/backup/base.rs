@@ -6,6 +6,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::GroupId;
 use quorate_raft::groups::{Groups as _, run_blocking};
 use quorate_raft::raft::RaftGroups;
+use quorate_statemachine::store::MemoryStore;
 use quorate_statemachine::transfer::{Position, export};
 
 use super::BackupError;
@@ -90,6 +91,23 @@ async fn write_files(storage: &Storage, groups: &RaftGroups, group: GroupId) -> 
     }
     storage.write_manifest(group, &base).await?;
     Ok((base, written))
+}
+
+/// Writes the empty state before the first log entry of an added shard. With it and its whole log, the shard can be restored as of
+/// any time, also one before its first real base.
+pub(super) async fn write_origin(
+    storage: &Storage,
+    groups: &RaftGroups,
+    group: GroupId,
+) -> Result<(Base, u64), BackupError> {
+    let (feature_level, initial_shards) = (groups.feature_level(), groups.shards().initial);
+    let base =
+        Base { index: 0, term: 0, at: Timestamp(0), node: groups.node(), parts: 1, feature_level, initial_shards };
+    let exported = export(&MemoryStore::default(), &Position::default(), PART_BYTES);
+    let (part, _) = exported.map_err(|e| BackupError::Group(e.0))?;
+    let bytes = storage.write_base_part(group, &base, 0, part).await?;
+    storage.write_manifest(group, &base).await?;
+    Ok((base, bytes))
 }
 
 /// The oldest base that must stay, if older ones can be deleted: to restore each time since `keep_since`.

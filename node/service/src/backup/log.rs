@@ -2,10 +2,12 @@
 
 use agentprocess::time::Timestamp;
 use quorate_proto::{GroupId, Usage};
+use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::shard::usage;
 
 use super::BackupError;
+use super::base::write_origin;
 use super::storage::{Base, GroupProgress, IntactFiles, Segment, Storage, folder};
 
 /// Approximate size of the entries in one file.
@@ -106,15 +108,24 @@ impl StoredGroup {
     }
 
     /// Stores the new entries. Then every write that was answered before `through`, a past time, is stored.
+    /// `catalog_since`: the earliest time to which the catalog can be restored.
     pub(super) async fn store_log(
         &mut self,
         storage: &Storage,
         groups: &RaftGroups,
         group: GroupId,
         through: Timestamp,
+        catalog_since: Option<Timestamp>,
     ) -> Result<u64, BackupError> {
         let state = groups.confirmed_state(group).await?;
         let mut bytes = 0;
+        let is_added = matches!(group, GroupId::Shard(shard) if shard >= groups.shards().initial);
+        // Only a log with the entry 0 begins with an empty state. That of a restored shard has none.
+        let needs_origin =
+            is_added && self.bases.is_empty() && groups.archived_entries(group, (0, 0), 1).await?.is_some();
+        if needs_origin && self.next.is_none() {
+            (self.start, self.next) = (1, Some(1));
+        }
         while self.next.is_none_or(|next| next <= state.index) {
             let first = self.next.unwrap_or_default();
             let entries = match self.next {
@@ -130,6 +141,12 @@ impl StoredGroup {
                 self.next = Some(self.start);
             }
         }
+        // After the log, so that each origin has one.
+        if needs_origin && self.start == 1 {
+            let (origin, size) = write_origin(storage, groups, group).await?;
+            self.bases.push(origin);
+            bytes += size;
+        }
         if let Some(oldest) = self.bases.first().filter(|_| self.has_base()) {
             let used = match group {
                 GroupId::Catalog => Some(Vec::new()),
@@ -140,7 +157,8 @@ impl StoredGroup {
                 group: folder(group),
                 index: state.index,
                 through,
-                since: oldest.at,
+                // The origin of an added shard is as old as the backup.
+                since: if oldest.index == 0 { catalog_since.unwrap_or(through) } else { oldest.at },
                 open_runs: used.map(|used| used.open_runs),
                 stored_bytes: used.map(|used| used.stored_bytes),
             });

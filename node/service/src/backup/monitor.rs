@@ -1,4 +1,7 @@
-//! How old the backup of the groups is that this node leads, for metrics and readiness.
+//! How old the backup of each group is, for metrics and readiness.
+//!
+//! Each node also watches the groups that it does not lead. Their leader may have no backup in its settings, another key or another
+//! store, and would then find nothing wrong.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,9 +16,10 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use quorate_env::clock::Clock;
 use quorate_proto::GroupId;
+use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 
-use super::storage::folder;
+use super::storage::{GroupProgress, folder};
 
 /// A backup is overdue after this many intervals.
 const OVERDUE_INTERVALS: u32 = 5;
@@ -39,6 +43,8 @@ struct State {
     /// Each group that this node leads, with the time up to which it is stored. Without a backup: since when this node has
     /// led it.
     stored: BTreeMap<GroupId, Timestamp>,
+    /// The same for all other groups, as far as this node can read it in the store.
+    found: BTreeMap<GroupId, Timestamp>,
     /// The last error, until everything is stored again.
     error: Option<String>,
 }
@@ -69,6 +75,10 @@ impl BackupMonitor {
             // A time in the future is from a clock that was ahead. The backup would never be overdue.
             let since = |group| state.stored.get(&group).map_or(now, |known| now.min(*known));
             state.stored = led.map(|led| (led.group, since(led.group))).collect();
+            let others = std::iter::once(GroupId::Catalog).chain(groups.shards().groups());
+            let others = others.filter(|group| !state.stored.contains_key(group) && !groups.is_refused());
+            let since = |group| state.found.get(&group).map_or(now, |known| now.min(*known));
+            state.found = others.map(|group| (group, since(group))).collect();
         }
         state
     }
@@ -79,6 +89,14 @@ impl BackupMonitor {
         for (group, through) in stored {
             let known = state.stored.entry(group).or_insert(now);
             *known = through.filter(|through| *through <= now).unwrap_or(*known);
+        }
+    }
+
+    /// Sets what this node has read in the store.
+    pub(super) fn set_found(&self, progress: &[GroupProgress]) {
+        for (group, known) in &mut self.state().found {
+            let found = progress.iter().find(|progress| progress.group == folder(*group));
+            *known = found.map_or(*known, |found| found.through.max(*known));
         }
     }
 
@@ -101,12 +119,17 @@ impl BackupMonitor {
     /// What is wrong, for `/readyz`.
     pub fn problem(&self) -> Option<String> {
         let (now, state) = (self.clock.now(), self.state());
-        let (group, since) = state.stored.iter().min_by_key(|(_, through)| **through)?;
-        if age(now, *since) <= self.overdue_after {
-            return None;
+        let oldest = |groups: &BTreeMap<GroupId, Timestamp>| {
+            let oldest = groups.iter().map(|(group, since)| (*group, *since)).min_by_key(|(_, since)| *since);
+            oldest.filter(|(_, since)| age(now, *since) > self.overdue_after)
+        };
+        if let Some((group, since)) = oldest(&state.stored) {
+            let (group, error) = (folder(group), state.error.as_deref().unwrap_or("it is slower than the interval"));
+            return Some(format!("the backup of {group} has had no new data since {since}: {error}"));
         }
-        let (group, error) = (folder(*group), state.error.as_deref().unwrap_or("it is slower than the interval"));
-        Some(format!("the backup of {group} has had no new data since {since}: {error}"))
+        let (group, since) = oldest(&state.found)?;
+        let why = state.error.as_deref().unwrap_or("its leader does not store it, or uses another key or store");
+        Some(format!("it finds no backup of {} that can be restored beyond {since}: {why}", folder(group)))
     }
 }
 
@@ -129,9 +152,16 @@ impl Collector for BackupMonitor {
         for (name, help, metric) in counters {
             metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)?;
         }
+        let now = self.clock.now();
+        let oldest = {
+            let state = self.state();
+            state.stored.values().chain(state.found.values()).min().map_or(Duration::ZERO, |since| age(now, *since))
+        };
+        let help = "Age of the oldest backup of any group, as far as this node can restore it, in seconds";
+        let oldest = ConstGauge::new(oldest.as_secs_f64());
+        oldest.encode(encoder.encode_descriptor("backup_oldest_age_seconds", help, None, MetricType::Gauge)?)?;
         let help = "Age of the backup of a group that this node leads, in seconds";
         let mut ages = encoder.encode_descriptor("backup_age_seconds", help, None, MetricType::Gauge)?;
-        let now = self.clock.now();
         for (group, through) in &self.state().stored {
             let age = ConstGauge::new(age(now, *through).as_secs_f64());
             let name = folder(*group);

@@ -22,6 +22,8 @@ use super::{BackupError, BackupMonitor, BackupOptions, GroupProgress};
 const CONCURRENT_GROUPS: usize = 4;
 /// If the store does not answer, each replica keeps this much of its log for the backup. After that, the group needs a new base.
 const KEPT_LOG_BYTES_MAX: u64 = 512 << 20;
+/// The same on a disk that is nearly full.
+const KEPT_LOG_BYTES_WITHOUT_SPACE: u64 = 32 << 20;
 
 /// How often the files in the store are compared with what was stored. Also at each request of an operator.
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
@@ -105,6 +107,7 @@ impl Backup {
         let storage = state.storage.insert(self.open().await?).clone();
         let checks_files = state.checked_at.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL);
         let round = Round { progress: storage.credible_progress(started_at).await?, storage, started_at, checks_files };
+        self.monitor.set_found(&round.progress);
         let leads: BTreeMap<_, _> = self
             .groups
             .stats()
@@ -155,7 +158,9 @@ impl Backup {
             if needs_check {
                 stored.check(storage, group).await?;
             }
-            self.monitor.bytes.inc_by(stored.store_log(storage, &self.groups, group, round.started_at).await?);
+            let catalog = round.progress.iter().find(|progress| progress.group == folder(GroupId::Catalog));
+            let since = catalog.map(|catalog| catalog.since);
+            self.monitor.bytes.inc_by(stored.store_log(storage, &self.groups, group, round.started_at, since).await?);
             Ok::<_, BackupError>(())
         };
         let result = result.await;
@@ -187,9 +192,11 @@ impl Backup {
 
     /// Keeps the last stored entry of each log, and those after it. All replicas do so, because each may lead next.
     fn keep_logs(&self, state: &LoopState) {
+        let has_space = self.groups.health().no_space.is_none();
+        let bytes_max = if has_space { KEPT_LOG_BYTES_MAX } else { KEPT_LOG_BYTES_WITHOUT_SPACE };
         for group in std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()) {
             let (index, bytes) = state.stored.get(&group).copied().unwrap_or_default();
-            let is_too_much = self.groups.log_bytes(group) - bytes > KEPT_LOG_BYTES_MAX;
+            let is_too_much = self.groups.log_bytes(group) - bytes > bytes_max;
             self.groups.keep_log_from(group, if is_too_much { 0 } else { index.max(1) });
         }
     }

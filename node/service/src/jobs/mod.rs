@@ -6,4 +6,5 @@ pub mod homes;
 pub mod notices;
 pub mod outbox;
 pub mod retention;
+pub mod settings;
 pub mod timers;

@@ -8,6 +8,7 @@ mod key_ring;
 pub mod metrics;
 mod options;
 mod organization_metrics;
+mod problem_metrics;
 mod problems;
 mod readiness;
 mod shutdown;
@@ -45,7 +46,7 @@ use organization_metrics::OrganizationMetrics;
 pub use readiness::Readiness;
 pub use shutdown::prepare_to_rejoin;
 use store::explain;
-use tasks::{check_consistency, scrub, spawn_until, start_backup, start_notices, start_tasks};
+use tasks::{check_consistency, scrub, spawn_until, start_backup, start_comparison, start_notices, start_tasks};
 
 /// A running node.
 pub struct Node {
@@ -76,7 +77,7 @@ impl Node {
         let rules = options.retention_rules(&ports);
         let build = options.build();
         let (clock, metrics, limits) = (&ports.clock, &ports.metrics, options.health_limits);
-        let engine = store::open(&*ports.volume, &limits, waiting_for).await?;
+        let engine = store::open(&ports.volume, &limits, waiting_for).await?;
         let mut alone = raft::Options::alone(options.shards, Arc::clone(clock), engine);
         alone.snapshot_entries = options.snapshot_entries.unwrap_or(alone.snapshot_entries);
         alone.election_timeout_ms = limits.election_timeout_ms;
@@ -92,6 +93,7 @@ impl Node {
                 (Arc::clone(&node.groups), Some(node))
             }
         };
+        groups.set_disk_free_bytes_min(limits.disk_free_bytes_min);
         let api = Api::new(Arc::clone(&groups) as _, options.settings.clone(), Arc::clone(clock));
         let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
         let profiles = profiles(options.evaluator.is_some());
@@ -128,12 +130,17 @@ impl Node {
         tasks.push(spawn_until(&stop, check_consistency(Arc::clone(&groups), limits.digest_every_s)));
         tasks.push(spawn_until(&stop, scrub(Arc::clone(&groups), limits.scrub_every_s)));
         tasks.push(spawn_until(&stop, homes::run(Arc::clone(&api), Arc::clone(&groups))));
-        tasks.extend(start_tasks(&api, &groups, &ports, rules, &stop));
+        let comparison = start_comparison(&groups, &ports, peers.as_ref(), options.compared, &build, &stop, &mut tasks);
+        tasks.extend(start_tasks(&api, &groups, &ports, rules, comparison.clone(), &stop));
         tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
         tasks.push(start_notices(&groups, &ports, options.settings, options.organizations.clone(), &stop));
         let problems = problems.map(move |own| Arc::new([&own[..], &options.token_problems.get()[..]].concat()));
-        let warnings =
-            warnings::warnings(peers.clone(), backup.as_ref().map(|backup| backup.monitor.clone()), problems);
+        let warnings = warnings::warnings(
+            peers.clone(),
+            comparison,
+            backup.as_ref().map(|backup| backup.monitor.clone()),
+            problems,
+        );
         groups.set_warnings(&warnings);
         let operations = Operations {
             api: Arc::clone(&api),

@@ -19,6 +19,7 @@ use crate::api::{HasMembers, Settings};
 use crate::backup::BackupOptions;
 use crate::evaluator::Evaluator;
 use crate::jobs::retention::Rules;
+use crate::jobs::settings::ComparedSettings;
 use crate::operations::{Diagnose, HasSeenGroup, OperatedBy, ReadProcess};
 use crate::organization::Organization;
 
@@ -33,6 +34,8 @@ pub struct NodeOptions {
     pub settings_problems: Live<Vec<String>>,
     /// Why this node refuses valid access tokens, and what to do.
     pub token_problems: Live<Vec<String>>,
+    /// What the nodes of a cluster compare.
+    pub compared: Live<ComparedSettings>,
     pub has_members: HasMembers,
     pub has_seen_group: HasSeenGroup,
     pub operated_by: Live<OperatedBy>,

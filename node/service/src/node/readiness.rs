@@ -58,7 +58,7 @@ pub(super) fn readiness(
                 problems.warnings.extend(peer_problems(&peers, has_problems));
                 problems.warnings.extend(lag_problems(&groups, &peers, behind_max));
             }
-            problems.warnings.extend(crate::jobs::retention::problems(&groups, &clock));
+            problems.warnings.extend(crate::jobs::retention::public_problems(&groups, &clock));
             problems
         })
     })

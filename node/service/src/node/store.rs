@@ -17,7 +17,7 @@ use tokio::sync::watch;
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn open(
-    data: &dyn Volume,
+    data: &Arc<dyn Volume>,
     limits: &HealthLimits,
     waiting_for: &watch::Sender<String>,
 ) -> anyhow::Result<Arc<dyn Engine>> {
@@ -25,11 +25,25 @@ pub(super) async fn open(
         data.has(Store::Current) || !data.has(Store::Restoring),
         "{data} has an unfinished restore; run quorate restore again, or empty the folder to start without data"
     );
-    wait_for_space(data, limits, waiting_for).await;
+    // Half of the space that new runs need. With less, the store would soon fail again.
+    let required = limits.disk_free_bytes_min / 2;
+    if data.has(Store::Current) && data.free_bytes().is_some_and(|free| free < required) {
+        match data.remove_leftovers().await {
+            Ok(bytes) => tracing::info!(bytes, "deleted the unfinished files of the store"),
+            Err(error) => tracing::warn!(%error, "cannot look for unfinished files of the store"),
+        }
+    }
+    while lacks_space(&**data, required, waiting_for) {
+        tokio::time::sleep(SPACE_CHECK_INTERVAL).await;
+    }
     let engine = data.open(Store::Current).await.map_err(explain)?;
-    let (old, waiting_for) = (Arc::clone(&engine), waiting_for.clone());
+    let (old, folder, waiting_for) = (Arc::clone(&engine), Arc::clone(data), waiting_for.clone());
     let migration = spawn_blocking(move || {
         format1::migrate(&old, &|progress| {
+            // A closed store has no view.
+            while old.view().is_ok() && lacks_space(&*folder, required, &waiting_for) {
+                std::thread::sleep(SPACE_CHECK_INTERVAL);
+            }
             tracing::info!("{progress}");
             waiting_for.send_replace(progress);
         })
@@ -88,16 +102,14 @@ pub(super) fn explain(error: impl Into<OpenError>) -> anyhow::Error {
     }
 }
 
-/// Waits for half of the space that new runs need. With less, the store would soon fail again.
-async fn wait_for_space(folder: &dyn Volume, limits: &HealthLimits, waiting_for: &watch::Sender<String>) {
-    let required = limits.disk_free_bytes_min / 2;
-    while let Some(free) = folder.free_bytes().filter(|free| *free < required) {
-        let (free, required) = (free >> 20, required >> 20);
-        let reason = format!("waiting for disk space: {folder} has {free} MiB left, but {required} MiB are required");
-        if *waiting_for.borrow() != reason {
-            tracing::warn!(%reason, "cannot open the store yet");
-            waiting_for.send_replace(reason);
-        }
-        tokio::time::sleep(SPACE_CHECK_INTERVAL).await;
+/// Also tells operators what is missing.
+fn lacks_space(folder: &dyn Volume, required: u64, waiting_for: &watch::Sender<String>) -> bool {
+    let Some(free) = folder.free_bytes().filter(|free| *free < required) else { return false };
+    let (free, required) = (free >> 20, required >> 20);
+    let reason = format!("waiting for disk space: {folder} has {free} MiB left, but {required} MiB are required");
+    if *waiting_for.borrow() != reason {
+        tracing::warn!(%reason, "cannot start yet");
+        waiting_for.send_replace(reason);
     }
+    true
 }

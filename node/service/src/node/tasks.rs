@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::anyhow;
+use quorate_cluster::peers::{Build, Peers};
 use quorate_env::live::Live;
+use quorate_env::object_storage::OpenStore;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_raft::raft::RaftGroups;
 use tokio_util::sync::CancellationToken;
@@ -12,6 +15,8 @@ use tokio_util::sync::CancellationToken;
 use super::backlog_metrics::BacklogMetrics;
 use super::backup::NodeBackup;
 use super::cluster_node::ClusterNode;
+use super::problem_metrics::ProblemMetrics;
+use super::warnings::BACKUP_KEY;
 use super::work_metrics::WorkMetrics;
 use super::{Ports, key_ring};
 use crate::api::{Api, Settings};
@@ -20,6 +25,7 @@ use crate::jobs::deputies;
 use crate::jobs::notices::{self, NoticeMetrics};
 use crate::jobs::outbox::{self, OutboxMetrics};
 use crate::jobs::retention::{Retention, RetentionMetrics, Rules, Watch};
+use crate::jobs::settings::{ComparedSettings, SettingsWatch};
 use crate::organization::Organization;
 
 /// Starts notifications and retention, and follows changes on other nodes.
@@ -28,6 +34,7 @@ pub(super) fn start_tasks(
     groups: &Arc<RaftGroups>,
     ports: &Ports,
     rules: Rules,
+    comparison: Option<Arc<SettingsWatch>>,
     stop: &CancellationToken,
 ) -> [AbortOnDropHandle<()>; 6] {
     let (metrics, archive) = (&ports.metrics, ports.archive.clone());
@@ -40,7 +47,9 @@ pub(super) fn start_tasks(
     metrics.register(Box::new(outbox_metrics.clone()));
     let outbox = outbox::run(Arc::clone(api.groups()), destination, outbox_metrics, leads.clone(), stop.clone());
     let node = groups.node();
-    let retention = Retention { api: Arc::clone(api), node, rules, archive, metrics: RetentionMetrics::default() };
+    let shares_store = Arc::new(move |name: &str| comparison.as_ref().is_none_or(|watch| watch.shares_store(name)));
+    let retention =
+        Retention { api: Arc::clone(api), node, rules, archive, shares_store, metrics: RetentionMetrics::default() };
     metrics.register(Box::new(retention.metrics.clone()));
     let watch =
         Watch::new(Arc::clone(groups), Arc::clone(api.clock()), retention.rules.clone(), retention.metrics.clone());
@@ -56,6 +65,25 @@ pub(super) fn start_tasks(
         spawn_until(stop, async move { followed.follow_changes().await }),
         spawn_until(stop, key_ring::follow(Arc::clone(api), Arc::clone(groups))),
     ]
+}
+
+/// Compares the settings with those of the other nodes, if there can be any.
+pub(super) fn start_comparison(
+    groups: &Arc<RaftGroups>,
+    ports: &Ports,
+    peers: Option<&Arc<Peers>>,
+    own: Live<ComparedSettings>,
+    Build { version, commit }: &Build,
+    stop: &CancellationToken,
+    tasks: &mut Vec<AbortOnDropHandle<()>>,
+) -> Option<Arc<SettingsWatch>> {
+    let watch = peers.cloned().map(|peers| {
+        let (build, hellos) = (format!("{version} {commit}"), Box::new(move || peers.unequal_settings()));
+        Arc::new(SettingsWatch::new(Arc::clone(groups), own, build, Arc::clone(&ports.open_store), hellos))
+    });
+    tasks.extend(watch.clone().map(|watch| spawn_until(stop, watch.run())));
+    ports.metrics.register(Box::new(ProblemMetrics { groups: Arc::clone(groups), settings: watch.clone() }));
+    watch
 }
 
 /// Tells people about their work.
@@ -89,11 +117,23 @@ pub(super) async fn start_backup(
 ) -> anyhow::Result<Option<(Arc<NodeBackup>, AbortOnDropHandle<()>)>> {
     let Some(options) = options else { return Ok(None) };
     let identity = cluster.map(|cluster| &cluster.member.identity);
-    let backup =
-        Arc::new(NodeBackup::new(groups, &ports.clock, identity, options, Arc::clone(&ports.open_store)).await?);
+    let open_store = match cluster.filter(|_| options.seal.key_id().is_none()) {
+        Some(cluster) => unless_others_encrypt(Arc::clone(&ports.open_store), Arc::clone(&cluster.member.peers)),
+        None => Arc::clone(&ports.open_store),
+    };
+    let backup = Arc::new(NodeBackup::new(groups, &ports.clock, identity, options, open_store).await?);
     ports.metrics.register(Box::new(backup.monitor.clone()));
     let task = spawn_until(stop, backup.run());
     Ok(Some((backup, task)))
+}
+
+/// For a node without a key: it must not put plain data into a backup that is meant to be encrypted.
+fn unless_others_encrypt(open_store: OpenStore, peers: Arc<Peers>) -> OpenStore {
+    Arc::new(move |url| {
+        let Some(nodes) = peers.unequal_settings().remove(BACKUP_KEY) else { return open_store(url) };
+        let refusal = anyhow!("the nodes {nodes:?} encrypt the backup, and this node has no key; set {BACKUP_KEY}");
+        Box::pin(std::future::ready(Err(refusal)))
+    })
 }
 
 pub(super) async fn check_consistency(groups: Arc<RaftGroups>, every_s: u64) {

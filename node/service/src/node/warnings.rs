@@ -12,9 +12,14 @@ use sha2::{Digest as _, Sha256};
 use super::{NodeOptions, Ports};
 use crate::api::UsageLimits;
 use crate::backup::BackupMonitor;
+use crate::jobs::settings::SettingsWatch;
+
+/// The name of the backup's key in the hello.
+pub(super) const BACKUP_KEY: &str = "backup.key_env";
 
 pub(super) fn warnings(
     peers: Option<Arc<Peers>>,
+    comparison: Option<Arc<SettingsWatch>>,
     backup: Option<BackupMonitor>,
     settings_problems: Live<Vec<String>>,
 ) -> Arc<Warnings> {
@@ -25,14 +30,12 @@ pub(super) fn warnings(
         warnings.extend(peers.certificate_problem().map(|why| {
             format!("it cannot restart or reconnect with its certificate: {why}; replace the files in cluster.tls")
         }));
-        warnings.extend(peers.unequal_settings().into_iter().map(|(name, nodes)| {
-            format!("its setting {name} differs from that of the nodes {nodes:?}; use the same value on all nodes")
-        }));
+        warnings.extend(comparison.iter().flat_map(|comparison| comparison.problems()));
         warnings
     })
 }
 
-/// The settings that must be equal on all nodes, because the result of a call or a task would depend on the node that leads.
+/// The settings that nodes compare when they connect. A new setting belongs into [`NodeOptions::compared`] instead.
 ///
 /// Other releases compare the digests. If the form of a value changes, the setting needs another name here.
 pub(super) fn equal_settings(options: &NodeOptions, ports: &Ports) -> Vec<Setting> {
@@ -62,5 +65,6 @@ pub(super) fn equal_settings(options: &NodeOptions, ports: &Ports) -> Vec<Settin
         name: name.to_owned(),
         digest: Sha256::digest(format!("{value:?}")).to_vec(),
     };
-    values.map(setting).into()
+    let key = backup.map(|backup| setting((BACKUP_KEY, &backup.seal.key_id())));
+    values.map(setting).into_iter().chain(key).collect()
 }

@@ -55,6 +55,7 @@ fn requests() -> Vec<(&'static str, Request)> {
         ("Acknowledged", Request::Acknowledged { vote: vote(), last: log_id() }),
         ("BackUp", Request::BackUp),
         ("Details", Request::Details),
+        ("Scrubs", Request::Scrubs),
     ]
 }
 
@@ -92,6 +93,7 @@ fn responses() -> Vec<(&'static str, Response)> {
         ("Api", Response::Api(vec![7])),
         ("Failed", Response::Failed("why".to_owned())),
         ("Details", Response::Details(NodeDetails { rejoins: true, copies: vec![copy] })),
+        ("Scrubs", Response::Scrubs(true)),
     ]
 }
 

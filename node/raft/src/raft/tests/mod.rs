@@ -14,6 +14,7 @@ mod lost_shard;
 mod released_rows;
 mod replica_cleanup;
 mod replication;
+mod scrub;
 mod snapshot_transfer;
 mod snapshots;
 mod storage;

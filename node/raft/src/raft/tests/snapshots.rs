@@ -127,6 +127,14 @@ async fn an_incomplete_snapshot_is_not_installed() {
     assert!(matches!(incomplete, Response::Failed(why) if why.contains("is not complete")));
     assert_ne!(digest_in(&to), digest_in(&from));
 
+    follower.set_disk_free_bytes_min(8 << 20);
+    let no_space = Some("full".to_owned());
+    follower.set_health(super::super::NodeHealth { disk_free_bytes: Some(3 << 20), no_space, ..follower.health() });
+    let problem = "it cannot receive a copy of shard 0: its disk has 3 MiB left";
+    assert!(matches!(call(chunk(2)).await, Response::Failed(why) if why.contains(problem)));
+    assert!(follower.ready().is_err_and(|why| why.contains(problem)));
+    follower.set_health(super::super::NodeHealth::default());
+
     for index in 2..chunks.len() {
         assert!(matches!(call(chunk(index)).await, Response::Done));
     }

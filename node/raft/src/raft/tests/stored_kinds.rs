@@ -68,7 +68,7 @@ kinds! {
     HomesCommand: Set Send Receive ForgetFreed;
     CatalogCommand: AddKey ImportDraft Publish MapRoles Retire Node NodeByOperator Once ChangeKeys RememberPerson
         ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
-        RetireVersion SetDeputy ReserveChange;
+        RetireVersion SetDeputy ReserveChange ReportSettings;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
         RaiseFeatureLevel RemoveChecked SetKey RemoveFinally;
     KeyChange: Rotate Withdraw;
@@ -77,7 +77,7 @@ kinds! {
 catalog_keys! {
     Clock, FeatureLevel, SigningKey(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
     InitialVoters(0), FinalRemoval(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
-    Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Deletion, Name("", ""), Address("", ""),
+    Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Settings(0), Deletion, Name("", ""), Address("", ""),
     RetiredVersion("", "", 0), Absence("", false, ""), NameCount(""), SignIn("", 0, ""), PersonCount("")
 }
 

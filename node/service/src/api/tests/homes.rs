@@ -192,7 +192,8 @@ fn deletion_frees_ids_in_their_new_homes() {
     calls.extend(write(&server, "added"));
     assert!(grow(&server, usize::MAX));
     let (api, metrics) = (Arc::clone(&server.api), RetentionMetrics::default());
-    let retention = Retention { api, node: 1, rules: Rules::default(), archive: None, metrics };
+    let retention =
+        Retention { api, node: 1, rules: Rules::default(), archive: None, shares_store: Arc::new(|_| true), metrics };
     for (number, (tool, _, result)) in (0..).zip(&calls) {
         if *tool == "start_run" {
             let (id, run) =

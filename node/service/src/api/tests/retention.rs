@@ -33,7 +33,14 @@ pub(super) fn keep_for(number: u64) -> Rules {
 /// That of a node that has reported its rules.
 pub(super) fn on_node<G: TestGroups>(server: &TestServer<G>, node: u64, rules: Rules) -> Retention {
     server.catalog(CatalogCommand::ReportRetention { node, rules: rules.clone() });
-    Retention { api: Arc::clone(&server.api), node, rules, archive: None, metrics: RetentionMetrics::default() }
+    Retention {
+        api: Arc::clone(&server.api),
+        node,
+        rules,
+        archive: None,
+        shares_store: Arc::new(|_| true),
+        metrics: RetentionMetrics::default(),
+    }
 }
 
 fn retention(server: &TestServer, days: u64, archive: Option<Archive>) -> Retention {
@@ -78,6 +85,9 @@ fn nothing_of_a_deleted_run_remains() {
         clean(&server, &retention);
         assert_eq!(only_run(&server), run, "29 days are not enough");
         server.advance(2 * DAY_MINUTES);
+        let shares_store = Arc::new(|name: &str| name != crate::jobs::settings::ARCHIVE);
+        clean(&server, &Retention { shares_store, ..on_node(&server, 1, keep_for(30)) });
+        assert_eq!(only_run(&server), run, "the other nodes have an archive");
         clean(&server, &retention);
         assert_eq!(server.refused("a1", "get_run", &format!(r#"{{"runId":"{run}"}}"#)).0, "not_found");
         for (key, value) in rows(&server) {

@@ -136,8 +136,14 @@ fn write_deletion_samples(server: &RaftServer) {
         wait(server.groups.propose(GroupId::Shard(0), Command::Shard(command))).unwrap().unwrap();
     }
     let [org, by, reason] = ["demo", "olga", "Why."].map(|text| move || text.to_owned());
+    let report = quorate_proto::settings::SettingsReport {
+        build: "0.2.0 abc".to_owned(),
+        digests: [("lease_s".to_owned(), [1; 32])].into(),
+        stores: [("backup.url".to_owned(), None), ("upload_store".to_owned(), Some("id".to_owned()))].into(),
+    };
     for command in [
         CatalogCommand::ReportRetention { node: 1, rules: rules() },
+        CatalogCommand::ReportSettings { node: 1, report },
         CatalogCommand::PauseDeletion { org: org(), by: by(), reason: reason() },
         CatalogCommand::ResumeDeletion { org: org(), by: by(), now },
         CatalogCommand::CheckClock { previous: Some(now), now: Timestamp::MAX, jumped_from: Some(now) },

@@ -29,7 +29,10 @@ impl Storage {
     /// The files to restore a group up to this log entry. `None`: some are missing.
     async fn chain(&self, group: GroupId, index: u64) -> Result<Option<Vec<ObjectMeta>>, StorageError> {
         let Some(base) = self.bases(group).await?.0.pop() else { return Ok(None) };
-        let parts = listed_in_time(self.store.list_with_delimiter(Some(&self.path(&base.name(group))))).await?.objects;
+        let mut parts =
+            listed_in_time(self.store.list_with_delimiter(Some(&self.path(&base.name(group))))).await?.objects;
+        let number = |file: &ObjectMeta| file.location.filename()?.parse::<u32>().ok();
+        parts.retain(|file| number(file).is_some_and(|number| number < base.parts));
         let mut log = self.log_files(group, base.index).await?;
         let (segments, end) = continuous(base.index, &log.keys().copied().collect::<Vec<_>>());
         let is_complete = parts.len() >= base.parts as usize && end >= index;

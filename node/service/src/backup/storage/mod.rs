@@ -8,7 +8,8 @@
 //! ```
 //!
 //! Several nodes can write at the same time, for example after a change of the leader: they never write the same name, and log
-//! entries with the same index are equal, since they are committed.
+//! entries with the same index are equal, since they are committed. Other files are ignored, such as the empty object that the console of
+//! S3 creates for a folder.
 
 mod chain;
 
@@ -219,7 +220,7 @@ impl Storage {
         let (mut bases, mut unreadable) = (Vec::new(), Vec::new());
         for file in listed_in_time(self.store.list_with_delimiter(Some(&self.path(&folder(group))))).await?.objects {
             let name = file.location.filename().unwrap_or_default();
-            if !name.starts_with("base-") {
+            if !name.starts_with("base-") || file.location.extension() != Some("json") {
                 continue;
             }
             match self.read_readable::<Base>(&format!("{}/{name}", folder(group))).await {
@@ -278,8 +279,13 @@ impl Storage {
         let mut latest: Vec<GroupProgress> = Vec::new();
         for file in listed_in_time(self.store.list_with_delimiter(Some(&self.path("")))).await?.objects {
             let name = file.location.filename().unwrap_or_default();
+            if !name.starts_with("node-") || file.location.extension() != Some("json") {
+                continue;
+            }
             let groups = match self.read_readable::<NodeProgress>(name).await {
                 Ok(progress) => progress.groups,
+                // Deleted since it was listed.
+                Err(StorageError::Store(object_store::Error::NotFound { .. })) => continue,
                 Err(error @ StorageError::Store(_)) => return Err(error),
                 Err(StorageError::Seal(error)) => {
                     tracing::debug!(%error, "cannot read the progress of a node's backup");
@@ -307,7 +313,7 @@ impl Storage {
         let is_old = |file: &ObjectMeta| {
             let name = file.location.as_ref().strip_prefix(&prefix_text).unwrap_or_default();
             let unused_since = now.0 - file.last_modified.timestamp_millis();
-            (name.starts_with("log/") && name < first_log.as_str())
+            (name.strip_prefix("log/").and_then(Segment::parse).is_some() && name < first_log.as_str())
                 || (name.starts_with("base-") && name < first_base.as_str() && unused_since > DAY_MS)
         };
         // Manifests first, so that no base has a manifest but misses parts.

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod broken;
+mod others;
 mod wrong_clock;
 
 use std::sync::Arc;
@@ -107,7 +108,9 @@ impl TestNode {
             self.groups.request_backup([]).await;
             tokio::time::sleep(Duration::from_millis(20)).await;
             let progress = self.storage().progress().await.unwrap();
-            if progress.len() == 2 && progress.iter().all(|group| group.through >= now) {
+            if progress.len() == usize::from(self.groups.shards().total) + 1
+                && progress.iter().all(|group| group.through >= now)
+            {
                 return;
             }
         }

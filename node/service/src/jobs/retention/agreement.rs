@@ -43,13 +43,18 @@ impl Agreement {
         Ok(Self { rules, camps, unknown_names })
     }
 
+    /// Whether the nodes have different rules in their settings.
+    pub fn differs(&self) -> bool {
+        self.camps.len() > 1
+    }
+
     /// Why the rules that count may differ from those in the settings, and what to do.
     pub fn problems(&self) -> Vec<String> {
         let name = |camp: &Vec<u64>| {
             let numbers: Vec<_> = camp.iter().map(u64::to_string).collect();
             format!("{} {}", if camp.len() == 1 { "node" } else { "nodes" }, numbers.join(", "))
         };
-        let difference = (self.camps.len() > 1).then(|| {
+        let difference = self.differs().then(|| {
             format!(
                 "The retention settings differ between {}. The longest time counts. Give all nodes the same retention, \
                  upload_store and backup settings, and restart them. See quorate retention preview.",

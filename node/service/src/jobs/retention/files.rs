@@ -9,6 +9,7 @@ use quorate_statemachine::shard::file_retention as rows;
 use quorate_statemachine::shard::retention::before;
 
 use super::{ITEMS_MAX, Retention, text};
+use crate::jobs::settings::UPLOAD_STORE;
 
 /// Where the next round continues. Each round looks at one page of the files of a shard, so its work does not grow with their number.
 #[derive(Default)]
@@ -25,6 +26,10 @@ impl Retention {
         if let Some(kept) = rules.unused_uploads {
             let page = rows::uploads(&state, cursors.uploads, ITEMS_MAX).map_err(text)?;
             self.delete_unused_files(due(&page, before(state.at, kept), &mut cursors.uploads)).await?;
+        }
+        // The bytes would stay in the store of the other nodes for ever.
+        if !(self.shares_store)(UPLOAD_STORE) {
+            return Ok(());
         }
         let until = before(state.at, rules.backup_window);
         let page = rows::deleted_files(&state, cursors.deleted, ITEMS_MAX).map_err(text)?;

@@ -27,12 +27,13 @@ use quorate_statemachine::shard::retention as rows;
 use quorate_statemachine::shard::rows::DeletedRun;
 use quorate_statemachine::store::Fatal;
 
+use super::settings::ARCHIVE;
 use crate::api::Api;
 
 pub use agreement::Agreement;
 pub use files::FileCursors;
 pub use metrics::RetentionMetrics;
-pub use pause::{explain, may_delete, problems};
+pub use pause::{explain, may_delete, problems, public_problems};
 pub use quorate_proto::retention::{OrganizationRules, Rules};
 pub use rules::{rules_of, validate};
 pub use watch::Watch;
@@ -43,6 +44,9 @@ const RUNS_MAX: usize = 100;
 /// How many request ids or files one command contains.
 const ITEMS_MAX: usize = 500;
 
+/// Whether this node has the same store in a setting as the other nodes.
+pub type SharesStore = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+
 pub struct Retention {
     pub api: Arc<Api>,
     /// The number of this node, and the rules in its settings.
@@ -50,6 +54,7 @@ pub struct Retention {
     pub rules: Rules,
     /// `None`: runs are deleted without storing their records.
     pub archive: Option<Arc<dyn RecordArchive>>,
+    pub shares_store: SharesStore,
     pub metrics: RetentionMetrics,
 }
 
@@ -92,6 +97,9 @@ impl Retention {
         self.finish_deletions(shard).await?;
         let state = self.state(shard).await?;
         let Some(rules) = self.rules_at(state.at).await? else { return Ok(false) };
+        if !(self.shares_store)(ARCHIVE) {
+            return Ok(false);
+        }
         let processes = rows::processes_with_ended_runs(&state).map_err(text)?;
         let mut more = false;
         for (org, process, first_end) in processes {

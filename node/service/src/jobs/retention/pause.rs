@@ -42,8 +42,27 @@ pub fn explain(pause: &Pause) -> String {
     format!("Deletion is paused {why}, and then run: quorate retention resume")
 }
 
+/// The same without the operator and the reason, which can name people and legal cases.
+fn explain_in_public(pause: &Pause) -> String {
+    match pause {
+        Pause::Operator { at, .. } => {
+            format!("Deletion is paused by an operator since {at}. For the reason, run: quorate cluster status")
+        }
+        Pause::Restore | Pause::ClockJump { .. } => explain(pause),
+    }
+}
+
 /// What is wrong with retention and the clocks of the groups, according to the replicas on this node.
 pub fn problems(groups: &RaftGroups, clock: &Clock) -> Vec<String> {
+    find_problems(groups, clock, explain)
+}
+
+/// The same for callers without a token.
+pub fn public_problems(groups: &RaftGroups, clock: &Clock) -> Vec<String> {
+    find_problems(groups, clock, explain_in_public)
+}
+
+fn find_problems(groups: &RaftGroups, clock: &Clock, explain: fn(&Pause) -> String) -> Vec<String> {
     if groups.is_refused() {
         return Vec::new();
     }
