@@ -45,7 +45,8 @@ impl FeatureLevels {
     pub const RESERVED_CHANGES: u32 = 3;
     /// The first level at which the catalog has the settings of all nodes, and nodes take turns to scrub.
     pub const COMPARED_SETTINGS: u32 = 3;
-    /// The first level at which a claim can be given back, and its holder can report its model, tools and tokens.
+    /// The first level at which a claim can be given back or ended by an operator, its holder can report what it has used, steps
+    /// can be paused, and the files of refused work are erased with their run.
     pub const GIVE_BACK: u32 = 3;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.

@@ -73,6 +73,8 @@ pub enum Query {
     FigureRuns { scope: FigureScope, counters: Vec<(Counter, Counter)>, after: Option<RunsKey>, limit: usize },
     /// [`Query::Search`] for the runs of one version. Since feature level 2.
     SearchVersion { org: String, search: RunSearch, version: u32, after: Option<RunsKey>, limit: usize },
+    /// What agents have reported about the present results and escalations of a run. Since feature level 3.
+    Reports { org: String, run: RunId },
 }
 
 /// The answer to the [`Query`] variant of the same name. `Search` and `Run` are answered with `Runs`, `Stuck` with `Work`,
@@ -105,6 +107,8 @@ pub enum QueryAnswer {
     /// Identity ids, only for the runs of this shard.
     Starters(Vec<(RunId, String)>),
     Figures(FigureCounts),
+    /// By step id.
+    Reports(Object),
 }
 
 /// What people see of a file.
@@ -189,10 +193,12 @@ pub enum StuckCause {
     Failing = 2,
     /// The person who started the run has asked to stop it. Since feature level 2.
     StopRequested = 3,
+    /// Agents gave the step back with a pause again and again. Since feature level 3.
+    GivenBack = 4,
 }
 
 impl StuckCause {
-    pub const ALL: [Self; 4] = [Self::Overdue, Self::Escalated, Self::Failing, Self::StopRequested];
+    pub const ALL: [Self; 5] = [Self::Overdue, Self::Escalated, Self::Failing, Self::StopRequested, Self::GivenBack];
 }
 
 /// A list of steps that may be stuck.

@@ -5,6 +5,7 @@ use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::CatalogReply;
+use crate::claims::Pauses;
 use crate::homes::LeavingIds;
 use crate::id::{FileId, RunId};
 use crate::request::RequestReply;
@@ -39,6 +40,12 @@ pub enum Reply {
     ClaimedAgain { revision: RunRevision, claim: Claim, leases_ended: u32 },
     /// To the node that moves the homes of request ids. Since feature level 2.
     Leaving(LeavingIds),
+    /// `Claimed` or `ClaimedAgain` for a step that was given back with a pause. Since feature level 3.
+    ClaimedAfterPause { revision: RunRevision, claim: Claim, leases_ended: Option<u32>, pauses: Pauses },
+    /// To a holder that gives its claim back. Since feature level 3.
+    GivenBack { paused_until: Option<Timestamp> },
+    /// To the report of a holder. Since feature level 3.
+    Reported,
 }
 
 /// What an operator's reminder did about one run.

@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 use crate::assignment::{Assigned, Reassign};
 use crate::caller::Caller;
 use crate::check::Evaluation;
+use crate::claims::Report;
 use crate::figures::FigureBatch;
 use crate::homes::HomesCommand;
-use crate::id::{FileId, RunId};
+use crate::id::{FileId, RunId, WorkItemId};
 pub use crate::request::ReservedRequest;
 use crate::request::{RequestCommand, RequestIdStatus};
 use crate::usage::Capacity;
@@ -252,6 +253,35 @@ pub enum Action {
         run: RunId,
         reason: String,
     },
+    /// The holder ends its claim (CLAIM-GIVE-BACK). Since feature level 3, like the actions below.
+    GiveBack {
+        token: Token,
+        /// A progress note. Never blank.
+        note: Option<String>,
+        /// How long `get_work` leaves the step out.
+        pause: Span,
+    },
+    /// The holder reports what it has used.
+    Report {
+        token: Token,
+        report: Report,
+        /// Uploads that are to be erased with the run. The proposer has checked that the organization has them.
+        files: Vec<FileId>,
+    },
+    /// An operator ends a claim.
+    EndClaim {
+        run: RunId,
+        /// The step's id as sent.
+        step: String,
+        /// Only the claim of this identity.
+        holder: Option<String>,
+        reason: String,
+    },
+    /// An operator returns an escalated step, whichever group has its work item.
+    ReturnByOperator {
+        item: WorkItemId,
+        note: String,
+    },
 }
 
 /// The content of a token whose MAC is valid. The state machine judges whether its claim is current (TOKEN-FORM).
@@ -333,6 +363,8 @@ pub enum FileCheck {
     Mismatch,
     /// The stored bytes match this hash.
     Verified([u8; 32]),
+    /// The organization has the file. It was not read, since the call is refused anyway. Since feature level 3.
+    Unread,
 }
 
 /// A notification for the webhook, or a notice for people, as a row stores it. Test runs have none (§3.3).

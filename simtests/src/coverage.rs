@@ -6,7 +6,7 @@ use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Code, Command, Entry, RequestCommand, codec};
-use quorate_service::api::tools;
+use quorate_service::api::{extension_tools, tools};
 use serde::de::DeserializeOwned;
 
 use crate::faults::{KINDS, Kind};
@@ -39,7 +39,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 .map(String::from)
                 .into(),
         ),
-        ("tool", tools().iter().map(|tool| tool.name.to_owned()).collect()),
+        ("tool", tools().iter().chain(extension_tools()).map(|tool| tool.name.to_owned()).collect()),
         ("error code", variants::<Code>()),
         ("shard command", variants::<ShardCommand>()),
         ("write", variants::<Action>()),

@@ -25,6 +25,7 @@ mod devfile;
 mod doctor;
 mod drill;
 mod environment;
+mod escalations;
 mod examples;
 mod fields;
 mod figures;

@@ -94,6 +94,9 @@ pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext) -
     }
     if let Some(Escalation { note, by, .. }) = &item.escalation {
         let _ = write!(text, "\n{} needs help: {}\n", line(context.name(by)), plain(note));
+        if let Some(report) = context.reports.get(&item.step_id) {
+            let _ = writeln!(text, "Agent's report: {}", line(&report.to_string()));
+        }
     }
     if let Some(Handoff { returned, issues, .. }) = &item.handoff {
         if let Some(Note { note, by, .. }) = returned {
@@ -145,6 +148,7 @@ fn data_text(data: &RunData, context: &RunContext) -> String {
         ];
         rows.extend(texts.into_iter().filter_map(|(name, text)| Some(row(name, text.as_deref()?))));
         rows.push(row("by", context.name(&record.by)));
+        rows.extend(context.reports.get(step).map(|report| row("agent's report", &report.to_string())));
     }
     complete_table(["DATA", ""], &rows) + &tables
 }

@@ -9,6 +9,7 @@ use reqwest::Method;
 use serde::Deserialize;
 
 use super::client::Connection;
+use super::escalations::GiveBack;
 use super::fields::{
     Given, ask_for_missing, inputs_of, inputs_of_version, parse_value, show, values, warn_of_unknown_process,
 };
@@ -29,7 +30,8 @@ use super::watch::watch;
 ///   quorate runs hold r_0a1b… --reason "Case 4711"
 ///   quorate runs erase r_0a1b… --reason "Request 815"
 ///
-/// `find`, `stuck`, `cancel-version`, `decline-stop`, `escalate`, `hold`, `release` and `erase` require the access token of an operator.
+/// `find`, `stuck`, `cancel-version`, `decline-stop`, `escalate`, `escalations`, `return`, `end-claim`, `hold`, `release` and `erase`
+/// require the access token of an operator.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Runs {
@@ -76,6 +78,8 @@ enum RunsCommand {
     Erase(Erase),
     #[command(flatten)]
     Repair(Repair),
+    #[command(flatten)]
+    GiveBack(GiveBack),
 }
 
 #[derive(Args)]
@@ -182,6 +186,7 @@ impl Runs {
             RunsCommand::Release(hold) => hold.run(&self.connection, "release").await,
             RunsCommand::Erase(erase) => erase.run(&self.connection).await,
             RunsCommand::Repair(repair) => repair.run(&self.connection.open()?).await,
+            RunsCommand::GiveBack(command) => command.run(&self.connection.open()?).await,
         }
     }
 }

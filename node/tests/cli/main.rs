@@ -8,6 +8,7 @@ mod auth;
 mod binary;
 mod debug;
 mod doctor;
+mod escalations;
 mod examples;
 mod limits;
 mod login;

@@ -169,6 +169,7 @@ fn act(what: &str) -> String {
         "rejected" => "rejected a step of",
         "escalated" => "escalated a step of",
         "returned" => "gave back a step of",
+        "claim_ended" => "ended a claim in",
         "failed" => "ended as failed",
         "event_sent" => "sent an event to",
         "hold_set" => "set a legal hold on",

@@ -2,6 +2,7 @@
 
 mod agent;
 pub mod call;
+pub mod give_back;
 pub mod owner;
 mod person;
 pub mod processes;
@@ -61,6 +62,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
         repeat(1200, owner::manage),
         repeat(6000, owner::manage_deletion),
         repeat(3000, repairs::repair),
+        repeat(2000, give_back::race),
         repeat(1200, start_run),
         repeat(1200, start_run),
         repeat(400, read),

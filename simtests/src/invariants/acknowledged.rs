@@ -66,8 +66,9 @@ pub fn find_lost(states: &States, before: Timestamp) -> Option<&'static str> {
 }
 
 fn cites(run: &Run, file: FileId) -> bool {
-    run.events().any(|(_, event)| {
-        let Event::Completed { record: Record::Work(work), .. } = event else { return false };
-        work.evidence.iter().any(|item| item.reference == file.to_string())
-    })
+    crate::clients::give_back::has_named(run.id, file)
+        || run.events().any(|(_, event)| {
+            let Event::Completed { record: Record::Work(work), .. } = event else { return false };
+            work.evidence.iter().any(|item| item.reference == file.to_string())
+        })
 }

@@ -1,4 +1,4 @@
-//! Guarantee 2: a claimed step belongs to one agent until it is submitted or escalated, or its lease ends.
+//! Guarantee 2: a claimed step belongs to one agent until it is submitted, escalated or given back, or its lease ends.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub fn check(run: &Run) {
                 claims.remove(step);
                 continue;
             }
-            Event::Escalated { step, .. } if row.by == OPERATOR => {
+            Event::Escalated { step, .. } | Event::ClaimEnded { step, .. } if row.by == OPERATOR => {
                 claims.remove(step);
                 continue;
             }
@@ -29,7 +29,10 @@ pub fn check(run: &Run) {
             Event::Renewed { step, expires: until, .. } | Event::EvaluationStarted { step, until, .. } => {
                 (*step, Some(*until))
             }
+            Event::Reported { step, .. } => (*step, Some(row.at)),
             Event::Completed { step, record: quorate_statemachine::shard::event::Record::Work(_), .. }
+            | Event::GivenBack { step, .. }
+            | Event::ClaimEnded { step, .. }
             | Event::Escalated { step, .. } => (*step, None),
             Event::CheckEscalated(escalation) => (escalation.step, None),
             _ => continue,

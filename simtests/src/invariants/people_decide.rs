@@ -32,6 +32,7 @@ pub fn check(run: &Run) {
         } else if let Event::Completed { step, .. } | Event::Returned { step, .. } | Event::Claimed { step, .. } = event
         {
             let may = deciders.remove(step).is_none_or(|who| includes(&who, &row.by));
+            let may = may || (matches!(event, Event::Returned { .. }) && row.by == OPERATOR);
             require!(may, "{} decided step {step} of {id}", row.by);
         }
     }

@@ -24,15 +24,20 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
         match event {
             Event::LeaseEnded { step } => fire(step, "lease"),
             Event::Overdue { step } => fire(step, "due time"),
+            Event::PauseEnded { step } => fire(step, "pause"),
             Event::Completed { step, record: Record::Waited, .. } => fire(step, "wait"),
             Event::Reached { step, due, fires, .. } => {
                 timers.extend(due.filter(|_| !run.started.test).map(|at| ((*step, "due time"), at)));
                 timers.extend(fires.map(|at| ((*step, "wait"), at)));
             }
             Event::Claimed { step, expires, .. } | Event::Renewed { step, expires, .. } => {
+                timers.remove(&(*step, "pause"));
                 timers.insert((*step, "lease"), *expires);
             }
-            Event::Escalated { step, .. } => drop(timers.remove(&(*step, "lease"))),
+            Event::Paused { step, until } => drop(timers.insert((*step, "pause"), *until)),
+            Event::Escalated { step, .. } | Event::GivenBack { step, .. } | Event::ClaimEnded { step, .. } => {
+                timers.retain(|(other, kind), _| other != step || *kind == "due time");
+            }
             Event::CheckEscalated(escalation) => drop(timers.remove(&(escalation.step, "lease"))),
             Event::Completed { step, .. } => timers.retain(|(other, _), _| other != step),
             Event::Ended { .. } => timers.clear(),

@@ -5,7 +5,7 @@ use quorate_proto::shard::{InstallVersion, ShardCommand, Write};
 use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RequestIdStatus, codec};
 
 use super::command::{self, Call};
-use super::deletion::{chunks, file_retention, retention};
+use super::deletion::{attached_files, chunks, file_retention, retention};
 use super::lists::reindex;
 use super::people::{reassign, reminders};
 use super::read;
@@ -161,6 +161,7 @@ fn apply_write(
         }
         Err(CommandError::Fatal(fatal)) => return Err(fatal),
     };
+    attached_files::attach_refused(store, write)?;
     if !id_used_by_other {
         request::fence_refused_write(store, id_status, write)?;
     }

@@ -15,6 +15,7 @@ use super::run::event::{Delivery, Event, JournalRow, Record, WorkRecord};
 use super::run::head::Head;
 use super::run::journal::Journal;
 use super::steps::item::{assigned_to, mode};
+use super::steps::reports;
 use super::storage::definitions::Definitions;
 use super::storage::keys::Key;
 use super::storage::ranges::{audit_range, audit_range_before};
@@ -173,6 +174,7 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         Event::Reassigned { step, .. } => Some(("reassigned", Some(*step))),
         Event::StopRequested { .. } => Some(("stop_requested", None)),
         Event::StopDeclined { .. } => Some(("stop_declined", None)),
+        Event::ClaimEnded { step, .. } => Some(("claim_ended", Some(*step))),
         Event::CheckEscalated(escalation) => Some(("submitted", Some(escalation.step))),
         Event::Escalated { step, .. } => Some(("escalated", Some(*step))),
         Event::Returned { step, .. } => Some(("returned", Some(*step))),
@@ -182,6 +184,10 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         | Event::Claimed { .. }
         | Event::Renewed { .. }
         | Event::LeaseEnded { .. }
+        | Event::GivenBack { .. }
+        | Event::Paused { .. }
+        | Event::PauseEnded { .. }
+        | Event::Reported { .. }
         | Event::Refused { .. }
         | Event::EvaluationStarted { .. }
         | Event::EvaluationEnded { .. }
@@ -263,6 +269,11 @@ fn show(head: &Head, process: &Process, journal: &Journal, event: &Event, at: Ti
         Event::Reassigned { step, .. } => of_step("reassigned", step),
         Event::StopRequested { .. } => of_run("stop_requested"),
         Event::StopDeclined { .. } => of_run("stop_declined"),
+        Event::GivenBack { step, .. } => of_step("given_back", step),
+        Event::ClaimEnded { step, .. } => of_step("claim_ended", step),
+        Event::Paused { step, .. } => of_step("paused", step),
+        Event::PauseEnded { step } => of_step("pause_ended", step),
+        Event::Reported { step, .. } => of_step("reported", step),
     };
     add_details(&mut fields, (head, process, journal), event, at)?;
     Ok(fields)
@@ -335,7 +346,18 @@ fn add_details(
             fields.set("assignedBefore", assigned_to(from)).set("assignedTo", assigned_to(to));
             fields.set("reason", reason.as_str());
         }
+        Event::GivenBack { note, .. } => set_if_some(fields, "note", note.as_deref()),
+        Event::ClaimEnded { holder, reason, .. } => {
+            fields.set("holder", holder.as_str()).set("reason", reason.as_str());
+        }
+        Event::Paused { until, .. } => {
+            fields.set("until", until.to_string());
+        }
+        Event::Reported { report, .. } => {
+            fields.set("report", reports::fields(report));
+        }
         Event::LeaseEnded { .. }
+        | Event::PauseEnded { .. }
         | Event::EvaluationStarted { .. }
         | Event::EvaluationEnded { .. }
         | Event::Passed { .. }

@@ -9,7 +9,7 @@ use super::deletion::retention;
 use super::lists::search;
 use super::people::inbox;
 use super::request_ids::homes;
-use super::steps::stuck;
+use super::steps::{reports, stuck};
 use super::storage::usage;
 use super::{Definitions, audit, figures, read};
 use crate::store::{Fatal, Read};
@@ -77,6 +77,7 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         Query::FileInfo { org, files } => QueryAnswer::FileInfo(file_infos(state, org, files)?),
         Query::ExpiredRuns { rules, at } => QueryAnswer::ExpiredRuns(retention::expired_runs(state, rules, *at)?),
         Query::Starters { org, runs } => QueryAnswer::Starters(read::starters(state, org, runs)?),
+        Query::Reports { org, run } => QueryAnswer::Reports(reports::of_run(state, definitions, org, *run)?),
         Query::Figures(scope) => QueryAnswer::Figures(figures::query::counts(state, definitions, scope)?),
         Query::FigureRuns { scope, counters, after, limit } => {
             QueryAnswer::Runs(figures::query::runs_page(state, definitions, (scope, counters), (*after, *limit), at)?)

@@ -117,3 +117,15 @@ pub fn forbidden(message: &str) -> Refusal {
 pub fn conflict(issue: &str, message: &str) -> Refusal {
     Refusal::new(Code::Conflict, message).with_issues(vec![issue.to_owned()])
 }
+
+pub fn foreign_token() -> Refusal {
+    forbidden("This token belongs to another caller. Claim a step of your own.")
+}
+
+pub fn not_claimed() -> Refusal {
+    conflict("not_claimed", "No agent holds this step. See the run for its state.")
+}
+
+pub fn claimed_by_another_holder() -> Refusal {
+    conflict("claimed_by_other", "Another agent holds this step by now. See the run for its state.")
+}

@@ -46,7 +46,8 @@ fn key() -> impl Strategy<Value = Key> {
         text().prop_map(Assigned::Person),
         text().prop_map(Assigned::Identity)
     ];
-    let kind = proptest::sample::select([TimerKind::Lease, TimerKind::Wait, TimerKind::Due].as_slice());
+    let kind =
+        proptest::sample::select([TimerKind::Lease, TimerKind::Wait, TimerKind::Due, TimerKind::Pause].as_slice());
     let some = || proptest::option::of(text());
     let group = || text().prop_map(Assigned::Group);
     prop_oneof![
@@ -95,6 +96,7 @@ fn key() -> impl Strategy<Value = Key> {
             position,
             kind
         }),
+        (unique(), unique()).prop_map(|(run, file)| Key::AttachedFile { run: RunId(run), file: FileId(file) }),
         Just(Key::AttemptLast),
         Just(Key::AuditLast),
         Just(Key::Reindex),

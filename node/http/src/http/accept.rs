@@ -6,7 +6,7 @@
 use axum::http::header::{self, HeaderMap};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use quorate_service::api::Tool;
+use quorate_service::api::{Tool, extension_tools};
 use rmcp::model::{CallToolRequest, JsonRpcMessage, ProtocolVersion, RequestId, RequestMetaObject};
 use rmcp::transport::common::http_header::{
     BASE64_HEADER_PREFIX, BASE64_HEADER_SUFFIX, HEADER_MCP_METHOD, HEADER_MCP_NAME, HEADER_MCP_PROTOCOL_VERSION,
@@ -27,7 +27,7 @@ impl Call {
         // Cheaper than `ClientJsonRpcMessage`, which tries all kinds of requests.
         let message: JsonRpcMessage<CallToolRequest, (), ()> = serde_json::from_slice(message).ok()?;
         let (request, id) = message.into_request()?;
-        let tool = tools.iter().find(|tool| tool.name == request.params.name)?;
+        let tool = tools.iter().chain(extension_tools()).find(|tool| tool.name == request.params.name)?;
         let meta = request.extensions.get::<RequestMetaObject>().cloned().unwrap_or_default();
         let version = accepted_version(headers, &meta, "tools/call", Some(tool.name))?;
         Some(Self { id, tool, has_result_type: !version.has_initialize() })

@@ -5,6 +5,7 @@
 mod audit;
 mod backup;
 mod cluster;
+mod escalations;
 mod figures;
 mod keys;
 mod queries;
@@ -21,6 +22,7 @@ use utoipa::{IntoParams, ToSchema};
 pub use audit::*;
 pub use backup::*;
 pub use cluster::*;
+pub use escalations::*;
 pub use figures::*;
 pub use keys::*;
 pub use queries::read_time;

@@ -126,7 +126,7 @@ pub struct OpenStep {
     /// RFC 3339.
     pub due: Option<String>,
     pub overdue: bool,
-    /// When the step's wait ends, or times out (RFC 3339).
+    /// When the step's wait ends or times out, or when the pause of a ready step ends (RFC 3339).
     pub fires: Option<String>,
 }
 
@@ -154,6 +154,7 @@ pub struct StuckCause {
     /// `no_members`: the group that is to decide has no members. `overdue`. `escalated`: an agent or a check gave the step to people.
     /// `failing`: leases ended, or submitted work was refused at least three times. `unclaimed`: ready for agents for more than an hour.
     /// `stop_requested`: the person who started the run asks to stop it. `undecided`: a work item without a due time, open for a week.
+    /// `given_back`: agents gave the step back with a pause at least three times.
     pub cause: String,
     /// The group, for `no_members`.
     pub group: Option<String>,
@@ -173,6 +174,9 @@ pub struct StuckStep {
     pub leases_ended: u32,
     /// How many submissions were refused since then, for `failing`.
     pub refused: u32,
+    /// How often agents gave the step back with a pause since then.
+    #[serde(default)]
+    pub given_back: u32,
     /// What earlier claims left for the next one.
     pub handoff: Option<StuckHandoff>,
     /// Why the step was escalated.
@@ -184,6 +188,9 @@ pub struct StuckHandoff {
     /// Issues of the last refused submission.
     #[serde(default)]
     pub issues: Vec<String>,
+    /// The last progress note, or the note of a give-back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

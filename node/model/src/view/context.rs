@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::RunView;
+use super::{Reports, RunView};
 use crate::admin::StopRequest;
 use crate::sentence::title;
 
@@ -28,6 +28,9 @@ pub struct RunContext {
     /// Set while the person who started the run asks to stop it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_request: Option<StopRequest>,
+    /// What agents have reported about the present results and the open escalations.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub reports: Reports,
 }
 
 impl RunContext {

@@ -55,6 +55,8 @@ pub struct Evidence {
     pub reference: String,
     /// The signed URL of a file, in the answer of a tool.
     pub url: Option<String>,
+    /// The hash of a file in hex.
+    pub sha256: Option<String>,
 }
 
 /// What a model said about submitted work.

@@ -4,7 +4,7 @@ use agentprocess::json::Object;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use super::{Record, exact_object, field, optional_field};
+use super::{Record, Report, exact_object, field, optional_field};
 use crate::admin::AssignedTo;
 
 /// One write with its consequences, or timers that fired together.
@@ -77,6 +77,14 @@ pub enum EventKind {
     StopDeclined {
         reason: String,
     },
+    GivenBack {
+        note: Option<String>,
+    },
+    ClaimEnded {
+        holder: String,
+        reason: String,
+    },
+    Reported(Report),
     /// The name of an event that people are not shown, or that a newer node has sent.
     Other(String),
 }
@@ -132,6 +140,11 @@ impl Event {
             }
             "stop_requested" => of_run(EventKind::StopRequested { reason: field(event, "reason")? }),
             "stop_declined" => of_run(EventKind::StopDeclined { reason: field(event, "reason")? }),
+            "given_back" => of_step(EventKind::GivenBack { note: optional_field(event, "note")? }),
+            "claim_ended" => {
+                of_step(EventKind::ClaimEnded { holder: field(event, "holder")?, reason: field(event, "reason")? })
+            }
+            "reported" => of_step(EventKind::Reported(field(event, "report")?)),
             _ => Ok(Self { step: optional_field(event, "step")?, kind: EventKind::Other(what) }),
         }
     }

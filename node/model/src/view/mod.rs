@@ -9,6 +9,7 @@ mod context;
 mod data;
 pub mod instruction;
 mod journal;
+mod report;
 mod run;
 pub mod shown;
 
@@ -22,6 +23,7 @@ use serde_json::value::RawValue;
 pub use context::{INPUTS_SCHEME, RunContext, own_part};
 pub use data::{Evidence, Question, Record, RunData, StepData, Verdict};
 pub use journal::{Change, ClosedItem, Event, EventKind, NoticeDetails};
+pub use report::{Report, Reports, ToolCalls};
 pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};
 
 /// Reads a view from anything that writes itself as JSON.

@@ -46,7 +46,7 @@ pub use runs::counting;
 pub use runs::search::{FoundRuns, StuckSteps};
 pub use settings::{CheckSettings, Settings};
 pub use signing::session::Session;
-pub use tools::{EVALUATOR_TIMEOUT_MAX_S, Tool, ToolId, tools};
+pub use tools::{CLAIMS_PROFILE, EVALUATOR_TIMEOUT_MAX_S, Tool, ToolId, extension_tools, tools};
 pub use updates::subscriptions::Subscription;
 pub use updates::{resources, subscriptions};
 pub use usage_limits::{AllUsageLimits, UsageLimits};
@@ -160,7 +160,12 @@ impl Api {
 
     /// Calls a tool. `arguments` is the JSON text as it was sent. Returns `None` if there is no such tool.
     pub async fn call(&self, caller: &Caller, tool: &str, arguments: impl AsRef<[u8]>) -> Option<Envelope> {
-        let tool = tools().iter().find(|known| known.name == tool)?;
+        let tool = tools().iter().chain(extension_tools()).find(|known| known.name == tool)?;
+        // The leader of the shard may have a release without these tools.
+        if tool.id.is_extension() && !self.has_claims_profile() {
+            let issue = format!("{}: not available until describe lists the profile {CLAIMS_PROFILE}", tool.name);
+            return Some(envelope::refused(&invalid(vec![issue])));
+        }
         let parsed = Arguments::parse(tool, &self.settings, arguments.as_ref());
         // Free the text early: it can be as large as an upload.
         drop(arguments);

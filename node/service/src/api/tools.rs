@@ -11,6 +11,11 @@ use super::calls::schema::Schema;
 /// The longest time limit of an evaluator, in seconds.
 pub const EVALUATOR_TIMEOUT_MAX_S: u64 = 30;
 
+/// The extension with which the holder of a claim gives it back, reports, and lists files (CLAIM-GIVE-BACK).
+pub const CLAIMS_PROFILE: &str = "quorate-claims-1";
+/// The tools of the protocol come first.
+const PROTOCOL_TOOLS: usize = 14;
+
 #[derive(Debug)]
 pub struct Tool {
     pub name: &'static str,
@@ -41,12 +46,21 @@ pub enum ToolId {
     Cancel,
     SendEvent,
     ListRuns,
+    /// Since feature level 3, like the tools below.
+    GiveBack,
+    Report,
+    Files,
 }
 
 impl ToolId {
     pub(crate) fn name(self) -> &'static str {
         // `TOOLS` has the order of `ToolId`. A test checks this.
         TOOLS[self as usize].name
+    }
+
+    /// Whether the tool belongs to [`CLAIMS_PROFILE`], and not to the protocol.
+    pub(crate) fn is_extension(self) -> bool {
+        self as usize >= PROTOCOL_TOOLS
     }
 
     pub(crate) const fn time_limit(self) -> Duration {
@@ -64,7 +78,10 @@ impl ToolId {
             | Self::Escalate
             | Self::Cancel
             | Self::SendEvent
-            | Self::ListRuns => 0,
+            | Self::ListRuns
+            | Self::GiveBack
+            | Self::Report
+            | Self::Files => 0,
         };
         Duration::from_secs(10 + more)
     }
@@ -102,7 +119,20 @@ macro_rules! tool {
     };
 }
 
-static TOOLS: [Tool; 14] = [
+/// A tool that no list names, so that it needs no description.
+macro_rules! extension {
+    ($id:ident, $name:literal, $writes:literal) => {
+        Tool::new(
+            ToolId::$id,
+            $name,
+            "",
+            include_str!(concat!("../../../../schemas/extensions/", $name, ".arguments.json")),
+            $writes,
+        )
+    };
+}
+
+static TOOLS: [Tool; 17] = [
     tool!(Describe, "describe", false, "Returns the protocol version, profiles and limits of this server."),
     tool!(
         ListProcesses,
@@ -162,11 +192,19 @@ static TOOLS: [Tool; 14] = [
         false,
         "Lists the runs of the organization, newest first. The filter inputs needs exact names, types and values."
     ),
+    extension!(GiveBack, "quorate_give_back", true),
+    extension!(Report, "quorate_report", true),
+    extension!(Files, "quorate_files", false),
 ];
 
-/// All tools, in the order of `describe`.
+/// The tools of the protocol, in the order of `describe`.
 pub fn tools() -> &'static [Tool] {
-    &TOOLS
+    &TOOLS[..PROTOCOL_TOOLS]
+}
+
+/// The tools of [`CLAIMS_PROFILE`]. Programs can call them, but no list names them: they are not for models.
+pub fn extension_tools() -> &'static [Tool] {
+    &TOOLS[PROTOCOL_TOOLS..]
 }
 
 #[cfg(test)]

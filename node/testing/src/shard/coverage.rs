@@ -57,9 +57,14 @@ impl Coverage {
                     Event::Overdue { .. } => self.count("overdue"),
                     Event::Ended { outcome: None, .. } => self.count("cancelled"),
                     Event::Renewed { .. } => self.count("renewed"),
+                    Event::GivenBack { .. } => self.count("given back"),
+                    Event::ClaimEnded { .. } => self.count("a claim was ended"),
+                    Event::PauseEnded { .. } => self.count("a pause ended"),
                     Event::Started(_)
                     | Event::ItemOpened { .. }
                     | Event::Claimed { .. }
+                    | Event::Paused { .. }
+                    | Event::Reported { .. }
                     | Event::Ended { .. }
                     | Event::HoldSet { .. }
                     | Event::HoldReleased { .. }
@@ -92,6 +97,7 @@ impl Coverage {
             ("cancelled", 2),
             ("escalated", 6),
             ("failed", 10),
+            ("given back", 4),
             ("overdue", 2),
             ("passed finish", 20),
             ("passed parallel", 10),

@@ -26,7 +26,7 @@ pub struct State {
     index_rows: BTreeSet<Vec<u8>>,
     /// The people who have acted on each run, by run and as the search lists them.
     people: [BTreeSet<(RunId, String)>; 2],
-    /// Steps with counted failures.
+    /// Steps with counted failures or give-backs.
     failing: BTreeSet<WorkKey>,
     /// Total length of the events that each run holds.
     held_bytes: BTreeMap<RunId, u64>,
@@ -58,7 +58,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             }
             Key::Participant { run, person } => drop(people[0].insert((run, person))),
             Key::RunList { facet: Facet::Person(person), place, .. } => drop(people[1].insert((place.run, person))),
-            Key::Stuck { cause: StuckCause::Failing, place, .. } => drop(failing.insert(place)),
+            Key::Stuck { cause: StuckCause::Failing | StuckCause::GivenBack, place, .. } => drop(failing.insert(place)),
             Key::Ready { .. }
             | Key::Stuck { .. }
             | Key::Item { .. }
@@ -88,6 +88,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::IncompleteFile { .. }
             | Key::FileExpiry { .. }
             | Key::FileUse { .. }
+            | Key::AttachedFile { .. }
             | Key::DeletedFile { .. }
             | Key::FigureCursor { .. }
             | Key::Uncounted { .. }
@@ -152,12 +153,12 @@ pub fn check_rows(store: &MemoryStore, state: &State) {
     assert_eq!(usage::usage(store, "o").unwrap(), used, "the counts match the rows");
 }
 
-/// Checks that the work lists of all callers together contain exactly the ready steps and open work items.
+/// Checks that the work lists of all callers together contain exactly the ready steps without a pause, and open work items.
 pub fn check_work_lists(world: &super::World, state: &State) {
     let (mut ready, mut items) = (BTreeSet::new(), BTreeSet::new());
     for (head, _, process) in &state.runs {
         for (step, found) in head.steps.iter().zip(&process.steps) {
-            if step.state == Some(quorate_statemachine::shard::head::StepState::Ready) {
+            if step.state == Some(quorate_statemachine::shard::head::StepState::Ready) && step.fires.is_none() {
                 ready.insert((head.run.to_string(), found.id.clone()));
             }
             if let Some(item) = &step.item {

@@ -115,6 +115,12 @@ impl JournalCheck<'_> {
                 let own = matches!(old, Some(Holder::Agent(holder, until)) if holder == row.by && row.at < until);
                 assert!(own, "one actor at a time: escalated by {}", row.by);
             }
+            Event::GivenBack { step, .. } | Event::Reported { step, .. } | Event::ClaimEnded { step, .. } => {
+                self.during_claim(row, *step as usize, event);
+            }
+            Event::Paused { step, .. } | Event::PauseEnded { step } => {
+                assert_eq!(self.open.get(&(*step as usize)), Some(&Holder::Ready), "only a ready step has a pause");
+            }
             Event::Returned { step, .. } => {
                 let step = *step as usize;
                 let is_task = matches!(self.process.steps[step].kind, StepKind::Task { .. });
@@ -158,6 +164,18 @@ impl JournalCheck<'_> {
             | Event::Reassigned { .. }
             | Event::StopRequested { .. }
             | Event::StopDeclined { .. } => {}
+        }
+    }
+
+    /// Only the holder reports or gives back, and only an operator ends the claim of another.
+    fn during_claim(&mut self, row: &JournalRow, step: usize, event: &Event) {
+        let Some(Holder::Agent(holder, until)) = self.open.get(&step) else {
+            panic!("one actor at a time: {event:?} without a claim");
+        };
+        let allowed = if matches!(event, Event::ClaimEnded { .. }) { "olga" } else { holder };
+        assert!(row.by == allowed && row.at < *until, "one actor at a time: {event:?} by {}", row.by);
+        if !matches!(event, Event::Reported { .. }) {
+            self.open.insert(step, Holder::Ready);
         }
     }
 

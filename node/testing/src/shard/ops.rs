@@ -26,6 +26,8 @@ pub enum Op {
     Renew { token: usize, note: bool, caller: Option<usize> },
     Submit { token: usize, work: Work, caller: Option<usize> },
     Escalate { token: usize },
+    GiveBack { token: usize, minutes: u64, caller: Option<usize> },
+    EndClaim { token: usize, caller: usize },
     Decide { run: usize, item: usize, old: bool, caller: usize, kind: usize, work: Work, stale: bool },
     Event { run: usize, name: usize, caller: usize, size: usize },
     Cancel { run: usize, caller: usize },
@@ -61,6 +63,9 @@ pub fn ops() -> impl Strategy<Value = Vec<Op>> {
         8 => (n(), work(), proptest::option::weighted(0.1, n()))
             .prop_map(|(token, work, caller)| Op::Submit { token, work, caller }),
         1 => n().prop_map(|token| Op::Escalate { token }),
+        1 => (n(), 0..4u64, proptest::option::weighted(0.1, n()))
+            .prop_map(|(token, minutes, caller)| Op::GiveBack { token, minutes, caller }),
+        1 => (n(), n()).prop_map(|(token, caller)| Op::EndClaim { token, caller }),
         9 => (n(), n(), proptest::bool::weighted(0.1), n(), n(), work(), proptest::bool::weighted(0.1)).prop_map(
             |(run, item, old, caller, kind, work, stale)| Op::Decide { run, item, old, caller, kind, work, stale }
         ),
@@ -182,6 +187,16 @@ impl Driver {
                     Action::Escalate { token: token(&claim), note: "Stuck.".to_owned(), may_have_members: true };
                 return Some(self.write_with_token(&claim, None, action));
             }
+            Op::GiveBack { token: which, minutes, caller: by } => {
+                let claim = self.claim(*which)?;
+                let (note, pause) = (which.is_multiple_of(2).then(|| "Later.".to_owned()), Span(minutes * 60_000));
+                return Some(self.write_with_token(
+                    &claim,
+                    *by,
+                    Action::GiveBack { token: token(&claim), note, pause },
+                ));
+            }
+            Op::EndClaim { token: which, caller: by } => (caller(*by), self.end_claim(*which)?),
             Op::Decide { run, item, old, caller: by, kind, work, stale } => {
                 return self.decide(*run, *item, *old, (caller(*by), *kind, work, *stale));
             }
@@ -246,6 +261,12 @@ impl Driver {
         let live = |c: &&Claim| c.expires > self.world.at && self.world.step_state(c.run, c.step as usize) == "claimed";
         let live: Vec<&Claim> = self.claims.iter().filter(newest).filter(live).collect();
         if index.is_multiple_of(6) { pick(&self.claims, index).cloned() } else { pick(&live, index).copied().cloned() }
+    }
+
+    fn end_claim(&self, index: usize) -> Option<Action> {
+        let Claim { run, step, .. } = self.claim(index)?;
+        let step = self.process_of(run)?.steps[step as usize].id.clone();
+        Some(Action::EndClaim { run, step, holder: None, reason: "It hangs.".to_owned() })
     }
 
     /// A call by the token's holder, or by another caller.

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use agentprocess::time::Timestamp;
 use askama::Template;
 use quorate_model::sentence::{after, title};
-use quorate_model::view::{self, RunData, own_part};
+use quorate_model::view::{self, Reports, RunData, own_part};
+use quorate_statemachine::shard::refuse::run_not_found;
 use uuid::Uuid;
 
 use super::ballot::{Ballot, Way, deciders, routes};
@@ -43,6 +44,8 @@ pub(super) struct Note {
     at: Option<Moment>,
     /// Whether an agent wrote it.
     is_report: bool,
+    /// The model, tools and tokens that the agent has reported, in words.
+    used: Option<String>,
 }
 
 impl Note {
@@ -132,7 +135,8 @@ impl Page {
         let posted = if is_first { start_form(run, item, clock, done.is_some()) } else { draft.posted };
         let mut cited: BTreeSet<String> = run.files().into_iter().map(|(file, _)| file).collect();
         cited.extend(posted.all("uploaded").iter().cloned());
-        let files = web.api.file_infos(&visitor.caller.org, &cited).await?;
+        let (org, id) = (&visitor.caller.org, run.view.run.id.parse().map_err(|_| run_not_found())?);
+        let (files, reports) = tokio::try_join!(web.api.file_infos(org, &cited), web.api.reports(org, id))?;
         let names = web.names(&visitor.caller.org).await;
         let reader = Reader { run, clock, files: &files, names: &names };
 
@@ -155,7 +159,7 @@ impl Page {
             needs_link: item.view.needs("link"),
             routes: if item.view.is_escalated() { routes(run, item, &posted) } else { Vec::new() },
         });
-        let (records, is_unsure) = records(&reader, item);
+        let (records, is_unsure) = records(&reader, item, &reports);
         let heading = heading(run, item);
         let mut page = Self {
             frame: visitor.frame(&format!("{}{}{}", heading.before, heading.name, heading.after), Section::Inbox),
@@ -172,7 +176,7 @@ impl Page {
             own_part: own_part(&run.view, &visitor.caller.id),
             asked: run.with_values(&item.view.text, clock),
             body: run.with_values(prose::without_title(&run.body), clock),
-            notes: notes(&reader, item),
+            notes: notes(&reader, item, &reports),
             rejection: rejection(&reader),
             records,
             is_unsure,
@@ -248,7 +252,7 @@ fn named_deciders(reader: &Reader, item: &Item) -> String {
     deciders(reader.run, &named)
 }
 
-fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
+fn notes(reader: &Reader, item: &Item, reports: &Reports) -> Vec<Note> {
     let handoff = item.view.handoff.as_ref();
     let note = |heading, text: &str, by: &str, at: &str| {
         (!text.trim().is_empty()).then(|| Note {
@@ -257,18 +261,20 @@ fn notes(reader: &Reader, item: &Item) -> Vec<Note> {
             by: reader.names.of(by),
             at: reader.moment(at),
             is_report: false,
+            used: None,
         })
     };
     let escalation = item.view.escalation.as_ref().filter(|escalation| escalation.candidate.is_none());
     let returned = handoff.and_then(|handoff| handoff.returned.as_ref());
     let plain = |heading, text: String| {
-        (!text.is_empty()).then(|| Note { heading, text, by: String::new(), at: None, is_report: false })
+        (!text.is_empty()).then(|| Note { heading, text, by: String::new(), at: None, is_report: false, used: None })
     };
     let report = |note: Note| Note { is_report: true, ..note };
+    let with_use = |note: Note| Note { used: reports.get(&item.view.step_id).map(ToString::to_string), ..report(note) };
     let issues = handoff.map(|handoff| handoff.issues.join("\n")).unwrap_or_default();
     let progress = handoff.and_then(|handoff| handoff.progress.clone()).unwrap_or_default();
     [
-        escalation.and_then(|said| note("Why it is here", &said.note, &said.by, &said.at)).map(report),
+        escalation.and_then(|said| note("Why it is here", &said.note, &said.by, &said.at)).map(with_use),
         returned.and_then(|said| note("Given back to you", &said.note, &said.by, &said.at)),
         plain("Done so far", progress).map(report),
         plain("Not accepted before", issues).filter(|_| item.view.candidate().is_none()),
@@ -288,24 +294,34 @@ fn last_rejection(data: &RunData) -> Option<(&str, &view::Record)> {
 fn rejection(reader: &Reader) -> Option<(Note, Vec<StepChanges>)> {
     let (_, rejected) = last_rejection(&reader.run.view.data)?;
     let (text, at) = (rejected.note.clone().unwrap_or_default(), reader.moment(&rejected.at));
-    let note =
-        Note { heading: "Since it was sent back", text, by: reader.names.of(&rejected.by), at, is_report: false };
+    let note = Note {
+        heading: "Since it was sent back",
+        text,
+        by: reader.names.of(&rejected.by),
+        at,
+        is_report: false,
+        used: None,
+    };
     Some((note, since_rejection(reader, &rejected.at)))
 }
 
 /// Newest first. The work that a check was unsure about comes before all others.
-fn records(reader: &Reader, item: &Item) -> (Vec<Record>, bool) {
+fn records(reader: &Reader, item: &Item, reports: &Reports) -> (Vec<Record>, bool) {
     let run = reader.run;
+    let read = |step: &agentprocess::Step, record: &view::Record| Record {
+        used: reports.get(&step.id).map(ToString::to_string),
+        ..reader.record(step, record)
+    };
     // It has its own part of the page.
     let rejected = last_rejection(&run.view.data).map(|(id, _)| id);
     let completed = run.process.steps.iter().filter_map(|step| {
         let record = run.view.data.step(&step.id)?.record.as_ref()?;
         let is_shown = rejected != Some(step.id.as_str()) && (step.work().is_some() || step.person().is_some());
-        is_shown.then(|| (record.at.clone(), reader.record(step, record)))
+        is_shown.then(|| (record.at.clone(), read(step, record)))
     });
     let mut completed: Vec<_> = completed.collect();
     completed.sort_by(|(a, _), (b, _)| b.cmp(a));
-    let candidate = item.view.candidate().map(|candidate| reader.record(run.step(item), candidate));
+    let candidate = item.view.candidate().map(|candidate| read(run.step(item), candidate));
     let is_unsure = candidate.is_some();
     let candidate = candidate.map(|record| {
         let check = item.view.escalation.as_ref().and_then(|escalation| escalation.check.as_ref());

@@ -42,6 +42,8 @@ pub(super) struct Record {
     pub(super) data: Vec<Datum>,
     pub(super) evidence: Vec<Evidence>,
     pub(super) check: Option<Check>,
+    /// The model, tools and tokens that the agent has reported, in words.
+    pub(super) used: Option<String>,
 }
 
 impl Record {
@@ -118,6 +120,7 @@ impl Reader<'_> {
             data: self.data(declared, &record.output),
             evidence: record.evidence.iter().map(|item| self.evidence(&item.kind, &item.reference)).collect(),
             check: record.check.as_ref().map(read_check),
+            used: None,
         }
     }
 

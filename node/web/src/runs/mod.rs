@@ -2,6 +2,7 @@
 
 mod bulk;
 mod deputies;
+mod escalations;
 pub(crate) mod marks;
 mod moves;
 mod reassign;
@@ -30,6 +31,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
         .merge(search::routes())
         .merge(stuck::routes())
+        .merge(escalations::routes())
         .merge(bulk::routes())
         .merge(run::routes())
         .merge(work::routes())

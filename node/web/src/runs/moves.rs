@@ -96,6 +96,8 @@ pub(super) struct Move {
     pub(super) link: Option<String>,
     /// Id of the work item, if the visitor may reassign it.
     pub(super) reassignable: Option<String>,
+    /// The id of the step and its holder, if the visitor may end the claim.
+    pub(super) endable: Option<(String, String)>,
 }
 
 /// Those who are late come first, and the server last.
@@ -104,13 +106,15 @@ pub(super) fn moves(run: &FoundRun, caller: &Caller, clock: &Clock) -> Vec<Move>
     open.sort_by_key(|step| (!step.overdue, step.assigned_to.is_none(), step.kind.starts_with("wait")));
     let moves = open.into_iter().map(|step| {
         let time = |text: &Option<String>| Some(clock.exact(Timestamp::parse(text.as_deref()?)?).text);
-        let until = time(&step.fires).map(|time| format!("Until {time}"));
+        let waits = if step.state == "ready" { "Paused until" } else { "Until" };
+        let until = time(&step.fires).map(|time| format!("{waits} {time}"));
         let hint = until.or_else(|| time(&step.due).map(|time| format!("Due {time}")));
         let item = step.work_item.as_ref().filter(|_| is_asked(step, caller));
         let link = item.map(|item| format!("/runs/{}/items/{item}", run.id));
         let is_own = link.is_some() && step.assigned_to.as_ref().is_some_and(|assigned| assigned.group.is_none());
         let reassignable = step.work_item.clone().filter(|_| caller.operator || is_own);
-        Move { tag: Tag::of_step(step), step: title(&step.id), who: Who::of(step), hint, link, reassignable }
+        let endable = step.claimed_by.clone().filter(|_| caller.operator).map(|holder| (step.id.clone(), holder));
+        Move { tag: Tag::of_step(step), step: title(&step.id), who: Who::of(step), hint, link, reassignable, endable }
     });
     moves.collect()
 }

@@ -41,6 +41,7 @@ struct Cause {
     title: &'static str,
     /// The repair that fits.
     advice: String,
+    is_escalated: bool,
     rows: Vec<Row>,
     has_more: bool,
 }
@@ -80,6 +81,11 @@ impl Cause {
             "escalated" => {
                 ("Agents need help", "Open a run to give the step back with a note, or to do it yourself.".to_owned())
             }
+            "given_back" => (
+                "Agents wait",
+                "Agents give these steps back and try again later. They need no decision: read the note, and fix what they wait for."
+                    .to_owned(),
+            ),
             "failing" => (
                 "Agents fail",
                 "Their time runs out, or their work is refused again and again. Read the issues, and correct the agent or the process."
@@ -89,7 +95,7 @@ impl Cause {
         };
         let row = if found.cause == "stop_requested" { Row::of_request } else { Row::new };
         let rows = found.steps.into_iter().map(|step| row(step, clock, names)).collect();
-        Self { title, advice, rows, has_more: found.has_more }
+        Self { title, advice, is_escalated: found.cause == "escalated", rows, has_more: found.has_more }
     }
 }
 
@@ -113,7 +119,7 @@ impl Row {
     }
 
     fn new(step: StuckStep, clock: &Clock, names: &Names) -> Self {
-        let issues = step.handoff.map(|handoff| handoff.issues.join("; ")).filter(|issues| !issues.is_empty());
+        let issues = step.handoff.as_ref().map(|handoff| handoff.issues.join("; ")).filter(|issues| !issues.is_empty());
         let mut reason: Vec<_> =
             step.escalation.map(|escalation| format!("“{}”", escalation.note)).into_iter().collect();
         if step.leases_ended > 0 {
@@ -121,6 +127,10 @@ impl Row {
         }
         if step.refused > 0 {
             reason.push(format!("{}× refused", step.refused));
+        }
+        if step.given_back > 0 {
+            reason.push(format!("{}× given back", step.given_back));
+            reason.extend(step.handoff.and_then(|handoff| handoff.progress).map(|note| format!("“{note}”")));
         }
         reason.extend(issues);
         let open = step.run.open.iter().find(|open| open.id == step.step_id);

@@ -1,6 +1,7 @@
 //! Uses the pages of runs as a browser does, with groups in memory.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod escalations;
 mod repairs;
 
 use std::sync::Arc;

@@ -22,10 +22,27 @@ pub(super) struct Entry {
     pub(super) rest: String,
     /// A note or summary, in the words of its author.
     pub(super) said: Option<String>,
-    pub(super) details: Vec<String>,
+    /// The model, tools and tokens that the agent has reported for its last try, in words.
+    pub(super) used: Option<String>,
+    /// Each text once, with the number of times that it happened.
+    details: Vec<(String, usize)>,
 }
 
 impl Entry {
+    fn add_detail(&mut self, detail: String) {
+        match self.details.iter_mut().find(|(text, _)| *text == detail) {
+            Some((_, count)) => *count += 1,
+            None => self.details.push((detail, 1)),
+        }
+    }
+
+    /// For templates.
+    pub(super) fn details(&self) -> Vec<String> {
+        let line =
+            |(text, count): &(String, usize)| if *count == 1 { text.clone() } else { format!("{text} ({count}×)") };
+        self.details.iter().map(line).collect()
+    }
+
     /// For templates.
     pub(super) fn step_title(&self) -> String {
         self.step.as_deref().map(title).unwrap_or_default()
@@ -71,7 +88,7 @@ impl Timeline {
         let (verb, rest) = (verb.to_owned(), String::new());
         let index = self.entries.len();
         self.last = Some(index);
-        self.entries.push(Entry { at, mark, who, verb, step, rest, said: None, details: Vec::new() });
+        self.entries.push(Entry { at, mark, who, verb, step, rest, said: None, used: None, details: Vec::new() });
         &mut self.entries[index]
     }
 
@@ -104,7 +121,7 @@ impl Timeline {
     /// Adds a consequence to the entry of this change.
     fn detail(&mut self, detail: String) {
         if let Some(entry) = self.last.and_then(|last| self.entries.get_mut(last)) {
-            entry.details.push(detail);
+            entry.add_detail(detail);
         }
     }
 
@@ -117,7 +134,14 @@ impl Timeline {
                 self.push(at, Some(who), "started the run", event);
             }
             EventKind::Claimed => {
-                self.work(at, by, event).verb = "works on".into();
+                let entry = self.work(at, by, event);
+                (entry.verb, entry.used) = ("works on".into(), None);
+            }
+            EventKind::GivenBack { note } => self.give_back(at, by, event, note.as_deref()),
+            EventKind::ClaimEnded { holder, reason } => self.end_claim(at, by, event, (holder, reason)),
+            EventKind::Reported(report) => {
+                let entry = self.work(at, by, event);
+                entry.used = said(&report.to_string()).or(entry.used.take());
             }
             EventKind::Renewed { progress } => {
                 let progress = progress.as_deref().and_then(said);
@@ -127,15 +151,15 @@ impl Timeline {
             EventKind::LeaseEnded => {
                 let entry = self.work(at, "server", event);
                 entry.verb = "did not complete".into();
-                entry.details.push("The time of a try ran out.".to_owned());
+                entry.add_detail("The time of a try ran out.".to_owned());
             }
             EventKind::Refused { issues } if self.work.contains_key(step) => {
                 let refused = format!("A try was not accepted: {}", issues.join("; "));
-                self.work(at, by, event).details.push(refused);
+                self.work(at, by, event).add_detail(refused);
             }
             EventKind::CheckFailed { issues } => {
                 let failed = format!("A try did not pass its check: {}", issues.join("; "));
-                self.work(at, by, event).details.push(failed);
+                self.work(at, by, event).add_detail(failed);
             }
             EventKind::Escalated { note } if !self.holds(by, step) => {
                 self.push(at, person, "escalated", event).said = said(note);
@@ -147,9 +171,8 @@ impl Timeline {
                 self.work.remove(step);
             }
             EventKind::CheckEscalated { issues } => {
-                let details = issues.join("; ");
                 let entry = self.push(at, None, "The check was unsure about", event);
-                entry.details.extend(Some(details).filter(|details| !details.is_empty()));
+                entry.details.extend(said(&issues.join("; ")).map(|issues| (issues, 1)));
                 self.work.remove(step);
             }
             EventKind::Returned { note } => {
@@ -190,6 +213,22 @@ impl Timeline {
             }
             EventKind::Refused { .. } | EventKind::Passed | EventKind::Joined | EventKind::Other(_) => {}
         }
+    }
+
+    /// Only the last note is shown, so that the entry stays short after thousands of tries.
+    fn give_back(&mut self, at: Timestamp, by: &str, event: &Event, note: Option<&str>) {
+        let entry = self.work(at, by, event);
+        entry.verb = "gave back".into();
+        entry.said = note.map(str::to_owned).or(entry.said.take());
+        entry.add_detail("An agent gave the step back.".to_owned());
+    }
+
+    fn end_claim(&mut self, at: Timestamp, by: &str, event: &Event, (holder, reason): (&str, &str)) {
+        if let Some((index, _)) = self.work.remove(event.step.as_deref().unwrap_or_default()) {
+            self.entries[index].verb = "did not complete".into();
+        }
+        let entry = self.push(at, Some(Who::new("", by)), &format!("ended the claim of {holder} on"), event);
+        (entry.mark, entry.said) = ("back", Some(reason.to_owned()));
     }
 
     fn complete(&mut self, at: Timestamp, by: &str, event: &Event, record: &Record) {

@@ -8,7 +8,7 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
 use crate::shard::steps::claimable::{is_ready_since, outdated, ready_step};
-use crate::shard::steps::repeated_leases;
+use crate::shard::steps::{give_backs, repeated_leases};
 use crate::store::Fatal;
 
 /// Gives a ready agent step to the caller for one lease.
@@ -34,13 +34,14 @@ pub(super) fn execute_if_ready(
     if !is_ready_since(&change.journal, &change.head, position(index)?, seen)? {
         return Err(outdated().into());
     }
-    let leases_ended = repeated_leases::count(call.store, &change.head, index)?;
+    let leases_ended = Some(repeated_leases::count(call.store, &change.head, index)?).filter(|n| *n >= lease_limit);
+    let (_, given_back) = give_backs::of_step(call.store, &change.head, position(index)?)?;
     let claim = grant(call, &mut change, index, key)?;
     let revision = change.run_revision();
-    let reply = if leases_ended >= lease_limit {
-        Reply::ClaimedAgain { revision, claim, leases_ended }
-    } else {
-        Reply::Claimed { revision, claim }
+    let reply = match (given_back.pauses, leases_ended) {
+        (Some(pauses), leases_ended) => Reply::ClaimedAfterPause { revision, claim, leases_ended, pauses },
+        (None, Some(leases_ended)) => Reply::ClaimedAgain { revision, claim, leases_ended },
+        (None, None) => Reply::Claimed { revision, claim },
     };
     let (mut writes, reply) = call.finish(change, reply)?;
     repeated_leases::store_limit(call.store, lease_limit, &mut writes)?;

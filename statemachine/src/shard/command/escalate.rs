@@ -3,7 +3,7 @@
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use quorate_proto::shard::Token;
-use quorate_proto::{CallerKind, RunId};
+use quorate_proto::{CallerKind, RunId, WorkItemId};
 
 use super::{Call, CommandResult};
 use crate::shard::people::reminders::Receivers;
@@ -44,6 +44,22 @@ pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note
     }
     // The operators know of this escalation, so they need no notification if the group is empty.
     give_to_people(call, change, step, note, true)
+}
+
+/// Returns an escalated step like the decision `returned`. An operator needs no membership for it, since an operator could also reassign
+/// the item, and a return accepts no work.
+pub(super) fn return_for_operator(call: &Call, item: WorkItemId, note: &str) -> CommandResult {
+    let mut change = call.open(item.run)?;
+    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+        return Err(refuse::forbidden("Only an operator returns the work item of others.").into());
+    }
+    let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
+    if open.escalation.is_none() {
+        return Err(refuse::conflict("not_escalated", "Only an escalated step can be returned.").into());
+    }
+    call.check_evaluation(&change.head.steps[step])?;
+    change.emit(Event::Returned { step: position(step)?, by: call.caller().id.clone(), note: note.to_owned() })?;
+    call.settle_and_finish(change)
 }
 
 fn give_to_people(

@@ -4,9 +4,11 @@ mod cancel;
 mod claim;
 mod decide;
 mod escalate;
+mod give_back;
 mod hold;
 mod reassign;
 mod renew;
+mod report;
 mod send_event;
 mod start_run;
 mod stop;
@@ -89,7 +91,7 @@ impl<'a> Call<'a> {
         let head = self.find(token.run)?.ok_or_else(unknown)?;
         let change = self.open_head(head)?;
         if self.caller().kind != CallerKind::Agent || self.caller().id != token.holder {
-            return Err(refuse::forbidden("This token belongs to another caller. Claim a step of your own.").into());
+            return Err(refuse::foreign_token().into());
         }
         let step = token.step as usize;
         let Some(state) = change.head.steps.get(step) else { return Err(refuse::stale_token().into()) };
@@ -185,6 +187,12 @@ pub(super) fn execute(call: &Call) -> CommandResult {
         Action::Reassign(reassignment) => reassign::execute(call, reassignment),
         Action::RequestStop { run, reason } => stop::request(call, *run, reason),
         Action::DeclineStop { run, reason } => stop::decline(call, *run, reason),
+        Action::GiveBack { token, note, pause } => give_back::execute(call, token, note.as_deref(), *pause),
+        Action::Report { token, report, files } => report::execute(call, token, report, files),
+        Action::EndClaim { run, step, holder, reason } => {
+            give_back::execute_for_operator(call, (*run, step), holder.as_deref(), reason)
+        }
+        Action::ReturnByOperator { item, note } => escalate::return_for_operator(call, *item, note),
     }
 }
 
@@ -195,6 +203,7 @@ pub(super) fn run_of(action: &Action) -> Option<RunId> {
         Action::Claim { run, .. }
         | Action::ClaimIfReady { run, .. }
         | Action::EscalateByOperator { run, .. }
+        | Action::EndClaim { run, .. }
         | Action::Cancel { run, .. }
         | Action::SendEvent { run, .. }
         | Action::Hold { run, .. }
@@ -202,7 +211,12 @@ pub(super) fn run_of(action: &Action) -> Option<RunId> {
         | Action::RequestStop { run, .. }
         | Action::DeclineStop { run, .. } => Some(*run),
         Action::Reassign(reassignment) => Some(reassignment.item.run),
-        Action::Renew { token, .. } | Action::Submit { token, .. } | Action::Escalate { token, .. } => Some(token.run),
+        Action::ReturnByOperator { item, .. } => Some(item.run),
+        Action::Renew { token, .. }
+        | Action::Submit { token, .. }
+        | Action::Escalate { token, .. }
+        | Action::GiveBack { token, .. }
+        | Action::Report { token, .. } => Some(token.run),
         Action::Decide(decide) => Some(decide.run),
     }
 }

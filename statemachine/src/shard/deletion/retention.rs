@@ -14,6 +14,7 @@ use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::{Notification, ReservedRequest};
 use quorate_proto::{Attempt, Code, FileId, Outcome, Refusal, Reply, Reservation, RunId, codec};
 
+use super::attached_files;
 use crate::shard::audit::{cited_files, submitted_work};
 use crate::shard::lists::search_index;
 use crate::shard::read;
@@ -64,6 +65,9 @@ fn hide(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
     store.delete(Key::Head { run: head.run }.encode());
     for key in index::rows(head) {
         store.delete(key);
+    }
+    for file in attached_files::of_run(store, head.run)? {
+        store.delete(Key::FileUse { file, run: head.run }.encode());
     }
     let row = DeletedRun { org: head.org.clone(), rows: head.revision, free: 0 };
     store.put(Key::DeletedRun { run: head.run }.encode(), codec::encode(&row));
@@ -143,6 +147,11 @@ pub(crate) fn erase_runs(store: &mut dyn Store, runs: &[RunId]) -> Result<(), Fa
         let erased = left.min(deleted.rows);
         let kept = deleted.rows - erased;
         usage::delete_journal_rows(store, (&deleted.org, *run), kept + 1..=deleted.rows)?;
+        if kept == 0 {
+            for file in attached_files::of_run(store, *run)? {
+                store.delete(Key::AttachedFile { run: *run, file }.encode());
+            }
+        }
         (deleted.rows, left) = (kept, left - erased);
         deleted.free = deleted.rows;
         let key = Key::DeletedRun { run: *run }.encode();
@@ -231,7 +240,8 @@ pub fn legal_holds(store: &dyn Read, limit: usize) -> Result<usize, Fatal> {
     Ok(store.scan(all_legal_holds(), false, limit)?.len())
 }
 
-/// What a journal row of a deleted run has left in other shards: a reserved request id, and files.
+/// What a journal row of a deleted run has left in other shards: a reserved request id, and files. The first row, which is
+/// deleted last, also stands for the attached files.
 pub fn traces(
     store: &dyn Read,
     run: RunId,
@@ -239,7 +249,10 @@ pub fn traces(
     revision: u64,
 ) -> Result<(Option<ReservedRequest>, Vec<FileId>), Fatal> {
     let row = Journal::new(store, run).row(revision)?;
-    let files = row.events.iter().filter_map(submitted_work).flat_map(cited_files).collect();
+    let mut files: Vec<_> = row.events.iter().filter_map(submitted_work).flat_map(cited_files).collect();
+    if revision == 1 {
+        files.extend(attached_files::of_run(store, run)?);
+    }
     let reserved = row.write.and_then(|write| {
         Some(ReservedRequest { org: org.to_owned(), request: write.request, attempt: write.reserved? })
     });

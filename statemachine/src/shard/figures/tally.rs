@@ -113,7 +113,7 @@ impl Walk<'_> {
                     attempt.expires = *expires;
                 }
             }
-            Event::LeaseEnded { step } => {
+            Event::LeaseEnded { step } | Event::GivenBack { step, .. } | Event::ClaimEnded { step, .. } => {
                 // The timer can fire much later, such as after a shutdown.
                 if let Some(attempt) = self.attempts.get_mut(step) {
                     attempt.end_claim(at.min(attempt.expires));

@@ -19,7 +19,7 @@ use crate::shard::lists::search_index;
 use crate::shard::people::reminders::{Receivers, item_details, notification};
 use crate::shard::people::{reminders, requester};
 use crate::shard::read;
-use crate::shard::steps::stuck;
+use crate::shard::steps::{give_backs, stuck};
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::timer_at;
@@ -177,6 +177,7 @@ impl<'a> Change<'a> {
         writes.0.extend(self.held_events.rows.into_writes().0);
         if let Some(before) = &self.before {
             stuck::count_failures(self.store, (before, &self.head), &row.events, &mut writes)?;
+            give_backs::delete_outdated(self.store, (before, &self.head), &row.events, &mut writes)?;
         } else if let Some(Event::Started(started)) = row.events.first() {
             let place = RunsKey { started: self.head.started_at, run: self.head.run };
             let level = read::feature_level(self.store)?;

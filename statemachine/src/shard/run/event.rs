@@ -3,7 +3,7 @@
 use agentprocess::EvidenceKind;
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
-use quorate_proto::{Attempt, ClientInfo};
+use quorate_proto::{Attempt, ClientInfo, Report};
 use serde::{Deserialize, Serialize};
 
 use super::head::{Assigned, Pointer};
@@ -108,6 +108,16 @@ pub enum Event {
     StopRequested { reason: String },
     /// An operator declined that request.
     StopDeclined { reason: String },
+    /// The holder ended its claim (CLAIM-GIVE-BACK). `note` is never blank. Since feature level 3, like the events below.
+    GivenBack { step: u32, note: Option<String> },
+    /// An operator ended a claim.
+    ClaimEnded { step: u32, holder: String, reason: String },
+    /// `get_work` leaves a ready step out. It can still be claimed, which ends the pause.
+    Paused { step: u32, until: Timestamp },
+    /// The time of a pause is over.
+    PauseEnded { step: u32 },
+    /// The holder reported what it has used so far.
+    Reported { step: u32, report: Report },
 }
 
 /// Work that a person decides about, because its check was unsure or had no answer (CHK-UNSURE).

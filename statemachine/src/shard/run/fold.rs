@@ -34,13 +34,7 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             Some(at)
         }
         Event::Renewed { step, expires, progress } => {
-            let number = next_claim(head);
-            let claim = claim_mut(head, *step)?;
-            claim.number = number;
-            claim.expires = *expires;
-            if progress.is_some() {
-                claim.progress = Some(pointer);
-            }
+            renew(head, *step, *expires, progress.as_ref().map(|_| pointer))?;
             None
         }
         Event::LeaseEnded { step } => Some(end_claim(head, *step, StepState::Ready)?),
@@ -87,11 +81,7 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             Some(at)
         }
         Event::Rewound { steps } => {
-            for step in steps {
-                let step = step_mut(head, *step)?;
-                step.state = None;
-                step.history.extend(step.current.take());
-            }
+            rewind(head, steps)?;
             Some(at)
         }
         Event::EventHeld { bytes, .. } => {
@@ -111,7 +101,11 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             None
         }
         Event::Reassigned { step, to, .. } => reassign(head, *step, to).map(|()| Some(at))?,
-        Event::StopRequested { .. } | Event::StopDeclined { .. } => None,
+        Event::StopRequested { .. } | Event::StopDeclined { .. } | Event::Reported { .. } => None,
+        Event::GivenBack { step, note } => give_back(head, *step, note.as_ref().map(|_| pointer)).map(|()| Some(at))?,
+        Event::ClaimEnded { step, .. } => give_back(head, *step, None).map(|()| Some(at))?,
+        Event::Paused { step, until } => set_pause(head, *step, Some(*until)).map(|()| None)?,
+        Event::PauseEnded { step } => set_pause(head, *step, None).map(|()| None)?,
     };
     if let Some(at) = visible_at {
         head.updated_at = head.updated_at.max(at);
@@ -196,7 +190,43 @@ fn claim(head: &mut Head, step: u32, holder: &str, expires: Timestamp) -> Result
     let (number, holder) = (next_claim(head), holder.to_owned());
     let step = step_mut(head, step)?;
     step.state = Some(StepState::Claimed);
+    step.fires = None;
     step.claim = Some(ClaimHead { number, holder, expires, progress: None, issues: None, check: None });
+    Ok(())
+}
+
+fn renew(head: &mut Head, step: u32, expires: Timestamp, progress: Option<Pointer>) -> Result<(), Fatal> {
+    let number = next_claim(head);
+    let claim = claim_mut(head, step)?;
+    claim.number = number;
+    claim.expires = expires;
+    claim.progress = progress.or(claim.progress);
+    Ok(())
+}
+
+/// Ends a claim before its lease ends.
+fn give_back(head: &mut Head, step: u32, progress: Option<Pointer>) -> Result<(), Fatal> {
+    let claim = claim_mut(head, step)?;
+    claim.progress = progress.or(claim.progress);
+    end_claim(head, step, StepState::Ready).map(drop)
+}
+
+fn set_pause(head: &mut Head, step: u32, until: Option<Timestamp>) -> Result<(), Fatal> {
+    let run = head.run;
+    let ready = step_mut(head, step)?;
+    if ready.state != Some(StepState::Ready) {
+        return Err(Fatal(format!("run {run}: step {step} has a pause, but is not ready")));
+    }
+    ready.fires = until;
+    Ok(())
+}
+
+fn rewind(head: &mut Head, steps: &[u32]) -> Result<(), Fatal> {
+    for step in steps {
+        let step = step_mut(head, *step)?;
+        step.state = None;
+        step.history.extend(step.current.take());
+    }
     Ok(())
 }
 
@@ -216,6 +246,7 @@ fn escalate(head: &mut Head, step: u32, (pointer, at): (Pointer, Timestamp), gro
     let escalated = step_mut(head, step)?;
     if escalated.state == Some(StepState::Ready) {
         escalated.state = Some(StepState::Waiting);
+        escalated.fires = None;
     } else {
         end_claim(head, step, StepState::Waiting)?;
     }

@@ -132,7 +132,7 @@ pub struct StepHead {
     pub due: Option<Timestamp>,
     /// Whether people were notified of that (DUE-NOTIFY).
     pub overdue_notified: bool,
-    /// When the step's wait ends, or its `wait_for` times out.
+    /// When the step's wait ends, or its `wait_for` times out. For a ready step: when its pause ends.
     pub fires: Option<Timestamp>,
     /// Set exactly while the state is `Claimed`.
     pub claim: Option<ClaimHead>,
@@ -154,6 +154,11 @@ pub struct StepHead {
 impl StepHead {
     pub fn is_open(&self) -> bool {
         self.state.is_some_and(StepState::is_open)
+    }
+
+    /// Until when `get_work` leaves a ready step out.
+    pub fn paused_until(&self) -> Option<Timestamp> {
+        self.fires.filter(|_| self.state == Some(StepState::Ready))
     }
 
     /// When the claim ends: with its lease, or later if submitted work waits for its evaluation (CHK-LEASE).

@@ -49,10 +49,8 @@ fn deliver_held_event(change: &mut Change) -> Result<bool, Fatal> {
 
 fn fire(change: &mut Change, step: StepIndex, kind: TimerKind) -> Result<(), Fatal> {
     match kind {
-        TimerKind::Lease => {
-            repeated_leases::tell_operators(change, step)?;
-            change.emit(Event::LeaseEnded { step: position(step)? })
-        }
+        TimerKind::Lease => repeated_leases::end_lease(change, step),
+        TimerKind::Pause => change.emit(Event::PauseEnded { step: position(step)? }),
         TimerKind::Wait => {
             let (StepKind::Wait { next: target, .. }
             | StepKind::WaitUntil { next: target, .. }

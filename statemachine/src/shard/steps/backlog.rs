@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use agentprocess::time::Timestamp;
 use quorate_proto::{StuckCause, codec};
 
+use super::give_backs;
 use super::stuck::Failures;
 use crate::key_bytes::{Writer, after_prefix};
 use crate::shard::read;
@@ -92,9 +93,12 @@ impl Backlogs {
                 let Some(Key::Stuck { place, .. }) = Key::decode(&key) else {
                     return Err(Fatal("a stuck step without a key of one".to_owned()));
                 };
-                if (cause != StuckCause::Failing || codec::decode::<Failures>(&value)?.is_stuck())
-                    && let Some(head) = read::any_head(store, place.run)?
-                {
+                let is_stuck = match cause {
+                    StuckCause::Failing => codec::decode::<Failures>(&value)?.is_stuck(),
+                    StuckCause::GivenBack => give_backs::decode(&value)?.is_stuck(),
+                    StuckCause::Overdue | StuckCause::Escalated | StuckCause::StopRequested => true,
+                };
+                if is_stuck && let Some(head) = read::any_head(store, place.run)? {
                     self.by_process.entry((head.org, head.process)).or_default().stuck[index] += 1;
                 }
             }

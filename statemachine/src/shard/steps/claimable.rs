@@ -77,7 +77,16 @@ pub(crate) fn is_ready_since(journal: &Journal, head: &Head, position: u32, seen
     if head.revision.saturating_sub(seen) > ROWS_MAX {
         return Ok(false);
     }
-    let makes_ready = |event: &Event| matches!(event, Event::Reached { step, .. } | Event::LeaseEnded { step } | Event::Returned { step, .. } if *step == position);
+    let makes_ready = |event: &Event| {
+        matches!(
+            event,
+            Event::Reached { step, .. }
+            | Event::LeaseEnded { step }
+            | Event::Returned { step, .. }
+            | Event::GivenBack { step, .. }
+            | Event::ClaimEnded { step, .. } if *step == position
+        )
+    };
     for before in seen..head.revision {
         if journal.row(before + 1)?.events.iter().any(makes_ready) {
             return Ok(false);

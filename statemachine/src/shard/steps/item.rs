@@ -40,8 +40,10 @@ pub fn set_requirements(fields: &mut Object, process: &Process, work: Option<&Wo
 pub fn handoff(handoff: &Handoff, journal: &Journal) -> Result<Value, Fatal> {
     let mut fields = Object::new();
     if let Some(place) = handoff.progress {
-        let progress =
-            |event: &Event, _| if let Event::Renewed { progress, .. } = event { progress.clone() } else { None };
+        let progress = |event: &Event, _| {
+            let (Event::Renewed { progress: note, .. } | Event::GivenBack { note, .. }) = event else { return None };
+            note.clone()
+        };
         fields.set("progress", journal.find(place, progress)?);
     }
     if let Some(place) = handoff.returned {

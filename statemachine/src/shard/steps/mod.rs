@@ -2,8 +2,10 @@
 
 pub mod backlog;
 pub mod claimable;
+pub mod give_backs;
 pub mod item;
 pub mod repeated_leases;
+pub mod reports;
 pub mod stuck;
 pub mod work;
 pub(crate) mod workflows;

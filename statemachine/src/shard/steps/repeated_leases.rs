@@ -1,6 +1,7 @@
 //! Steps whose lease ends again and again, for example because they crash their agent (LEASE-REPEATED).
 //!
-//! The count is that of the step's row in [`super::stuck`]. All rules here start at feature level 2.
+//! The count is that of the step's row in [`super::stuck`]. All rules here start at feature level 2. At that level, such a step is
+//! *deferred*: `get_work` lists it only if no other work is ready. From level 3 on, it is paused for the same time.
 
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
@@ -22,7 +23,7 @@ use crate::store::{Fatal, Read};
 pub const LIMIT_DEFAULT: u32 = 3;
 /// Of the notification and the notice for operators.
 pub const KIND: &str = "lease_repeated";
-/// How long a step is deferred when its count reaches the limit. Each further lease that ends doubles the time.
+/// How long a step is left out when its count reaches the limit. Each further lease that ends doubles the time.
 const FIRST_DELAY: Span = Span(10 * 60_000);
 const DELAY_MAX: Span = Span(4 * 3_600_000);
 /// A step is no longer deferred once its run has changed this often.
@@ -57,12 +58,17 @@ pub(crate) fn restarts_count(store: &dyn Read, events: &[Event], position: u32) 
         && is_enabled(store)?)
 }
 
-/// Call this when a lease ends. Operators are told when the count reaches the limit, and each time that it has doubled.
-pub(crate) fn tell_operators(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
-    if !is_enabled(change.store)? {
+/// Ends a lease whose time is over. Operators are told when the count reaches the limit, and each time that it has doubled.
+pub(crate) fn end_lease(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
+    change.emit(Event::LeaseEnded { step: position(step)? })?;
+    let level = read::feature_level(change.store)?;
+    if level < FeatureLevels::FLEETS {
         return Ok(());
     }
     let (ended, limit) = (count(change.store, &change.head, step)?.saturating_add(1), limit(change.store)?.max(1));
+    if let Some(beyond) = ended.checked_sub(limit).filter(|_| level >= FeatureLevels::GIVE_BACK) {
+        change.emit(Event::Paused { step: position(step)?, until: change.at.plus(delay(beyond)) })?;
+    }
     if ended.is_multiple_of(limit) && (ended / limit).is_power_of_two() {
         let operators = Receivers::default().and_group(change.version()?.operators);
         let mut details = Object::new();
@@ -81,14 +87,19 @@ pub(crate) fn is_deferred(store: &dyn Read, head: &Head, step: StepIndex, at: Ti
     }
     let Some(beyond) = ended.checked_sub(limit(store)?) else { return Ok(false) };
     let (delay, journal) = (delay(beyond), Journal::new(store, head.run));
-    let lease_ended = Event::LeaseEnded { step: position(step)? };
+    let position = position(step)?;
+    let lease_ended = Event::LeaseEnded { step: position };
     for revision in (1..=head.revision).rev().take(ROWS_MAX) {
         let row = journal.row(revision)?;
         if row.at.plus(delay) <= at {
             break;
         }
         if row.events.contains(&lease_ended) {
-            return Ok(true);
+            // A step that was paused and is listed nevertheless has been claimed and given back since.
+            return Ok(!row
+                .events
+                .iter()
+                .any(|event| matches!(event, Event::Paused { step, .. } if *step == position)));
         }
     }
     Ok(false)

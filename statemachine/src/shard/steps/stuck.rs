@@ -14,7 +14,7 @@ use quorate_proto::{Page, StuckCause, StuckList, WorkFilter, WorkKey, WorkListIt
 use serde::{Deserialize, Serialize};
 
 use super::item::{escalation, handoff};
-use super::repeated_leases;
+use super::{give_backs, repeated_leases};
 use crate::shard::lists::search;
 use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
@@ -170,6 +170,8 @@ pub fn stuck_page(
         } else if *list == StuckList::Cause(StuckCause::Failing) {
             failures = codec::decode(&value)?;
             failures.is_stuck()
+        } else if *list == StuckList::Cause(StuckCause::GivenBack) {
+            give_backs::decode(&value)?.is_stuck()
         } else {
             true
         };
@@ -289,6 +291,9 @@ fn item(
     fields.set("run", search::item(store, definitions, &head, at)?.item);
     fields.set("stepId", step.id.as_str()).set("since", place.since.to_string());
     fields.set("leasesEnded", u64::from(failures.leases_ended)).set("refused", u64::from(failures.refused));
+    if let Some(pauses) = give_backs::of_step(store, &head, place.position)?.1.pauses {
+        fields.set("givenBack", u64::from(pauses.count));
+    }
     fields.set("handoff", handoff(&state.handoff, &journal)?);
     let escalated = state.item.as_ref().and_then(|item| item.escalation);
     fields.set("escalation", escalated.map(|place| escalation(place, &journal)).transpose()?);

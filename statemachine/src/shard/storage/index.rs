@@ -25,7 +25,8 @@ pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
     }
     for (position, step) in (0..).zip(&head.steps) {
         stuck::add_rows(head, (position, step), &mut keys);
-        if step.state == Some(StepState::Ready) {
+        // A paused step is in no work list. So it costs `get_work` nothing, and the end of its pause wakes those who wait for work.
+        if step.state == Some(StepState::Ready) && step.paused_until().is_none() {
             let place = WorkKey { since: step.ready_since, run: head.run, position };
             for process in [None, Some(head.process.clone())] {
                 keys.insert(Key::Ready { org: head.org.clone(), process, place }.encode());

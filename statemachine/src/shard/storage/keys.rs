@@ -18,6 +18,7 @@
 //! | 22 | `Held` run, event name, place in the journal | length of the held event's data (`u64`) |
 //! | 23 | `DeletedRun` run | [`super::rows::DeletedRun`]; the rest of a run that is being deleted |
 //! | 24 | `Participant` run, person | nothing; a person who has acted on the run |
+//! | 25 | `AttachedFile` run, file | nothing; a file that is deleted with the run, although its journal does not cite it; since feature level 3 |
 //! | 30 | `Ready` organization, all or process, ready since, run, position | nothing |
 //! | 31 | `Item` organization, assignee, all or process, opened, run, position | nothing |
 //! | 32 | `Inbox` organization, assignee, due, opened, run, position | nothing; open work items, the most urgent first |
@@ -25,7 +26,7 @@
 //! | 41 | `Audit` organization, instant, number | run and revision of an entry of the audit log (`(RunId, u64)`) |
 //! | 42 | `Ended` organization, process, end, run | nothing; ended runs without a legal hold |
 //! | 43 | `LegalHold` run | nothing |
-//! | 44 | `Stuck` organization, cause, since, run, position | nothing, how often agents failed ([`crate::shard::steps::stuck::Failures`]), or the place of a request to stop the run |
+//! | 44 | `Stuck` organization, cause, since, run, position | nothing, how often agents failed ([`crate::shard::steps::stuck::Failures`]) or gave the step back ([`crate::shard::steps::give_backs::GiveBacks`]), or the place of a request to stop the run |
 //! | 50 | `Timer` instant, run, position, kind | nothing |
 //! | 51 | `Reminder` instant, run, item | nothing; the next reminder of an open work item |
 //! | 52 | `OperatorReminders` run, item | [`super::rows::OperatorReminders`] |
@@ -51,7 +52,7 @@
 //! | A3 | `Exception` organization, process, start (latest first), run | nothing; runs with a rejection, an escalation or the like |
 //!
 //! Rows 30 to 50 are computed from the head of their run alone ([`super::index`]), except the audit log, the run lists of words and
-//! people ([`crate::shard::lists::search_index`]), counted failures ([`crate::shard::steps::stuck`]) and requests to stop. Rows 80 and 81 share their sequence. Rows 62 and 63
+//! people ([`crate::shard::lists::search_index`]), counted failures ([`crate::shard::steps::stuck`]), counted give-backs and requests to stop. Rows 80 and 81 share their sequence. Rows 62 and 63
 //! limit the number of rows 61 ([`crate::shard::request_ids::request`]).
 
 use agentprocess::time::Timestamp;
@@ -87,6 +88,7 @@ pub enum Key {
     Held { run: RunId, name: String, place: Pointer },
     DeletedRun { run: RunId },
     Participant { run: RunId, person: String },
+    AttachedFile { run: RunId, file: FileId },
     Ready { org: String, process: Option<String>, place: WorkKey },
     Item { org: String, assigned: Assigned, process: Option<String>, place: WorkKey },
     Inbox { org: String, assigned: Assigned, due: Timestamp, place: WorkKey },
@@ -158,6 +160,7 @@ impl Key {
             Self::Held { run, name, place } => held(*run, name).u64(place.revision).u32(place.index),
             Self::DeletedRun { run } => Writer::new(0x23).run(*run),
             Self::Participant { run, person } => Writer::new(0x24).run(*run).text(person),
+            Self::AttachedFile { run, file } => Writer::new(0x25).run(*run).file(*file),
             Self::Ready { org, process, place } => work(ready(org, process.as_deref()), *place),
             Self::Item { org, assigned, process, place } => work(item(org, assigned, process.as_deref()), *place),
             Self::Inbox { org, assigned, due, place } => work(inbox(org, assigned).instant(*due), *place),
@@ -221,6 +224,7 @@ impl Key {
             }
             0x23 => Self::DeletedRun { run: r.run()? },
             0x24 => Self::Participant { run: r.run()?, person: r.text()? },
+            0x25 => Self::AttachedFile { run: r.run()?, file: r.file()? },
             0x30 => Self::Ready { org: r.text()?, process: read_process(&mut r)?, place: read_work(&mut r)? },
             0x31 => Self::Item {
                 org: r.text()?,

@@ -29,6 +29,10 @@ pub fn participants(run: RunId) -> Range<Vec<u8>> {
     range(Writer::new(0x24).run(run), None)
 }
 
+pub fn attached_range(run: RunId) -> Range<Vec<u8>> {
+    range(Writer::new(0x25).run(run), None)
+}
+
 /// Ready steps after `after`: of one process, or of the whole organization.
 pub fn ready_range(org: &str, process: Option<&str>, after: Option<&WorkKey>) -> Range<Vec<u8>> {
     work_range(ready(org, process), after)

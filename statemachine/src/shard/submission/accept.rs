@@ -76,7 +76,7 @@ fn check_evidence(work: &Work, given: &[Evidence], issues: &mut IssueList) {
         let reference = truncate_for_issue(&item.reference);
         match item.file {
             FileCheck::NotAFile | FileCheck::Verified(_) => {}
-            FileCheck::Missing => issues.add(format!("evidence {reference}: not found")),
+            FileCheck::Missing | FileCheck::Unread => issues.add(format!("evidence {reference}: not found")),
             FileCheck::Mismatch => issues.add(format!("evidence {reference}: hash mismatch")),
         }
     }
@@ -128,7 +128,7 @@ pub fn work_record(work: &Work, given: &Submission, check: Option<&Object>) -> W
         reference: item.reference.clone(),
         sha256: match item.file {
             FileCheck::Verified(sha256) => Some(sha256),
-            FileCheck::NotAFile | FileCheck::Missing | FileCheck::Mismatch => None,
+            FileCheck::NotAFile | FileCheck::Missing | FileCheck::Mismatch | FileCheck::Unread => None,
         },
     });
     WorkRecord {

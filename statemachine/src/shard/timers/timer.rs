@@ -13,11 +13,13 @@ pub enum TimerKind {
     Wait = 1,
     /// A step becomes overdue, and people are notified (DUE-NOTIFY).
     Due = 2,
+    /// The pause of a ready step ends. Since feature level 3.
+    Pause = 3,
 }
 
 impl TimerKind {
     pub(crate) fn from_byte(byte: u8) -> Option<Self> {
-        [Self::Lease, Self::Wait, Self::Due].into_iter().find(|kind| *kind as u8 == byte)
+        [Self::Lease, Self::Wait, Self::Due, Self::Pause].into_iter().find(|kind| *kind as u8 == byte)
     }
 }
 
@@ -37,7 +39,8 @@ pub fn timers(head: &Head) -> impl Iterator<Item = Timer> {
         let lease = step.claim_end().map(|at| (at, TimerKind::Lease));
         let wait = step.fires.filter(|_| step.state == Some(StepState::Waiting)).map(|at| (at, TimerKind::Wait));
         let due = step.due.filter(|_| !step.overdue_notified && !head.test).map(|at| (at, TimerKind::Due));
-        [lease, wait, due].into_iter().flatten().map(move |(at, kind)| Timer { at, position, kind })
+        let pause = step.paused_until().map(|at| (at, TimerKind::Pause));
+        [lease, wait, due, pause].into_iter().flatten().map(move |(at, kind)| Timer { at, position, kind })
     })
 }
 

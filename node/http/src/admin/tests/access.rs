@@ -41,6 +41,8 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "GET /drafts",
             "POST /drafts",
             "GET /drafts/{process}",
+            "GET /escalations",
+            "POST /escalations/{group}/return",
             "GET /groups",
             "GET /limits",
             "GET /processes",
@@ -65,6 +67,7 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "GET /runs/stuck",
             "GET /runs/{run}",
             "POST /runs/{run}/decline-stop",
+            "POST /runs/{run}/end-claim",
             "POST /runs/{run}/erase",
             "POST /runs/{run}/escalate",
             "POST /runs/{run}/hold",
@@ -105,7 +108,7 @@ fn routes() -> impl Iterator<Item = (Access, &'static str)> {
 async fn call(server: &TestServer, who: TestCaller, route: &str, run: &str) -> (StatusCode, Value) {
     let (method, path) = route.split_once(' ').unwrap();
     let path = path.replace("{process}", "p").replace("{run}", run);
-    let path = ["{version}", "{node}", "{key}"].into_iter().fold(path, |path, name| path.replace(name, "1"));
+    let path = ["{version}", "{node}", "{key}", "{group}"].into_iter().fold(path, |path, name| path.replace(name, "1"));
     server.call(who, method, &path, "").await
 }
 

@@ -4,6 +4,7 @@ mod access;
 mod audit;
 mod catalog;
 mod document;
+mod escalations;
 mod guard;
 mod hashes;
 mod manage;

@@ -47,21 +47,21 @@ macro_rules! catalog_keys {
 
 kinds! {
     Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source LeaseLimit Head Journal Held DeletedRun
-        Participant Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
+        Participant AttachedFile Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
         Fence FenceAge Fences Homes FreedRequest File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
         Usage Reindex FigureCursor Uncounted Tally Exception;
     Facet: All Process State ProcessState Input Outcome Person Word;
-    TimerKind: Lease Wait Due;
+    TimerKind: Lease Wait Due Pause;
     Event: Started Reached ItemOpened Claimed Renewed LeaseEnded Refused Escalated EvaluationStarted EvaluationEnded
         CheckFailed CheckEscalated Returned Completed Passed Joined Rewound EventHeld Overdue Ended HoldSet
-        HoldReleased Reassigned StopRequested StopDeclined;
+        HoldReleased Reassigned StopRequested StopDeclined GivenBack ClaimEnded Paused PauseEnded Reported;
     Record: Work Approved Rejected Failed Waited Delivered;
     Delivery: Now Held;
     Command: Catalog Shard ComputeDigest ReplaceRows;
     ShardCommand: InstallVersion Write Tick StoreChunk OutboxSent Request DeleteRuns ReleaseRequests EraseRuns
         DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock Homes CountRuns HandOver;
     Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
-        EscalateByOperator Reassign RequestStop DeclineStop;
+        EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator;
     Decision: Completed Approved Rejected Returned Failed;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;

@@ -98,6 +98,11 @@ impl Arguments {
         self.0.get(name).and_then(Value::as_object).cloned()
     }
 
+    /// Empty if the argument is missing.
+    pub(crate) fn items(&self, name: &str) -> &[Value] {
+        self.0.get(name).and_then(Value::as_array).unwrap_or_default()
+    }
+
     pub(crate) fn number(&self, name: &str) -> Option<u64> {
         self.0.get(name).and_then(Value::as_u64)
     }

@@ -220,6 +220,9 @@ impl Api {
             ToolId::Cancel => self.cancel(call).await,
             ToolId::SendEvent => self.send_event(call).await,
             ToolId::ListRuns => self.list_runs(call).await,
+            ToolId::GiveBack => self.give_back(call).await,
+            ToolId::Report => self.report(call).await,
+            ToolId::Files => self.files_of_claim(call).await,
         };
         let leader = || call.shard.map(|shard| self.groups.leader(GroupId::Shard(shard)));
         match result {

@@ -56,7 +56,7 @@ impl Api {
                 let run: RunId = call.arguments.str("runId")?.parse().ok()?;
                 Some(run.0.shard)
             }
-            ToolId::Renew | ToolId::Submit | ToolId::Escalate => {
+            ToolId::Renew | ToolId::Submit | ToolId::Escalate | ToolId::GiveBack | ToolId::Report | ToolId::Files => {
                 token::unverified_run(call.arguments.str("token")?).map(|run| run.0.shard)
             }
         };

@@ -18,7 +18,7 @@ use crate::api::Api;
 use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
 use crate::api::signing::keys::KeyUse;
 use crate::api::signing::token;
-use crate::api::tool::with_leases_ended;
+use crate::api::tool::with_history;
 use crate::api::usage_limits::Admission;
 
 impl Api {
@@ -89,8 +89,17 @@ impl Api {
             Reply::Run(revision) => return self.run_view(call, revision).await,
             Reply::Claimed { revision, claim } => return self.claim_view(call, revision, claim).await,
             Reply::ClaimedAgain { revision, claim, leases_ended } => {
-                return Ok(with_leases_ended(self.claim_view(call, revision, claim).await?, leases_ended));
+                let view = self.claim_view(call, revision, claim).await?;
+                return Ok(with_history(view, revision.at, Some(leases_ended), None));
             }
+            Reply::ClaimedAfterPause { revision, claim, leases_ended, pauses } => {
+                let view = self.claim_view(call, revision, claim).await?;
+                return Ok(with_history(view, revision.at, leases_ended, Some(pauses)));
+            }
+            Reply::GivenBack { paused_until } => {
+                data.set("pausedUntil", paused_until.map(|until| until.to_string()));
+            }
+            Reply::Reported => {}
             Reply::Renewed { claim } => {
                 data.set("token", self.token(&call.caller.org, &claim).await?)
                     .set("expiresAt", claim.expires.to_string());

@@ -21,7 +21,7 @@ const FILES_BYTES_MAX: u64 = 256 << 20;
 
 impl Api {
     /// The work in a call of `submit`, or of `decide` with `completed`. The files that it cites are only read if the
-    /// state of the run's shard shows that the call `is_allowed`. Otherwise they count as missing.
+    /// state of the run's shard shows that the call `is_allowed`. Otherwise they count as missing, and are only looked up.
     pub(crate) async fn submission(
         &self,
         call: &Call,
@@ -35,10 +35,12 @@ impl Api {
         };
         let cited = evidence.iter().flatten().filter(|(kind, _)| *kind == EvidenceKind::File);
         let files: BTreeSet<FileId> = cited.filter_map(|(_, reference)| reference.parse().ok()).collect();
-        let facts = if !files.is_empty() && self.read(GroupId::Shard(shard), is_allowed).await? {
+        let facts = if files.is_empty() {
+            FileChecks::new()
+        } else if self.read(GroupId::Shard(shard), is_allowed).await? {
             self.check_files(&call.caller.org, files).await?
         } else {
-            FileChecks::new()
+            self.unread_files(&call.caller.org, &files).await
         };
         let with_fact = |(kind, reference): (EvidenceKind, String)| {
             let file = match kind {
@@ -69,6 +71,16 @@ impl Api {
         let Some((run, item)) = run.and_then(|run| run.parse().ok()).zip(item) else { return Ok(None) };
         let read = |state: &GroupState| read::candidate_evidence(state, &call.caller.org, run, &item);
         self.read(GroupId::Shard(shard), read).await
+    }
+
+    /// The files that exist. If the claim has ended meanwhile, they are still erased with the run. A failed look-up must not change the
+    /// answer to the call.
+    async fn unread_files(&self, org: &str, files: &BTreeSet<FileId>) -> FileChecks {
+        if !self.has_claims_profile() {
+            return FileChecks::new();
+        }
+        let infos = self.file_infos(org, &files.iter().map(FileId::to_string).collect()).await.unwrap_or_default();
+        infos.into_keys().filter_map(|file| Some((file.parse().ok()?, FileCheck::Unread))).collect()
     }
 
     /// Checks files, with one query to each shard that has some of them.

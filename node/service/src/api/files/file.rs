@@ -126,7 +126,9 @@ impl Download {
         let [(file, fact)] = facts[..] else { return Err(FileError::Missing) };
         match self.api.verify_stored(&self.org, file, fact).await? {
             FileCheck::Verified(_) => Ok(length),
-            FileCheck::Missing | FileCheck::Mismatch | FileCheck::NotAFile => Err(FileError::Damaged),
+            FileCheck::Missing | FileCheck::Mismatch | FileCheck::NotAFile | FileCheck::Unread => {
+                Err(FileError::Damaged)
+            }
         }
     }
 }

@@ -38,7 +38,7 @@ impl Api {
 }
 
 impl UrlSigner<'_> {
-    fn url(&self, file: &str) -> String {
+    pub(crate) fn url(&self, file: &str) -> String {
         let expires = self.expires.0.to_be_bytes();
         let mac = self.key.sign(KeyUse::URL, &[file.as_bytes(), self.org.as_bytes(), &expires]);
         let sig = URL_SAFE_NO_PAD.encode(mac);

@@ -231,6 +231,7 @@ fn is_heavy(query: &Query) -> bool {
         | Query::AuditBefore { .. }
         | Query::ClosedItem { .. }
         | Query::Figures(_)
+        | Query::Reports { .. }
         | Query::FigureRuns { .. }
         | Query::ExpiredRuns { .. } => true,
         Query::Runs { .. }
@@ -280,6 +281,7 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::ClosedItem { .. }
         | Query::FileInfo { .. }
         | Query::Figures(_)
+        | Query::Reports { .. }
         | Query::ExpiredRuns { .. } => answers,
     }
 }

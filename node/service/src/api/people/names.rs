@@ -105,9 +105,10 @@ impl Api {
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
         let requester = Some(names.of(&run.started_by));
         let own_part = own_part(&view, &caller.id);
-        let context = RunContext { body: version.body, people, own_part, case, requester, stop_request };
+        let reports = self.reports(org, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
+        let context = RunContext { body: version.body, people, own_part, case, requester, stop_request, reports };
         let text = serde_json::to_vec(&context).unwrap_or_default();
-        agentprocess::json::parse(&text, 4).map_err(|_| retry("cannot write the context of the run"))
+        agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
     }
 
     async fn stop_request(&self, org: &str, run: &Run) -> Result<Option<StopRequest>, Refusal> {

@@ -1,16 +1,48 @@
-//! Operators give an agent step to people (LEASE-REPEATED).
+//! Operators give an agent step to people (LEASE-REPEATED), and read the escalated steps.
 
+use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal, RunId};
+use quorate_proto::{
+    Caller, Code, FeatureLevels, PageSize, Query, Refusal, RunId, StuckCause, StuckList, WorkListItem,
+};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest, Sha256};
 
 use crate::api::Api;
 use crate::api::envelope::{ToolError, retry};
+use crate::api::lists::list::Position;
+use crate::api::lists::page::PAGE_BYTES_MAX;
+
+const PAGE_ITEMS: usize = 500;
 
 impl Api {
+    /// Gives the escalated steps to `take`, the oldest first, until it returns `false`. Returns whether it got all of them.
+    pub async fn read_escalations(
+        &self,
+        org: &str,
+        mut take: impl FnMut(&Object) -> Result<bool, Refusal>,
+    ) -> Result<bool, Refusal> {
+        let list = StuckList::Cause(StuckCause::Escalated);
+        let query = |after| Query::Stuck { org: org.to_owned(), list: list.clone(), after, limit: PAGE_ITEMS };
+        let (mut from, size) = (Position::default(), PageSize { items: PAGE_ITEMS, bytes: PAGE_BYTES_MAX });
+        loop {
+            let (rows, next) = self.list::<WorkListItem>(&query, &from, size).await?;
+            // The counts would be wrong, and the order, too.
+            if next.as_ref().is_some_and(Position::is_partial) {
+                return Err(retry("some shards do not answer"));
+            }
+            for step in rows.iter().filter_map(|(_, row)| row.item.as_object()) {
+                if !take(step)? {
+                    return Ok(false);
+                }
+            }
+            let Some(next) = next else { return Ok(true) };
+            from = next;
+        }
+    }
+
     /// A repeated change takes effect once.
     pub async fn escalate_step(
         &self,

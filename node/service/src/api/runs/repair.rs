@@ -14,7 +14,12 @@ use crate::api::envelope::{ToolError, retry};
 impl Api {
     /// Refuses while nodes of an older release may run.
     pub fn check_repair_level(&self) -> Result<(), Refusal> {
-        let (level, needed) = (self.groups.feature_level(), FeatureLevels::REPAIRS);
+        self.check_level(FeatureLevels::REPAIRS)
+    }
+
+    /// Refuses until the cluster uses this feature level.
+    pub fn check_level(&self, needed: u32) -> Result<(), Refusal> {
+        let level = self.groups.feature_level();
         if level >= needed {
             return Ok(());
         }

@@ -46,7 +46,7 @@ pub struct FoundRuns {
 /// Steps that do not go on for the same reason.
 #[derive(Debug)]
 pub struct StuckSteps {
-    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing` or `unclaimed`.
+    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing`, `given_back` or `unclaimed`.
     pub cause: &'static str,
     /// The group without members.
     pub group: Option<String>,
@@ -141,8 +141,9 @@ impl Api {
         lists.extend([
             ("escalated", StuckList::Cause(StuckCause::Escalated)),
             ("failing", StuckList::Cause(StuckCause::Failing)),
-            ("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }),
         ]);
+        lists.extend(self.has_claims_profile().then_some(("given_back", StuckList::Cause(StuckCause::GivenBack))));
+        lists.push(("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }));
         let found = try_join_all(lists.into_iter().map(async |(cause, list)| {
             let query =
                 |after| Query::Stuck { org: org.to_owned(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX };

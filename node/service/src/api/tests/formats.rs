@@ -21,7 +21,7 @@ use crate::api::envelope::Envelope;
 use crate::api::lists::query::{GroupsQuery, QueryResponse};
 use crate::api::updates::changes::ChangesQuery;
 use crate::api::work::offers::OfferRequest;
-use crate::api::{Settings, ToolId, tools};
+use crate::api::{Settings, ToolId, extension_tools, tools};
 
 const ID: ShardedId = ShardedId { shard: 1, random: [7; 10] };
 const RUN: RunId = RunId(ID);
@@ -108,6 +108,8 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("SearchVersion", Query::SearchVersion { org: org(), search, version: 2, after: runs_after, limit: 9 }),
         ("StuckAssigned", Query::Stuck { org: org(), list: StuckList::Assigned(work), after, limit: 9 }),
         ("StuckUndecided", Query::Stuck { org: org(), list: StuckList::Undecided { since: AT }, after, limit: 9 }),
+        ("StuckGivenBack", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::GivenBack), after, limit: 9 }),
+        ("Reports", Query::Reports { org: org(), run: RUN }),
     ]
 }
 
@@ -163,6 +165,7 @@ fn answers() -> Vec<(&'static str, QueryAnswer)> {
         ("ExpiredRuns", QueryAnswer::ExpiredRuns(vec![expired])),
         ("Starters", QueryAnswer::Starters(vec![(RUN, "mira".to_owned())])),
         ("Figures", QueryAnswer::Figures(counts())),
+        ("Reports", QueryAnswer::Reports(object())),
     ]
 }
 
@@ -172,7 +175,7 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     let mut messages = Vec::new();
     let describe = tools().iter().find(|tool| tool.id == ToolId::Describe).unwrap();
     let arguments = Arguments::parse(describe, &Settings::new(""), b"{}").unwrap();
-    for tool in tools() {
+    for tool in tools().iter().chain(extension_tools()) {
         let (arguments, public_url) = (arguments.clone(), "https://q.example".to_owned());
         let call = Call { caller: caller("olga"), tool: tool.id, arguments, public_url, shard: Some(1) };
         messages.push(sample("call", tool.name, codec::encode(&PeerRequest::Call(Box::new(call)))));

@@ -13,6 +13,7 @@ mod files;
 mod fleets;
 mod formats;
 mod forwarding;
+mod give_back;
 mod homes;
 mod limits;
 mod lists;

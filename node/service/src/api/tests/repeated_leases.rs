@@ -41,7 +41,7 @@ fn claims_carry_the_count_and_operators_are_told() {
 }
 
 #[test]
-fn a_failing_step_is_left_out_for_a_growing_time_while_other_work_is_ready() {
+fn a_failing_step_is_left_out_for_a_growing_time() {
     let (server, runs) = with_runs(3);
     for n in 0..3 {
         assert_eq!(list(&server, "{}"), runs);
@@ -58,7 +58,26 @@ fn a_failing_step_is_left_out_for_a_growing_time_while_other_work_is_ready() {
     for run in &runs[1..] {
         server.ok("a2", "claim", &claim(run, run));
     }
-    assert_eq!(list(&server, "{}"), runs[..1], "no other work is ready");
+    assert_eq!(list(&server, "{}"), [""; 0], "also when no other work is ready");
+}
+
+/// The agent restarts every five minutes, and crashes on the first step that it gets.
+#[test]
+fn steps_that_crash_their_agents_are_rarely_handed_out_and_stay_claimable() {
+    let (server, runs) = with_runs(2);
+    let mut handed_out = [[0; 2]; 2];
+    for (day, n) in (0..2 * 288).map(|n| (n / 288, n)) {
+        if let Some(run) = list(&server, "{}").first() {
+            server.ok("a1", "claim", &claim(run, &format!("crash{n}")));
+            handed_out[day][runs.iter().position(|other| other == run).unwrap()] += 1;
+        }
+        server.advance(5);
+    }
+    assert!(handed_out[0].iter().all(|count| (10..=13).contains(count)), "{handed_out:?}");
+    assert!(handed_out[1].iter().all(|count| (5..=6).contains(count)), "every four hours: {handed_out:?}");
+    server.advance(LEASE_MINUTES);
+    let paused = runs.iter().find(|run| !list(&server, "{}").contains(run)).unwrap();
+    server.ok("a2", "claim", &claim(paused, "by hand"));
 }
 
 #[test]

@@ -113,7 +113,7 @@ fn nothing_of_a_deleted_run_remains() {
     }
 }
 
-pub(super) fn upload(server: &TestServer, n: u64) -> String {
+pub(super) fn upload<G: TestGroups>(server: &TestServer<G>, n: u64) -> String {
     let upload =
         format!(r#"{{"fileName":"r","contentType":"text/plain","contentBase64":"aGVsbG8=","requestId":"u{n}"}}"#);
     text(&server.ok("a1", "upload", &upload), "id")

@@ -47,7 +47,7 @@ Body.
 type RaftServer = TestServer<RaftGroups>;
 
 /// A single node with these rows, some time after they were written.
-fn start(rows: &[Sample], hours: u64) -> (Arc<Memory>, RaftServer) {
+pub(super) fn start(rows: &[Sample], hours: u64) -> (Arc<Memory>, RaftServer) {
     let (engine, clock) = (memory_with(rows), Arc::new(test_clock()));
     clock.advance(Span(hours * 3_600_000));
     let groups = wait(RaftGroups::start(Options::alone(2, Arc::clone(&clock), Arc::clone(&engine) as _))).unwrap();
@@ -185,6 +185,38 @@ fn write_lease_samples(server: &RaftServer, run: &str) {
     wait(api.escalate_step(&caller("olga"), id, run.parse().unwrap(), step, note)).unwrap();
 }
 
+/// Leaves the step paused, with an attached file.
+fn write_give_back_samples(server: &RaftServer, run: &str) {
+    let call = |tool: &str, arguments: String| {
+        assert_eq!(wait(server.api.call(&caller("a1"), tool, arguments)).unwrap().code(), "ok", "{tool}");
+    };
+    let claim = |n: u8| {
+        let arguments = format!(r#"{{"runId":"{run}","stepId":"order","requestId":"hold{n}"}}"#);
+        text(&server.ok("a1", "claim", &arguments), "token")
+    };
+    let give_back = |n: u8, seconds: u32| {
+        let arguments = format!(r#""note":"Later.","pauseSeconds":{seconds},"requestId":"back{n}""#);
+        call("quorate_give_back", format!(r#"{{"token":"{}",{arguments}}}"#, claim(n)));
+    };
+    let repair = |n: u8, action| {
+        let id = ChangeId { request: [n; 16], body: [n; 16] };
+        wait(server.api.repair_run(&caller("olga"), id, run.parse().unwrap(), action)).unwrap();
+    };
+    let (id, why) = (run.parse().unwrap(), || "Why.".to_owned());
+    let (token, file) = (claim(0), super::retention::upload(server, 77));
+    let report = r#""model":"m","tools":[{"name":"t","calls":2}],"turns":3,"inputTokens":4,"outputTokens":5"#;
+    call("quorate_report", format!(r#"{{"token":"{token}",{report},"files":["{file}"],"requestId":"report"}}"#));
+    repair(20, Action::EndClaim { run: id, step: "order".to_owned(), holder: Some("a1".to_owned()), reason: why() });
+    let late =
+        format!(r#""output":{{}},"evidence":[{{"kind":"file","ref":"{file}"}}],"summary":"s","requestId":"late""#);
+    assert_eq!(server.refused("a1", "submit", &format!(r#"{{"token":"{token}",{late}}}"#)).0, "stale");
+    call("escalate", format!(r#"{{"token":"{}","note":"Down.","requestId":"down"}}"#, claim(1)));
+    repair(21, Action::ReturnByOperator { item: WorkItemId { run: id, number: 1 }, note: why() });
+    give_back(2, 60);
+    server.advance(1);
+    give_back(3, 86_400);
+}
+
 /// Moves the request id of an upload to the shard of a run. The file is deleted, but the new home has not freed the id yet.
 fn write_move_samples(server: &RaftServer) {
     let run = RunId(ShardedId { shard: 1, random: [9; 10] });
@@ -230,7 +262,9 @@ fn write_samples() {
     let ended = start_run(&server, "ended");
     send_event(&server, &ended);
     finish(&server, &ended);
-    send_event(&server, &start_run(&server, "ready"));
+    let ready = start_run(&server, "ready");
+    send_event(&server, &ready);
+    write_give_back_samples(&server, &ready);
     let claimed = start_run(&server, "claimed");
     let escalated = claim(&server, &start_run(&server, "escalated"));
     server.ok("a1", "escalate", &format!(r#"{{"token":"{escalated}","note":"Stuck.","requestId":"escalate"}}"#));

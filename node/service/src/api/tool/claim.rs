@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use agentprocess::json::Value;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::{FeatureLevels, GroupId, Pauses, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::claimable::{self, Preview};
 use quorate_statemachine::shard::homes;
@@ -104,11 +105,26 @@ impl Api {
     }
 }
 
-/// Adds `extensions.leasesEnded` to the result of a claim (LEASE-REPEATED).
-pub(crate) fn with_leases_ended(mut result: Value, count: u32) -> Value {
+/// Adds `extensions.leasesEnded` (LEASE-REPEATED) and `extensions.givenBack` (CLAIM-GIVE-BACK) to the result of a claim at `at`.
+pub(crate) fn with_history(
+    mut result: Value,
+    at: Timestamp,
+    leases_ended: Option<u32>,
+    pauses: Option<Pauses>,
+) -> Value {
     if let Value::Object(fields) = &mut result {
         let mut extensions = fields.get("extensions").and_then(Value::as_object).cloned().unwrap_or_default();
-        extensions.set("leasesEnded", u64::from(count));
+        if let Some(count) = leases_ended {
+            extensions.set("leasesEnded", u64::from(count));
+        }
+        if let Some(Pauses { count, since, total }) = pauses {
+            // The clock may have been set back.
+            let seconds = u64::try_from(at.0.saturating_sub(since.0)).unwrap_or(0) / 1000;
+            let mut given_back = Object::new();
+            given_back.set("count", u64::from(count)).set("since", since.to_string());
+            given_back.set("seconds", seconds).set("pausedSeconds", total.0 / 1000);
+            extensions.set("givenBack", given_back);
+        }
         fields.set("extensions", extensions);
     }
     result

@@ -4,7 +4,7 @@ use agentprocess::json::{Number, Object, Value};
 use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 use quorate_proto::FeatureLevels;
 
-use crate::api::{Api, tools};
+use crate::api::{Api, CLAIMS_PROFILE, tools};
 
 impl Api {
     pub(crate) fn describe(&self) -> Value {
@@ -20,6 +20,7 @@ impl Api {
         let mut profiles = vec![Value::from(PARALLEL_PROFILE)];
         profiles.extend(self.evaluator.as_ref().map(|_| Value::from(CHECK_PROFILE)));
         profiles.extend((self.groups.feature_level() >= FeatureLevels::WORKFLOWS).then(|| WORKFLOW_PROFILE.into()));
+        profiles.extend(self.has_claims_profile().then(|| CLAIMS_PROFILE.into()));
         let mut data = Object::new();
         data.set("protocol", "agentprocess")
             .set("version", "core-2")

@@ -1,6 +1,7 @@
 //! The implementation of each tool.
 
 mod claim;
+mod claims_profile;
 mod describe;
 mod get_run;
 mod get_work;
@@ -10,5 +11,5 @@ mod run_writes;
 mod start_run;
 mod upload;
 
-pub(super) use claim::{RunningClaims, with_leases_ended};
+pub(super) use claim::{RunningClaims, with_history};
 pub(super) use upload::too_large_issue;

@@ -144,11 +144,10 @@ fn each_field_and_event_of_the_server_is_read_or_listed_here() {
         view.data.json = Value::Null;
         Ok(view)
     };
-    let of_views =
-        ".body check.advisory check.verdict decide.arguments decide.tool ended.at evidence.sha256 handoff.check";
+    let of_views = ".body check.advisory check.verdict decide.arguments decide.tool ended.at handoff.check";
     let of_changes = ".requestId .revision .snapshot assignedTo.person check.advisory check.verdict events.assignedTo \
         events.check events.data events.due events.expiresAt events.fires events.group events.hash events.inputs \
-        events.mode events.process events.steps events.version evidence.sha256";
+        events.mode events.process events.steps events.version";
     let found = [unread(&views, typed_part), unread::<Change>(&changes, read), unread::<ClosedItem>(&closed, read)];
     assert_eq!(found, [of_views, of_changes, ""]);
     let renamed = views[0].to_string().replace(r#""progress":"#, r#""soFar":"#);

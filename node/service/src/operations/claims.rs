@@ -1,0 +1,38 @@
+//! Ends a claim whose holder hangs or is gone (CLAIM-GIVE-BACK).
+
+use quorate_model::admin::{EndClaimRequest, EndedClaim, FoundRun};
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::shard::Action;
+use quorate_proto::{FeatureLevels, RunId};
+use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed, run_not_found};
+
+use super::runs::check_reason;
+use super::search::typed;
+use super::{OperationError, Operations, Operator};
+
+impl Operations {
+    /// Makes a claimed step ready at once. The holder is not stopped, but can no longer submit.
+    pub async fn end_claim(
+        &self,
+        caller: &Operator,
+        id: ChangeId,
+        run: &str,
+        EndClaimRequest { step, holder, reason, dry_run }: EndClaimRequest,
+    ) -> Result<EndedClaim, OperationError> {
+        self.api.check_level(FeatureLevels::GIVE_BACK)?;
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        let ended = EndedClaim { run: run.to_string(), step: step.clone(), holder: None, dry_run };
+        if dry_run {
+            let found: FoundRun = typed(&self.api.find_run(&caller.org, run).await?)?;
+            let open = found.open.into_iter().find(|open| open.id == step);
+            let present = open.and_then(|open| open.claimed_by).ok_or_else(not_claimed)?;
+            if holder.is_some_and(|holder| holder != present) {
+                return Err(claimed_by_another_holder().into());
+            }
+            return Ok(EndedClaim { holder: Some(present), ..ended });
+        }
+        check_reason(&reason)?;
+        self.api.repair_run(caller, id, run, Action::EndClaim { run, step, holder, reason }).await?;
+        Ok(ended)
+    }
+}
