@@ -10,6 +10,7 @@ use quorate_proto::RunId;
 use reqwest::Method;
 
 use super::client::Client;
+use super::suggestion::suggest;
 use super::terminal::{complete_table, confirm, line, relative};
 
 /// Few enough to stay within the time limit of a request on a busy cluster.
@@ -79,7 +80,7 @@ fn print_groups(found: &EscalationGroups) {
         [] => println!("no step is escalated"),
         rows => {
             println!("{}", complete_table(["GROUP", "STEPS", "PROCESS", "STEP", "SINCE", "NOTE"], rows));
-            println!("\nTo give a group back to the agents: quorate runs return GROUP --note TEXT");
+            println!("\nTo give a group back to the agents: {}", suggest("runs return GROUP --note TEXT"));
         }
     }
     if found.has_more {
@@ -96,7 +97,7 @@ impl Return {
         let Self { group, note, limit, dry_run, yes } = self;
         let listed: EscalationGroups = client.get("/escalations").await?;
         let group = listed.groups.into_iter().find(|listed| listed.id == group).with_context(|| {
-            format!("no open escalation is in the group {group}; to see the groups: quorate runs escalations")
+            format!("no open escalation is in the group {group}; to see the groups: {}", suggest("runs escalations"))
         })?;
         let count = limit.map_or(group.count, |limit| group.count.min(limit.into()));
         let send = async |limit| -> anyhow::Result<ReturnedGroup> {
@@ -142,7 +143,8 @@ impl Return {
         ensure!(is_complete, "some steps may still be escalated; repeat the command");
         if listed.has_more && limit.is_none() {
             eprintln!(
-                "The list of escalations was cut, so the group may have more steps. To see them: quorate runs escalations"
+                "The list of escalations was cut, so the group may have more steps. To see them: {}",
+                suggest("runs escalations")
             );
         }
         Ok(())
@@ -152,8 +154,10 @@ impl Return {
 impl EndClaim {
     async fn run(self, client: &Client) -> anyhow::Result<()> {
         let Self { run, step, reason, dry_run, yes } = self;
-        let id: RunId =
-            run.parse().ok().with_context(|| format!("{run} is no id of a run; to see them: quorate runs list"))?;
+        let id: RunId = run
+            .parse()
+            .ok()
+            .with_context(|| format!("{run} is no id of a run; to see them: {}", suggest("runs list")))?;
         let (path, reason) = (format!("/runs/{id}/end-claim"), reason.unwrap_or_default());
         let request = |holder, dry_run| {
             serde_json::to_string(&EndClaimRequest { step: step.clone(), holder, reason: reason.clone(), dry_run })

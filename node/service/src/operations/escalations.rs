@@ -123,6 +123,7 @@ impl Operations {
             result.returned = items.iter().map(|item| item.run.to_string()).collect();
             return Ok(result);
         }
+        self.reserve_change(caller, id).await?;
         // Each further step could wait for its time limit, too.
         let (is_unavailable, note) = (&AtomicBool::new(false), &note);
         let return_one = |item: WorkItemId| async move {
