@@ -59,7 +59,7 @@ async def langchain() -> None:
     chat = ChatOpenAI(model="m", base_url=model.url, api_key="key")
     async with MCPAdapter(Client(StreamableHttpTransport(URL, headers=HEADERS))) as adapter:
         tools = {tool.name: tool for tool in await adapter.list_tools()}
-        # All tools load in strict mode. But that mode has no free-form objects, so the rest of the step goes without it for those.
+        # All tools load in strict mode. But it has no free-form objects, so later turns do without it for those.
         some_strict = [convert_to_openai_tool(tool, strict=name not in FREE_FORM) for name, tool in tools.items()]
         messages = [HumanMessage(TASK)]
         reply = await chat.bind_tools(list(tools.values()), strict=True).ainvoke(messages)

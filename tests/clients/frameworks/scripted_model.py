@@ -1,7 +1,7 @@
 """A model on loopback that does the first step of supplier-onboarding, behind the APIs of OpenAI and Gemini.
 
-Like a real one, it sees only the schemas that a framework sends. It makes no call that they forbid, fills each argument that they
-require, and refuses a strict schema that OpenAI would refuse.
+Like a real one, it sees only the schemas that a framework sends. It makes no call that they forbid, fills each
+argument that they require, and refuses a strict schema that OpenAI would refuse.
 """
 
 import base64

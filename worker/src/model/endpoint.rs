@@ -32,7 +32,9 @@ impl Endpoint {
     pub async fn doubts(&self, model: &str) -> Result<bool, Rejection> {
         match self.send(self.http.get(quorate_chat::url(&self.base_url, "models")), CHECK_TIMEOUT).await {
             Ok(list) => {
-                let lacks = |models: &Vec<Value>| !models.iter().any(|listed| listed["id"] == model);
+                // Gemini and Ollama list longer names.
+                let names = [model.to_owned(), format!("models/{model}"), format!("{model}:latest")];
+                let lacks = |models: &Vec<Value>| !models.iter().any(|one| names.iter().any(|name| one["id"] == *name));
                 // Ollama without models sends `null`.
                 Ok(list.get("data").is_some_and(|data| data.as_array().is_none_or(lacks)))
             }

@@ -57,7 +57,8 @@ impl Request<'_> {
     }
 
     pub fn probe(tools: &[Value], parameters: &Map<String, Value>, dialect: Dialect) -> (String, Vec<Feature>) {
-        let messages = [json!({ "role": "user", "content": "This tests the connection. Answer with OK only." })];
+        // With the user's response format `json_object`, OpenAI insists on the word JSON.
+        let messages = [json!({ "role": "user", "content": "This is a test. Answer with an empty JSON object." })];
         Request { messages: &messages, files: &Files::default(), tools, schemas: None }.write(parameters, dialect)
     }
 }

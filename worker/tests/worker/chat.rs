@@ -67,6 +67,7 @@ impl Chat {
         let responses = Mutex::new(VecDeque::from(responses.to_vec()));
         Self::start((404, json!("")), move |request| {
             assert_eq!(request.headers["authorization"], "Bearer model-key");
+            assert!(request.text.contains("JSON"), "the response format json_object needs this word");
             if request.is_probe() { says("OK") } else { responses.lock().unwrap().pop_front().unwrap() }
         })
         .await
