@@ -112,6 +112,18 @@ async fn a_hopeless_request_is_not_repeated_and_the_note_names_the_cause() {
     fixture.accepted(&run).await;
 }
 
+#[tokio::test]
+async fn the_run_records_the_model_its_tools_turns_and_tokens() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    configure_ledger(&fixture, &json!({}));
+    let run = fixture.start("job", "pay").await;
+    let mut responses = [calls("ledger__read", "{}"), calls("unknown", "{}"), calls("ledger__read", ""), says(RESULT)];
+    responses[3].1["model"] = "m-2026".into();
+    converse(&fixture, "--mcp-config=mcp.json", &responses).await;
+    let shown = fixture.operate(&["runs", "show", &run]).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_contains(&shown, "model m-2026; called ledger/read (2×); 4 turns; 360 input tokens; 40 output tokens");
+}
+
 /// Like Ollama, it drops the oldest messages beyond 4096 tokens, but keeps the system message and the last one. It calls a tool
 /// three times, and then answers with what it still knows.
 async fn small_context(fingerprint: &'static str) -> Chat {
