@@ -286,7 +286,6 @@ async fn each_provider_gets_the_earlier_files_that_it_takes() {
 #[tokio::test]
 async fn a_wrong_key_or_name_or_no_credit_stops_the_worker_and_escalates_nothing() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    let run = fixture.start("job", "pay").await;
     for (response, message) in [
         (error(401, "invalid_api_key", "Incorrect API key provided: model-key"), "key provided: ***"),
         (gemini_error(400, "API key not valid. Please pass a valid API key."), "API key not valid"),
@@ -297,6 +296,7 @@ async fn a_wrong_key_or_name_or_no_credit_stops_the_worker_and_escalates_nothing
         (error(400, "invalid_request_error", "Your credit balance is too low"), "needs more credit"),
         ((200, json!("<html>Sign in</html>")), "a web page"),
     ] {
+        let run = fixture.start("job", "pay").await;
         // Without a list of models, only the step shows it.
         for models in [(404, json!("")), (200, json!({ "data": [{ "id": "other" }] }))] {
             let (response, is_listed) = (response.clone(), models.0 == 200);
@@ -306,8 +306,8 @@ async fn a_wrong_key_or_name_or_no_credit_stops_the_worker_and_escalates_nothing
             assert!(!log.contains("model-key"), "{log}");
             assert_eq!(chat.take_requests().len(), usize::from(!is_listed), "{log}");
         }
+        assert_not_escalated(&fixture, &run).await;
     }
-    assert_not_escalated(&fixture, &run).await;
 }
 
 #[tokio::test]
