@@ -1,7 +1,7 @@
 """Lets a language model work all ready steps, with Pydantic AI. The skill explains to the model how.
 
     pip install "pydantic-ai-slim[mcp,openai]"
-    QUORATE_URL=http://127.0.0.1:8080/mcp QUORATE_TOKEN=... OPENAI_API_KEY=... python pydantic_ai_agent.py openai:gpt-5
+    QUORATE_URL=http://127.0.0.1:8080/mcp QUORATE_TOKEN=... OPENAI_API_KEY=... python pydantic_ai_agent.py openai:MODEL
 
 Outside of Quorate's source tree, set `SKILL` to a copy of its skills/agentprocess/SKILL.md.
 """

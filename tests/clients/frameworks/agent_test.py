@@ -44,7 +44,7 @@ async def pydantic_ai() -> None:
     from pydantic_ai.models.openai import OpenAIChatModel
     from pydantic_ai.providers.openai import OpenAIProvider
 
-    chat = OpenAIChatModel("gpt-5", provider=OpenAIProvider(base_url=model.url, api_key="key"))
+    chat = OpenAIChatModel("m", provider=OpenAIProvider(base_url=model.url, api_key="key"))
     await Agent(chat, toolsets=[MCPToolset(URL, headers=HEADERS)]).run(TASK)
 
 
