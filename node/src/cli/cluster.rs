@@ -16,6 +16,7 @@ use super::client::{Client, Connection};
 use super::cluster_wait::Wait;
 use super::drill::Drill;
 use super::recover::Recover;
+use super::suggestion::suggest;
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -112,7 +113,7 @@ impl Cluster {
             ClusterCommand::AddShards { number } => {
                 let request = serde_json::to_string(&AddShardsRequest { add: number })?;
                 let print_count = |now: &ShardCount| {
-                    println!("The cluster now has {} shards. To see them: quorate cluster status", now.shards);
+                    println!("The cluster now has {} shards. To see them: {}", now.shards, suggest("cluster status"));
                 };
                 client()?.run(Method::POST, "/cluster/shards", request, print_count).await
             }
@@ -151,7 +152,8 @@ async fn drain(client: &Client, node: u64, wait: Duration) -> anyhow::Result<()>
         ensure!(start.elapsed() < wait, "{}", timeout_text(node, status.leads));
         tokio::time::sleep(STATUS_INTERVAL).await;
     }
-    client.print(&drained, |_| println!("Node {node} is drained. To let it lead again: quorate cluster resume {node}"))
+    let resume = suggest(format!("cluster resume {node}"));
+    client.print(&drained, |_| println!("Node {node} is drained. To let it lead again: {resume}"))
 }
 
 async fn remove(client: &Client, node: u64, yes: bool, is_final: bool) -> anyhow::Result<()> {
@@ -170,7 +172,8 @@ async fn remove(client: &Client, node: u64, yes: bool, is_final: bool) -> anyhow
         let has = if rejoins.is_some() { "has" } else { "may have" };
         eprintln!(
             "warning: node {node} {has} the setting cluster.rejoin, with which it joins again under a new number once its replicas have \
-             moved. To keep it out: quorate cluster remove {node} --final"
+             moved. To keep it out: {}",
+            suggest(format!("cluster remove {node} --final"))
         );
     }
     Ok(())
@@ -197,7 +200,8 @@ fn removed_text(plan: &ClusterPlan, node: u64) -> String {
     let stuck: Vec<_> = plan.shards.iter().filter(is_stuck).map(|shard| shard.shard.to_string()).collect();
     if stuck.is_empty() {
         return format!(
-            "Other nodes are taking over the replicas of node {node}. Keep it running until this returns: quorate cluster wait --can-stop {node}"
+            "Other nodes are taking over the replicas of node {node}. Keep it running until this returns: {}",
+            suggest(format!("cluster wait --can-stop {node}"))
         );
     }
     format!(

@@ -32,7 +32,8 @@ fn check(command: &mut Command, expected_status: i32) -> String {
 fn follow(text: &str) -> String {
     let (_, arguments) = text.rsplit_once(" quorate ").unwrap();
     let arguments = arguments.lines().next().unwrap().replace("GROUP", "g_finance");
-    let yes = if arguments.starts_with("runs cancel") { " --yes" } else { "" };
+    let yes =
+        if arguments.starts_with("runs cancel") || arguments.starts_with("work reassign") { " --yes" } else { "" };
     let mut shell = Command::new("/bin/sh");
     check(shell.env_clear().stdin(Stdio::null()).args(["-c", &format!("\"$0\" {arguments}{yes}"), BINARY]), 0)
 }
