@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ledger::{EventKind, Recorder};
 use super::target::Target;
+use crate::cli::suggestion::suggest;
 use crate::cli::terminal::line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -153,7 +154,8 @@ pub(super) async fn move_leaders(
         }
         recorder.add_event(EventKind::Action, format!("The drill resumes node {node}."));
         if let Err(error) = target.change(Method::DELETE, &path, "", wait).await {
-            problems.push(format!("Node {node} may still be drained ({error}). Run: quorate cluster resume {node}"));
+            let resume = suggest(format!("cluster resume {node}"));
+            problems.push(format!("Node {node} may still be drained ({error}). Run: {resume}"));
         }
         if !problems.is_empty() {
             return problems;

@@ -11,6 +11,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::target::{CallError, Target, until_known};
+use crate::cli::suggestion::suggest;
 
 const NAME: &str = "quorate-drill";
 /// Tells this process from one of the organization with the same name.
@@ -113,7 +114,8 @@ impl<'a> TestRuns<'a> {
         if process.is_ok_and(|process| !process.retired)
             && let Err(error) = self.change(&format!("/processes/{NAME}/retire"), "").await
         {
-            problems.push(format!("The drill's process is not retired ({error}). Run: quorate process retire {NAME}"));
+            let retire = suggest(format!("process retire {NAME}"));
+            problems.push(format!("The drill's process is not retired ({error}). Run: {retire}"));
         }
         let erased = join_all(runs.iter().map(|run| self.erase(run))).await;
         problems.extend(runs.iter().zip(erased).filter_map(|(run, erased)| {
