@@ -52,8 +52,11 @@ pub fn export(store: &dyn Read, position: &Position, bytes_max: usize) -> Result
     let mut rows: Vec<Row> = Vec::new();
     let (mut bytes, mut next, mut last) = (0, position.next.clone(), false);
     while bytes < bytes_max && !last {
-        let scanned = rows_from(store, next.clone(), ROWS_PER_SCAN)?;
-        last = scanned.len() < ROWS_PER_SCAN;
+        // One row of an upload can fill a chunk, and rows that do not fit are read in vain. So the rows so far say how many to read.
+        let expected_rows = (bytes_max - bytes).saturating_mul(rows.len()).checked_div(bytes).unwrap_or(0);
+        let limit = expected_rows.saturating_add(2).min(ROWS_PER_SCAN);
+        let scanned = rows_from(store, next.clone(), limit)?;
+        last = scanned.len() < limit;
         for row in scanned {
             if bytes >= bytes_max {
                 last = false;

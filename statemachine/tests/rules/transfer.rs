@@ -1,7 +1,10 @@
 //! Copying a state in chunks.
 
+use std::cell::Cell;
+use std::ops::Range;
+
 use quorate_statemachine::digest;
-use quorate_statemachine::store::{MemoryStore, Store};
+use quorate_statemachine::store::{Fatal, MemoryStore, Read, Row, Store};
 use quorate_statemachine::transfer::{Import, Position, export};
 
 fn store(rows: u32) -> MemoryStore {
@@ -12,7 +15,7 @@ fn store(rows: u32) -> MemoryStore {
     store
 }
 
-fn chunks(store: &MemoryStore, bytes_max: usize) -> Vec<Vec<u8>> {
+fn chunks(store: &dyn Read, bytes_max: usize) -> Vec<Vec<u8>> {
     let (mut chunks, mut position) = (Vec::new(), Some(Position::default()));
     while let Some(from) = position {
         let (chunk, next) = export(store, &from, bytes_max).unwrap();
@@ -35,6 +38,28 @@ fn a_copy_equals_its_original_with_any_chunk_size() {
             assert_eq!(to, from, "{rows} rows, {bytes_max} bytes");
             assert_eq!(digest(&to).unwrap(), digest(&from).unwrap());
         }
+    }
+}
+
+/// Counts the rows that scans return.
+struct CountingStore(MemoryStore, Cell<usize>);
+
+impl Read for CountingStore {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>, Fatal> {
+        self.0.scan(range, reverse, limit).inspect(|rows| self.1.set(self.1.get() + rows.len()))
+    }
+}
+
+#[test]
+fn an_export_reads_each_row_at_most_twice() {
+    for bytes_max in [14, 100, 1000] {
+        let from = CountingStore(store(200), Cell::new(0));
+        assert!(chunks(&from, bytes_max).len() > 1);
+        assert!(from.1.get() <= 400, "{} rows for chunks of {bytes_max} bytes", from.1.get());
     }
 }
 
