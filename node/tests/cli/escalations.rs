@@ -6,16 +6,6 @@ use super::*;
 
 const OPS: &str = "ops@example.com";
 
-/// Starts a run and claims its step. Returns the run and the token.
-async fn claimed(dev: &Value, n: usize) -> (String, Value) {
-    let agent = token(dev, "agent-1");
-    let started =
-        tool(dev, agent, "start_run", json!({ "process": "p", "inputs": {}, "requestId": format!("s{n}") })).await;
-    let run = started["data"]["run"]["id"].as_str().unwrap().to_owned();
-    let claim = json!({ "runId": run, "stepId": "a", "requestId": format!("{run}:c") });
-    (run, tool(dev, agent, "claim", claim).await["data"]["token"].take())
-}
-
 #[tokio::test]
 async fn one_command_returns_200_escalations_and_another_ends_a_claim() {
     let folder = Folder::new();
@@ -30,10 +20,27 @@ async fn one_command_returns_200_escalations_and_another_ends_a_claim() {
     ok(&["process", "import", folder.file("p/PROCESS.md", FILE).to_str().unwrap()]);
     ok(&["process", "publish", "p", "--role", "lead=g_finance"]);
     let agent = token(dev, "agent-1");
-    let escalate = async |n| {
-        let (run, token) = claimed(dev, n).await;
+    // One client for all calls, since each new one reads the certificates of the system.
+    let client = quorate::http::client::client(Duration::from_secs(30)).unwrap();
+    let call = async |name: &str, arguments: Value| {
+        let params = json!({ "name": name, "arguments": arguments });
+        let message = json!({ "jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params });
+        let request = client.post(dev["mcp"][0].as_str().unwrap()).bearer_auth(agent);
+        let request = request.header("content-type", "application/json").body(message.to_string());
+        let mut answer: Value = serde_json::from_str(&request.send().await.unwrap().text().await.unwrap()).unwrap();
+        assert_eq!(answer["result"]["structuredContent"]["ok"], true, "{answer}");
+        answer["result"]["structuredContent"]["data"].take()
+    };
+    let claimed = async |n: usize| {
+        let started = call("start_run", json!({ "process": "p", "inputs": {}, "requestId": format!("s{n}") })).await;
+        let run = started["run"]["id"].as_str().unwrap().to_owned();
+        let claim = json!({ "runId": run, "stepId": "a", "requestId": format!("{run}:c") });
+        (run, call("claim", claim).await["token"].take())
+    };
+    let escalate = async |n: usize| {
+        let (run, token) = claimed(n).await;
         let note = json!({ "token": token, "note": format!("Order {n}: HTTP 503"), "requestId": format!("{run}:e") });
-        assert_eq!(tool(dev, agent, "escalate", note).await["ok"], true);
+        call("escalate", note).await;
     };
     futures_util::stream::iter(0..200).for_each_concurrent(16, escalate).await;
 
@@ -46,7 +53,7 @@ async fn one_command_returns_200_escalations_and_another_ends_a_claim() {
     assert_eq!(ok(&["runs", "escalations"]), "no step is escalated\n");
     assert!(command(&["runs", "return", group, "--dry-run"]).2.contains("no open escalation is in the group"));
 
-    let (run, _) = claimed(dev, 200).await;
+    let (run, _) = claimed(200).await;
     assert_eq!(ok(&["runs", "end-claim", &run, "a", "--dry-run"]), "agent-1 holds step a. Nothing was changed.\n");
     assert!(ok(&["runs", "end-claim", &run, "a", "--reason", "It hangs.", "--yes"]).contains("is ready again"));
 

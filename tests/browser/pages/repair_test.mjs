@@ -211,12 +211,62 @@ async function aVersionIsWrong(ops) {
   say("the operator retires a version, and cancels its runs");
 }
 
+async function aServiceIsDown(ops) {
+  await publish(ops, `---
+name: book-order
+description: Book an order.
+inputs: { order: string }
+steps:
+  - { id: book, agent: Book it., next: pay }
+  - { id: pay, person: treasury, approve: Pay it now?, next: paid }
+  - { id: paid, finish: paid }
+---
+`);
+  const agent = (tool, args) => server.call("agent-1", tool, args);
+  const runs = [];
+  for (let n = 0; n < 25; n++) {
+    runs.push((await agent("start_run", { process: "book-order", inputs: { order: `A-${n}` } })).run.id);
+    const note = n < 23 ? `Order A-${n}: https://erp.example.com/api/orders/book answered 503 Service Unavailable` : "The customer is unknown.";
+    await agent("escalate", { token: await server.claim(runs[n], "book"), note });
+  }
+  await open(ops, "/stuck");
+  await click(ops, "link", "Give many back at once");
+  await check(ops, "escalations");
+  await click(ops, "link", /^Give back/);
+  await check(ops, "escalation-group");
+  await ops.getByLabel(/^What has changed/).fill("The ERP system is back.");
+  await click(ops, "button", "Give 23 steps back");
+  await see(ops, "Steps given back: 23.");
+
+  const [run] = runs;
+  for (let n = 0; n < 3; n++) {
+    await agent("quorate_give_back", { token: await server.claim(run, "book"), note: "The ERP system answers 503.", pauseSeconds: 600 });
+  }
+  await server.claim(run, "book");
+  await open(ops, `/runs/${run}`);
+  await ops.getByText("End this claim").click();
+  await ops.getByLabel("Reason", { exact: true }).fill("The pod is gone.");
+  await check(ops, "end-claim");
+  await click(ops, "button", "End the claim");
+  await see(ops, "ended the claim of");
+  const token = await server.claim(run, "book");
+  await agent("quorate_report", { token, model: "small-model", tools: [{ name: "book_order", calls: 2 }], turns: 3, inputTokens: 9100 });
+  const { workItems } = await agent("submit", { token, output: {}, summary: "Booked as 4711." });
+  for (const [name, path] of [["report-in-run", `/runs/${run}`], ["report-in-decision", `/runs/${run}/items/${workItems[0].id}`]]) {
+    await open(ops, path);
+    await ops.getByText("called book_order (2×)").scrollIntoViewIfNeeded();
+    await check(ops, name);
+  }
+  say("the operator gives a group of escalations back, ends a claim, and sees the agent's report");
+}
+
 try {
   const [ops, mira, fin, pia] = [await signIn(OPS), await signIn(MIRA), await signIn(FIN), await signIn(PIA)];
   await publish(ops, PROCESS);
   await anApproverLeaves(ops, fin, pia);
   await aRequesterStops(ops, mira);
   await aVersionIsWrong(ops);
+  await aServiceIsDown(ops);
   assert.deepEqual(problems, []);
   say("all pages pass axe-core, and fit 320 pixels");
 } finally {

@@ -76,8 +76,9 @@ fn steps_that_crash_their_agents_are_rarely_handed_out_and_stay_claimable() {
     assert!(handed_out[0].iter().all(|count| (10..=13).contains(count)), "{handed_out:?}");
     assert!(handed_out[1].iter().all(|count| (5..=6).contains(count)), "every four hours: {handed_out:?}");
     server.advance(LEASE_MINUTES);
-    let paused = runs.iter().find(|run| !list(&server, "{}").contains(run)).unwrap();
-    server.ok("a2", "claim", &claim(paused, "by hand"));
+    crash(&server, &runs[0], 1000);
+    assert!(!list(&server, "{}").contains(&runs[0]));
+    server.ok("a2", "claim", &claim(&runs[0], "by hand"));
 }
 
 #[test]
