@@ -5,12 +5,13 @@ use std::fmt::{self, Debug, Write};
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{Action, ShardCommand};
-use quorate_proto::{Code, Command, Entry, RequestCommand, codec};
+use quorate_proto::{Code, Command, Entry, RequestCommand};
 use quorate_service::api::{extension_tools, tools};
 use serde::de::DeserializeOwned;
 
-use crate::faults::{KINDS, Kind};
+use crate::faults::{KINDS, SPECIAL_KINDS};
 use crate::report::count;
+use crate::stored::{LogEntry, Payload};
 
 /// The actions of the control loop, each with a part of its log line.
 const ACTIONS: [(&str, &str); 13] = [
@@ -32,12 +33,22 @@ const ACTIONS: [(&str, &str); 13] = [
 /// The names of each topic.
 pub fn expected() -> Vec<(&'static str, Vec<String>)> {
     vec![
-        ("fault", KINDS.iter().chain([&Kind::Stalls]).map(|kind| format!("{kind:?}")).collect()),
+        ("fault", KINDS.iter().chain(SPECIAL_KINDS).map(|kind| format!("{kind:?}")).collect()),
         (
             "event",
-            ["InterruptedSnapshot", "KilledRestore", "KilledRecovery", "UnknownOutcome", "Subscription"]
-                .map(String::from)
-                .into(),
+            [
+                "InterruptedSnapshot",
+                "KilledRestore",
+                "KilledRecovery",
+                "UnknownOutcome",
+                "Subscription",
+                "AgedStart",
+                "SlowSnapshot",
+                "CrashAfterAnswer",
+                "HeldPastElection",
+            ]
+            .map(String::from)
+            .into(),
         ),
         ("tool", tools().iter().chain(extension_tools()).map(|tool| tool.name.to_owned()).collect()),
         ("error code", variants::<Code>()),
@@ -78,8 +89,7 @@ pub fn count_log_line(line: &str) {
 }
 
 pub fn count_log_row(row: &[u8]) {
-    // After the checksum: the log id, the kind of the payload, and the entry.
-    let Ok((_, 1, entry)) = codec::decode::<([u64; 3], u32, Vec<u8>)>(&row[4..]) else { return };
+    let Payload::Normal(entry) = LogEntry::decode(row).payload else { return };
     match Entry::decode(&entry).expect("a log entry").command {
         Command::Shard(command) => {
             count_variant("shard command", &command);

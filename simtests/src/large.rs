@@ -45,6 +45,7 @@ pub fn setup() -> Setup {
         election_timeout_ms: quorate_cluster::cluster::fitness::HealthLimits::default().election_timeout_ms,
         remove_after: None,
         snapshot_entries: 10_000,
+        aged_snapshot_ms: None,
         has_backup: false,
         has_mail: false,
         has_upload_store: false,

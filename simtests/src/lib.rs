@@ -1,6 +1,7 @@
 //! Runs whole nodes under madsim, with faults, clients and an operator (`docs/contributors/simulation.md`). Start reading at [`scenario`].
 #![cfg(madsim)]
 
+mod aging;
 mod batch;
 mod clients;
 mod coverage;
@@ -16,6 +17,7 @@ mod record;
 mod report;
 mod scenario;
 mod shared;
+mod stored;
 mod world;
 
 pub use batch::main;

@@ -2,8 +2,14 @@
 
 use std::time::Duration;
 
+use quorate_proto::FeatureLevels;
+
+use crate::aging;
 use crate::dice::Dice;
 use crate::faults::{Fault, KINDS, Kind};
+
+/// Larger clusters would need much time to move their replicas, and show nothing else.
+const AGED_NODES_MAX: u16 = 5;
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent choices")]
@@ -15,8 +21,10 @@ pub struct Setup {
     pub zones: [u8; 9],
     pub shards: u16,
     pub replication_factor: u16,
-    /// Whether the nodes start with the release of the oldest feature level.
+    /// Whether the nodes start with the release of an earlier feature level.
     pub old_release: bool,
+    /// The newest feature level of that release.
+    pub old_level: u32,
     /// The longest flush without a fault.
     pub flush_ms: u64,
     /// The longest way of a frame without a fault.
@@ -25,6 +33,8 @@ pub struct Setup {
     pub lease_ms: u64,
     pub remove_after: Option<Duration>,
     pub snapshot_entries: u64,
+    /// The cluster starts [aged](crate::aging), and each step of a snapshot transfer takes up to this time.
+    pub aged_snapshot_ms: Option<u64>,
     pub has_backup: bool,
     pub has_mail: bool,
     pub has_upload_store: bool,
@@ -38,6 +48,7 @@ pub struct Setup {
 }
 
 pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
+    let levels = FeatureLevels::SUPPORTED;
     let mut dice = Dice(Dice(seed).roll());
     let nodes = dice.of(&[1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7, 8, 9]);
     let (flush_ms, latency_ms) = match dice.between(1, 20) {
@@ -45,19 +56,22 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         2 => (2, dice.of(&[85, 150])),
         _ => (dice.of(&[1, 4, 20]), dice.of(&[1, 3, 15])),
     };
-    let setup = Setup {
+    let mut setup = Setup {
         nodes,
         founders: if nodes == 1 { dice.of(&[0, 1]) } else { dice.of(&[1, nodes.min(3), nodes.min(3), nodes]) },
         zones: dice.of(&[[0; 9], [0, 1, 2, 0, 1, 2, 0, 1, 2], [0, 0, 0, 1, 1, 2, 2, 3, 3]]),
         shards: dice.of(&[1, 1, 2, 2, 3, 4]),
         replication_factor: dice.of(&[1, 3, 3, 3, 3, 3, 3, 5]),
         old_release: dice.percent(25),
+        old_level: levels.oldest
+            + u32::try_from(seed % u64::from(levels.newest - levels.oldest)).expect("a few levels"),
         flush_ms,
         latency_ms,
         election_timeout_ms: dice.of(&[600, 600, 600, 600, 1000, 2000]),
         lease_ms: dice.of(&[1000, 2000, 5000]),
         remove_after: dice.percent(50).then_some(dice.ms(2000, 6000)),
         snapshot_entries: dice.of(&[16, 64, 10_000]),
+        aged_snapshot_ms: None,
         has_backup: dice.percent(50),
         has_mail: dice.percent(30),
         has_upload_store: dice.percent(30),
@@ -79,11 +93,43 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
             }
         })
         .collect();
-    // A late message does harm only in a narrow window of time, so this fault needs many attempts.
-    if nodes >= 3 && dice.percent(40) {
-        let at = dice.ms(2500, setup.duration_ms / 2);
-        faults.push(Fault { kind: Kind::Stalls, at, lasts: dice.ms(4000, 10_000), dice: Dice(dice.roll()) });
+    faults.extend(aimed_faults(&setup, &mut dice));
+    if setup.founders > 0 && nodes <= AGED_NODES_MAX && dice.percent(30) {
+        setup.aged_snapshot_ms = Some(dice.of(&[400, 1200]));
+        setup.snapshot_entries = aging::SNAPSHOT_ENTRIES;
+        faults.extend(faults_of_age(&setup, &mut dice));
     }
     faults.sort_by_key(|fault| fault.at);
     (setup, faults)
+}
+
+/// These do harm only in a narrow window of time, so they need many attempts. They overlap, since some need each other.
+fn aimed_faults(setup: &Setup, dice: &mut Dice) -> Vec<Fault> {
+    let chances =
+        [(Kind::Stalls, 3, 40), (Kind::HeldMessages, 2, 30), (Kind::Crowd, 1, 30), (Kind::CrashAfterAnswers, 1, 15)];
+    let fault = |(kind, nodes_min, chance)| {
+        (setup.nodes >= nodes_min && dice.percent(chance)).then(|| Fault {
+            kind,
+            at: dice.ms(2500, setup.duration_ms / 2),
+            lasts: dice.ms(4000, 10_000),
+            dice: Dice(dice.roll()),
+        })
+    };
+    chances.into_iter().filter_map(fault).collect()
+}
+
+/// What an old cluster is in the middle of when the other faults start.
+fn faults_of_age(setup: &Setup, dice: &mut Dice) -> Vec<Fault> {
+    let can_wipe = setup.founders >= 3 && setup.replication_factor >= 3;
+    let replacement = if can_wipe && dice.percent(50) { Kind::WipeInTurn } else { Kind::ReplaceMachines };
+    let chances = [(replacement, 70), (dice.of(&[Kind::Join, Kind::AddShards]), 30), (Kind::NearlyFullDisks, 30)];
+    let fault = |(kind, chance)| {
+        dice.percent(chance).then(|| Fault {
+            kind,
+            at: dice.ms(0, 500),
+            lasts: Duration::from_millis(setup.duration_ms),
+            dice: Dice(dice.roll()),
+        })
+    };
+    chances.into_iter().filter_map(fault).collect()
 }

@@ -11,8 +11,8 @@ use crate::machine::Machine;
 use crate::options::Options;
 use crate::plan::plan;
 use crate::ports::disk::Disk;
-use crate::world::{World, sleep_ms, world};
-use crate::{clients, invariants, large, report};
+use crate::world::{World, elapsed, sleep_ms, world};
+use crate::{aging, clients, invariants, large, report};
 
 /// Real time. A seed needs about a second, unless a task never yields or never sleeps.
 const HANG_LIMIT: Duration = Duration::from_mins(2);
@@ -37,12 +37,18 @@ pub fn simulate(options: &Options) -> ! {
     report::finish(Some(("no_hang", format!("the seed did not end within {limit:?} of real time"))))
 }
 
-async fn scenario(faults: Vec<Fault>) {
+async fn scenario(mut faults: Vec<Fault>) {
     let world = world();
     report::note(format_args!("{:?}", world.setup));
     world.machines.set((0..world.setup.nodes).map(|_| Machine::boot(Disk::default())).collect());
     spawn_local(world.links.ping());
     spawn_local(invariants::queues::watch());
+    if let Some(snapshot_ms) = world.setup.aged_snapshot_ms {
+        aging::age(snapshot_ms).await;
+        for fault in &mut faults {
+            fault.at += elapsed();
+        }
+    }
 
     let (disasters, faults): (Vec<_>, Vec<_>) = faults.into_iter().partition(|fault| fault.kind.is_disaster());
     let faults: Vec<_> = faults.into_iter().map(|fault| spawn_local(fault.happen())).collect();
@@ -50,6 +56,7 @@ async fn scenario(faults: Vec<Fault>) {
     sleep_ms(world.setup.duration_ms + 2000).await;
     drop(clients);
     join_all(faults).await;
+    world.messages.snapshot_ms.set(0);
 
     report::note(format_args!("all faults have ended"));
     invariants::check_all().await;

@@ -10,6 +10,7 @@ use quorate_proto::FeatureLevels;
 use crate::clients::History;
 use crate::machine::{Machine, RunningNode};
 use crate::plan::Setup;
+use crate::ports::messages::Messages;
 use crate::ports::network::Links;
 use crate::ports::services::Services;
 use crate::record::Record;
@@ -23,7 +24,10 @@ pub struct World {
     pub late_flush: bool,
     /// The machines that should be in the cluster.
     pub machines: Shared<Vec<&'static Machine>>,
+    /// The machines in the setting `cluster.join`.
+    pub join_list: Shared<Vec<u16>>,
     pub links: Links,
+    pub messages: Messages,
     pub services: Services,
     /// The levels of the release that a node gets at its next start.
     pub release: Shared<FeatureLevels>,
@@ -46,12 +50,14 @@ impl World {
     pub fn create(setup: Setup, late_flush: bool) {
         let levels = FeatureLevels::SUPPORTED;
         let release =
-            Shared::new(if setup.old_release { FeatureLevels { newest: levels.oldest, ..levels } } else { levels });
+            Shared::new(if setup.old_release { FeatureLevels { newest: setup.old_level, ..levels } } else { levels });
         WORLD.get_or_init(|| Self {
+            join_list: Shared::new((1..=setup.founders).collect()),
             setup,
             late_flush,
             machines: Shared::default(),
             links: Links::default(),
+            messages: Messages::default(),
             services: Services::default(),
             release,
             cluster: Shared::default(),
@@ -88,11 +94,19 @@ pub async fn sleep_ms(milliseconds: u64) {
 }
 
 /// Repeats a check until it succeeds. After the limit, returns its last error.
-pub async fn within<T>(limit: Duration, mut check: impl AsyncFnMut() -> Result<T, String>) -> Result<T, String> {
+pub async fn within<T>(limit: Duration, check: impl AsyncFnMut() -> Result<T, String>) -> Result<T, String> {
+    within_every(limit, 400, check).await
+}
+
+pub async fn within_every<T>(
+    limit: Duration,
+    pause_ms: u64,
+    mut check: impl AsyncFnMut() -> Result<T, String>,
+) -> Result<T, String> {
     let end = elapsed() + limit;
     loop {
         match check().await {
-            Err(_) if elapsed() < end => sleep_ms(400).await,
+            Err(_) if elapsed() < end => sleep_ms(pause_ms).await,
             result => return result.map_err(|why| format!("after {limit:?}: {why}")),
         }
     }

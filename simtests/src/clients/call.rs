@@ -11,6 +11,7 @@ use super::caller;
 use crate::coverage::count_variant;
 use crate::dice::dice;
 use crate::machine::RunningNode;
+use crate::ports::messages::WRITE;
 use crate::report;
 use crate::shared::Shared;
 use crate::world::{elapsed, sleep_ms, world};
@@ -117,6 +118,9 @@ impl Call {
             return None;
         }
         let changed = (code.is_none() && self.request().is_some() && run != "-").then(|| json!(run));
+        if changed.is_some() {
+            world().messages.report_answer(WRITE, machine);
+        }
         let result = if code.is_none() { Ok(body["data"].take()) } else { Err(body["error"].take()) };
         let answer = &*Box::leak(Box::new(Answer { received: elapsed(), time_of_day: world().now(), result }));
         history.with(|history| {

@@ -52,11 +52,9 @@ pub async fn race() -> Option<()> {
     };
     let (ended, rival) = join(end, rival).await;
     // An operator can end the claim that a rival has renewed, or a later one.
-    require!(
-        by_operator || ended.is_none() || rival.is_none(),
-        "two calls have used up one token of {}",
-        item["runId"]
-    );
+    if !by_operator {
+        one_actor::check_one_wins(&item["runId"], [ended.is_some(), rival.is_some()]);
+    }
     ended?;
     one_actor::check_refused(Call::write(AGENT, "submit", result)).await;
     Some(())

@@ -2,6 +2,7 @@
 
 mod agent;
 pub mod call;
+pub mod crowd;
 pub mod give_back;
 pub mod owner;
 mod person;

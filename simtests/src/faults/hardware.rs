@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use madsim::runtime::Handle;
+use quorate_cluster::cluster::fitness::HealthLimits;
 use quorate_env::network::limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
 use quorate_proto::GroupId;
 use quorate_statemachine::catalog::read::deletion;
@@ -19,7 +20,7 @@ use crate::world::{within, world};
 use crate::{clients, report};
 
 /// More than a simulation ever boots.
-const MACHINES_MAX: u16 = 24;
+const MACHINES_MAX: u16 = 26;
 
 impl Fault {
     /// Returns right after one of the next writes or flushes. The scheduler runs ready tasks in random order, so the tasks of the node
@@ -149,6 +150,22 @@ impl Fault {
         .await
         .1
         .ok();
+    }
+
+    /// All disks are close to the limit for new runs, and cross it in both directions. Then the operator makes them larger.
+    pub(super) async fn keep_disks_nearly_full(&mut self) {
+        let (end, machines) = (Instant::now() + self.lasts, world().machines.get());
+        let limit_mib = HealthLimits::default().disk_free_bytes_min >> 20;
+        while Instant::now() < end {
+            for machine in &machines {
+                let free_mib = self.dice.between(limit_mib - 100, limit_mib + 500);
+                machine.disk.faults.with(|disk| disk.free_mib = Some(free_mib));
+            }
+            sleep(self.dice.ms(500, 3000)).await;
+        }
+        for machine in &machines {
+            machine.disk.faults.with(|disk| disk.free_mib = None);
+        }
     }
 
     /// Beside other faults, the nodes cannot always tell which clock is right. So this one may count.

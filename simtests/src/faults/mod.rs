@@ -1,7 +1,9 @@
 //! The faults. Each one ends by itself, and undoes what it did to machines and links.
 
+mod aimed;
 mod backups;
 mod disasters;
+mod guide;
 mod hardware;
 mod operations;
 mod volumes;
@@ -20,14 +22,16 @@ use crate::report;
 use crate::world::{elapsed, world};
 
 macro_rules! kinds {
-    ($($name:ident),* $(,)?) => {
+    ($($name:ident),* $(,)?; $($special:ident),* $(,)?) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
             $($name,)*
             Outage(Service, Outage),
-            /// Not in [`KINDS`], since the plan chooses it more often than those.
-            Stalls,
+            $($special,)*
         }
+
+        /// The plan has a rule for each of these, and chooses freely from [`KINDS`].
+        pub const SPECIAL_KINDS: &[Kind] = &[$(Kind::$special,)*];
 
         pub const KINDS: &[Kind] = &[
             $(Kind::$name,)*
@@ -47,7 +51,8 @@ kinds! {
     Upgrade, OtherSettings, Join, Drain, Remove, ScaleDown, AddShards, BackUp, EmptyStore,
     DamagedBackup, RefusedBases,
     WipedVolume, OldVolume, ClonedVolume, CorruptDisk,
-    Restore, Recover, RollBack,
+    Restore, Recover, RollBack;
+    Stalls, HeldMessages, CrashAfterAnswers, Crowd, NearlyFullDisks, WipeInTurn, ReplaceMachines,
 }
 
 impl Kind {
@@ -121,6 +126,9 @@ impl Fault {
             Kind::CutSomeLinks => self.cut(|from, to| is_chosen(from * 7 + to) && is_chosen(from + to * 5)).await,
             Kind::Delay => self.disturb_links(touches, |link| &mut link.slower_ms, chosen % 500).await,
             Kind::Stalls => self.stall_links(target).await,
+            Kind::HeldMessages => self.hold_messages().await,
+            Kind::CrashAfterAnswers => self.crash_after_answers().await,
+            Kind::Crowd => self.crowd().await,
             Kind::ResetConnections => self.reset_connections(target).await,
             Kind::BreakSnapshots => {
                 self.while_held(target.crash()).await;
@@ -132,6 +140,7 @@ impl Fault {
             }
             Kind::FailingDisk => self.disturb_disks(&[target], |disk| &mut disk.failing, 1).await,
             Kind::FullDisk => self.fill_disk(target).await,
+            Kind::NearlyFullDisks => self.keep_disks_nearly_full().await,
             Kind::ClockSkew => self.skew_clock(target).await,
             Kind::WrongClock => self.set_wrong_clock(target).await?,
             Kind::ClocksAhead => self.set_all_clocks_ahead().await?,
@@ -152,6 +161,8 @@ impl Fault {
             Kind::DamagedBackup => self.damage_backup(target).await?,
             Kind::RefusedBases => self.refuse_bases().await?,
             Kind::WipedVolume => volumes::wipe(target).await?,
+            Kind::WipeInTurn => self.wipe_in_turn().await?,
+            Kind::ReplaceMachines => self.replace_machines().await?,
             Kind::OldVolume => self.use_old_volume(target).await?,
             Kind::ClonedVolume => self.clone_volume(target).await?,
             Kind::CorruptDisk => volumes::corrupt(target).await?,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use quorate_cluster::cluster::topology::Topology;
 use quorate_model::admin::{AddShardsRequest, JoinTokenRequest};
 use quorate_proto::FeatureLevels;
@@ -13,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::backups::STORE;
 use super::{Fault, Kind};
 use crate::clients::owner::operate;
-use crate::invariants::{backup, liveness, status};
+use crate::invariants::{advice, backup, liveness, status};
 use crate::machine::Machine;
 use crate::ports::disk::Disk;
 use crate::world::{within, world};
@@ -50,13 +51,15 @@ impl Fault {
         Some(())
     }
 
-    /// Until the operator reads the status.
-    pub(super) async fn change_settings(&self, target: &'static Machine) {
+    /// Until the operator reads the status. The new zone may stay.
+    pub(super) async fn change_settings(&mut self, target: &'static Machine) {
         target.has_other_settings.set(true);
+        target.is_in_other_zone.set(true);
         target.stop().await;
         sleep(2 * self.lasts).await;
         status::check_other_settings(target).await;
         target.has_other_settings.set(false);
+        target.is_in_other_zone.set(self.dice.percent(50));
         target.stop().await;
     }
 
@@ -79,7 +82,7 @@ impl Fault {
             .await
             .ok()?;
         self.maybe_kill(target).await;
-        sleep(self.lasts).await;
+        join(sleep(self.lasts), timeout(self.lasts, status::check_drained_node(target))).await.1.ok();
         operate(move |operations, operator, id| async move { operations.resume_node(&operator, id, node).await })
             .await
             .ok()
@@ -101,10 +104,12 @@ impl Fault {
     pub(super) async fn scale_down(&mut self) -> Option<()> {
         let _replacing = REPLACING.try_lock().ok().filter(|_| has_spare_node())?;
         within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
-        let machine = world().machines.with(|machines| machines.pop_if(|last| last.number > world().setup.founders))?;
+        let join_list = world().join_list.get();
+        let machine = world().machines.with(|machines| machines.pop_if(|last| !join_list.contains(&last.number)))?;
         let stopped = timeout(self.lasts * 3, machine.stop()).await;
         let hold = machine.crash();
         if stopped.is_ok() && liveness::is_healthy().await.is_ok() {
+            advice::check_is_unneeded(machine, "it has left, and the status has no problem");
             std::mem::forget(hold);
         } else {
             world().machines.with(|machines| machines.push(machine));
@@ -132,7 +137,7 @@ impl Fault {
         if self.kind == Kind::EmptyStore {
             world().services.backups.set(Arc::default());
         }
-        futures_util::future::join(backup::back_up_and_check(self.lasts), self.maybe_kill(target)).await.0.ok();
+        join(backup::back_up_and_check(self.lasts), self.maybe_kill(target)).await.0.ok();
         Some(())
     }
 }

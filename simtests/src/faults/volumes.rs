@@ -7,13 +7,16 @@ use tokio::time::sleep;
 use super::Fault;
 use super::operations::{REPLACING, wait_for_redundancy};
 use crate::dice::dice;
-use crate::invariants::{acknowledged, liveness, one_cluster, status};
+use crate::invariants::{acknowledged, advice, liveness, one_cluster, status};
 use crate::machine::Machine;
 use crate::ports::disk::Disk;
+use crate::report;
 use crate::world::{sleep_ms, world};
 
 /// The operator's repair: the same address with an empty data folder.
-fn replace(machine: &'static Machine) {
+pub(super) fn replace(machine: &'static Machine, because: &str) {
+    report::note(format_args!("the operator empties m{}, because {because}", machine.number));
+    advice::check_can_be_lost(machine, because);
     let _hold = machine.crash();
     machine.disk.replace(&Disk::default());
 }
@@ -21,7 +24,7 @@ fn replace(machine: &'static Machine) {
 pub(super) async fn wipe(target: &'static Machine) -> Option<()> {
     let _replacing = REPLACING.try_lock().ok()?;
     wait_for_redundancy().await?;
-    replace(target);
+    replace(target, "the status has no problem");
     liveness::wait_until_healthy().await;
     Some(())
 }
@@ -53,7 +56,7 @@ impl Fault {
         liveness::wait_until(async || {
             if target.node().is_some_and(|node| node.groups.ready().is_err_and(|why| why.contains("replace this node")))
             {
-                replace(target);
+                replace(target, "it advises that");
             }
             liveness::is_healthy().await
         })

@@ -11,7 +11,7 @@ use crate::clients::owner::publish;
 use crate::clients::processes::start_arguments;
 use crate::dice::dice;
 use crate::machine::{Machine, RunningNode};
-use crate::world::{within, world};
+use crate::world::{within, within_every, world};
 
 /// Virtual time until all shards answer.
 const SERVING_LIMIT: Duration = Duration::from_secs(30);
@@ -53,6 +53,11 @@ pub async fn wait_until(check: impl AsyncFnMut() -> Result<(), String>) {
     eventually!(check);
 }
 
+/// Like [`wait_until`], for an operator who acts at once.
+pub async fn watch<T>(check: impl AsyncFnMut() -> Result<T, String>) -> T {
+    within_every(super::HEALING_LIMIT, 100, check).await.unwrap_or_else(|why| violated!("{why}"))
+}
+
 pub async fn wait_until_healthy() {
     wait_until(is_healthy).await;
 }
@@ -68,6 +73,9 @@ pub async fn is_healthy() -> Result<(), String> {
     let mut status = nodes[0].ask(|node| (node.operations.status)()).await?;
     // These wait for an operator, and only keep data longer.
     status.problems.retain(|why| !why.starts_with("Deletion is paused") && !why.contains("quorate retention preview"));
+    if nodes.len() < world().setup.replication_factor.into() {
+        status.problems.retain(|why| !why.contains("fewer replicas than replication_factor"));
+    }
     // After a fault, such a disk counts as slow until it is twice as fast as the limit.
     status
         .problems

@@ -24,7 +24,9 @@ macro_rules! eventually {
 
 mod acceptance;
 pub mod acknowledged;
+pub mod advice;
 pub mod backup;
+mod clock;
 pub mod digests;
 mod figures;
 pub mod homes;
@@ -37,8 +39,11 @@ pub mod one_actor;
 pub mod one_cluster;
 mod order;
 pub mod people_decide;
+mod placement;
 pub mod queues;
+pub mod raft;
 mod request_ids;
+mod reservations;
 pub mod retention;
 pub mod status;
 mod subscriptions;
@@ -64,6 +69,7 @@ pub async fn check_all() {
     check_history();
     liveness::check().await;
     homes::wait_until_settled().await;
+    placement::check().await;
     subscriptions::check().await;
     timers::check_none_is_lost().await;
     notices::check().await;

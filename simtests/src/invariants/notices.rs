@@ -44,7 +44,8 @@ async fn wait_for_mail() {
             let (id, open) = (run.id.to_string(), run.head().steps.iter().filter(|step| step.item.is_some()).count());
             !run.started.test && mailed.iter().filter(|link| link.contains(&id)).count() < open
         };
-        let Some(run) = Run::all().into_iter().find(is_unknown) else { return Ok(()) };
+        let mut unknown = Run::all().into_iter().filter(is_unknown);
+        let Some(run) = unknown.nth(world.services.only_counted.get()) else { return Ok(()) };
         // A receiver gets one message in this time.
         world.skip(QUIET_TIME);
         sleep_ms(2500).await;

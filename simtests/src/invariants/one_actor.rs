@@ -55,3 +55,8 @@ pub fn check(run: &Run) {
 pub async fn check_refused(call: &'static Call) {
     require!(call.send().await.is_none(), "a wrong token was accepted: {call:?}");
 }
+
+/// For two calls that each use up the same token.
+pub fn check_one_wins(run: &serde_json::Value, are_accepted: [bool; 2]) {
+    require!(are_accepted != [true, true], "two calls have used up one token of {run}");
+}

@@ -1,7 +1,11 @@
 //! Queues stay bounded during faults, and drain afterwards.
 
 use madsim::runtime::Handle;
+use quorate_proto::Command;
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::ReplicaStats;
 
+use crate::machine::RunningNode;
 use crate::world::{sleep_ms, world};
 
 /// For each machine. Every waiting request has a task.
@@ -24,20 +28,29 @@ pub async fn watch() {
 }
 
 pub async fn check_drained() {
-    eventually!(async || world().nodes().iter().try_for_each(|node| {
-        let is_over = |line: &&str| {
-            QUIET.iter().any(|(name, max)| {
-                line.starts_with(name) && line.rsplit(' ').next().and_then(|value| value.parse().ok()) > Some(*max)
-            })
-        };
-        if let Some(line) = node.metrics.scrape().lines().find(is_over) {
-            return Err(format!("m{}: {line}", node.machine.number));
+    eventually!(async || {
+        for node in world().nodes() {
+            is_quiet(&node)?;
+            has_short_logs(&node).await?;
         }
-        let long = node
-            .groups
-            .stats()
-            .into_iter()
-            .find(|replica| replica.last > replica.purged + 6 * world().setup.snapshot_entries);
-        long.map_or(Ok(()), |replica| Err(format!("m{} does not purge its log: {replica:?}", node.machine.number)))
-    }));
+        Ok(())
+    });
+}
+
+fn is_quiet(node: &RunningNode) -> Result<(), String> {
+    let is_over = |line: &&str| {
+        QUIET.iter().any(|(name, max)| {
+            line.starts_with(name) && line.rsplit(' ').next().and_then(|value| value.parse().ok()) > Some(*max)
+        })
+    };
+    node.metrics.scrape().lines().find(is_over).map_or(Ok(()), |line| Err(format!("m{}: {line}", node.machine.number)))
+}
+
+async fn has_short_logs(node: &RunningNode) -> Result<(), String> {
+    let is_long = |replica: &ReplicaStats| replica.last > replica.purged + 6 * world().setup.snapshot_entries;
+    let Some(replica) = node.groups.stats().into_iter().find(is_long) else { return Ok(()) };
+    // Only a new entry starts a purge that was put off, for example during a snapshot transfer.
+    let group = replica.group;
+    node.ask(|node| async move { node.groups.propose(group, Command::ComputeDigest).await.is_ok() }).await?;
+    Err(format!("m{} does not purge its log: {replica:?}", node.machine.number))
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_cluster::cluster::topology::Topology;
+
 use crate::dice::dice;
 use crate::machine::{Machine, RunningNode};
 use crate::world::{elapsed, sleep_ms, world};
@@ -30,6 +32,14 @@ pub async fn check_isolated_node(machine: &Machine) {
     };
     let Ok(problems) = node.ask(|node| (node.readiness)()).await else { return };
     require!(!problems.blocking.is_empty(), "m{} is cut off, and says that it is ready", machine.number);
+    // Longer than a leader waits for a majority.
+    sleep_ms(2500).await;
+    let (number, Ok(status)) = (node.groups.node(), node.ask(|node| async move { node.groups.status().await }).await)
+    else {
+        return;
+    };
+    let led = status.groups.iter().find(|replica| replica.leads && replica.voters != [number].into());
+    require!(led.is_none(), "m{} is cut off, and says that it leads: {led:?}", machine.number);
 }
 
 /// Runs while the disk is full. A node that was paused needs a moment to notice it.
@@ -45,6 +55,22 @@ pub async fn check_full_disk(machine: &Machine) {
         }
     }
     violated!("m{} does not report its full disk", machine.number)
+}
+
+/// Runs while the node is drained. Once it knows that, it is not ready.
+pub async fn check_drained_node(machine: &Machine) {
+    for _ in 0..5 {
+        sleep_ms(600).await;
+        let knows = |node: &RunningNode| {
+            Topology::read_local(&node.groups)
+                .is_some_and(|topology| topology.drained.contains_key(&node.groups.node()))
+        };
+        let Some(node) = machine.node().filter(knows) else { return };
+        if !node.ask(|node| (node.readiness)()).await.is_ok_and(|problems| problems.blocking.is_empty()) {
+            return;
+        }
+    }
+    violated!("m{} is drained, and says that it is ready", machine.number)
 }
 
 /// The node must notice its damage, and join again with an empty store.

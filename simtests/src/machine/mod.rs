@@ -14,7 +14,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use crate::dice::dice;
-use crate::invariants::one_cluster;
+use crate::invariants::{advice, one_cluster};
 use crate::ports::disk::Disk;
 use crate::ports::metrics::Metrics;
 use crate::ports::services::Orchestrator;
@@ -32,6 +32,9 @@ pub struct Machine {
     pub disk: Disk,
     pub clock_ahead_ms: Shared<i64>,
     pub has_other_settings: Shared<bool>,
+    pub is_in_other_zone: Shared<bool>,
+    /// The operator is taking it out of the cluster for good, so it has no `cluster.rejoin`.
+    pub is_retiring: Shared<bool>,
     /// Why its node is not running yet.
     pub waiting_for: watch::Sender<String>,
     /// The number of faults that keep it down.
@@ -177,12 +180,20 @@ impl Machine {
                 Ok(false)
             }
             error = node.failed() => Err(anyhow::anyhow!(error)),
-            () = node.wait_until_unneeded() => Ok(true),
+            () = self.wait_until_rejoining(&node) => Ok(true),
         };
         timeout(STOP_TIMEOUT, node.stop(async { self.node.set(None) })).await?;
         if is_removed? {
+            advice::check_can_be_lost(self, "the node has found that no other needs its data");
             prepare_to_rejoin(&self.disk)?;
         }
         Ok(())
+    }
+
+    async fn wait_until_rejoining(&self, node: &Node) {
+        node.wait_until_unneeded().await;
+        if self.is_retiring.get() {
+            std::future::pending::<()>().await;
+        }
     }
 }

@@ -33,6 +33,9 @@ use crate::world::world;
 
 impl Machine {
     pub fn zone(&self) -> String {
+        if self.is_in_other_zone.get() {
+            return "another-zone".to_owned();
+        }
         let zones = &world().setup.zones;
         format!("zone-{}", zones[usize::from(self.number - 1) % zones.len()])
     }
@@ -113,11 +116,11 @@ impl Machine {
         let (setup, secret) = (&world().setup, concat!(env!("CARGO_MANIFEST_DIR"), "/cluster-secret.txt"));
         let settings = BootstrapSettings {
             address: address(self.number),
-            join: (1..=setup.founders).map(address).collect(),
+            join: world().join_list.get().into_iter().map(address).collect(),
             expect: setup.founders,
             shards: setup.shards,
             replication_factor: setup.replication_factor,
-            zone: Some(if self.has_other_settings.get() { "another-zone".to_owned() } else { self.zone() }),
+            zone: Some(self.zone()),
             join_token: None,
             dead_node_remove_after: setup.remove_after,
             levels: world().release.get(),

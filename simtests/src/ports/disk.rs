@@ -6,14 +6,19 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use quorate_cluster::cluster::bootstrap::load_identity;
 use quorate_env::engine::{Batch, Engine, EngineError, EngineRead, FlushCallback, Result, Row, StoreHealth, Table};
 use quorate_env::volume::{Store, Volume};
 use tokio::sync::Notify;
 
 use super::rows::{DAMAGE, Rows, View};
 use crate::dice::dice;
+use crate::invariants::raft;
 use crate::shared::Shared;
+use crate::stored::Step;
 use crate::world::world;
+
+const SINGLE_NODE: u64 = 1;
 
 type Stores = BTreeMap<Store, Arc<Shared<Rows>>>;
 
@@ -32,13 +37,19 @@ pub struct DiskFaults {
     pub slower_ms: u64,
     pub failing: u64,
     pub full: u64,
+    /// The free space of a disk that is nearly full.
+    pub free_mib: Option<u64>,
 }
 
 impl Disk {
     /// What a crash would leave now.
     pub fn copy(&self) -> Self {
         let left = |rows: &mut Rows| {
-            rows.as_of(if dice().percent(50) { rows.flushed } else { dice().between(rows.flushed, rows.written) })
+            // The system may have written some batches by itself.
+            if dice().percent(50) {
+                rows.flushed = dice().between(rows.flushed, rows.written);
+            }
+            rows.as_of(rows.flushed)
         };
         let stores = self.stores.get().into_iter().map(|(store, rows)| (store, Arc::new(Shared::new(rows.with(left)))));
         Self { stores: Arc::new(Shared::new(stores.collect())), ..Self::default() }
@@ -54,6 +65,12 @@ impl Disk {
 
     pub fn is_damaged(&self) -> bool {
         self.has(Store::Current) && self.rows(Store::Current).with(|rows| rows.damaged.is_some())
+    }
+
+    /// The number of the node that has its data here. A single node stores none.
+    pub fn node(&self) -> Option<u64> {
+        let engine = self.has(Store::Current).then(|| self.engine(Store::Current))?;
+        Some(load_identity(&*engine).ok()??.node)
     }
 
     pub fn engine(&self, store: Store) -> Arc<dyn Engine> {
@@ -73,7 +90,8 @@ impl fmt::Display for Disk {
 
 impl Volume for Disk {
     fn free_bytes(&self) -> Option<u64> {
-        Some(if self.faults.get().full > 0 { 100 << 20 } else { 100 << 30 })
+        let DiskFaults { full, free_mib, .. } = self.faults.get();
+        Some(if full > 0 { 100 << 20 } else { free_mib.map_or(100 << 30, |free| free << 20) })
     }
 
     fn has(&self, store: Store) -> bool {
@@ -109,6 +127,7 @@ struct OpenStore {
 struct State {
     health: StoreHealth,
     is_closed: bool,
+    node: Option<u64>,
     /// Who waits for the next flush. `None`: no flush is running.
     waiting: Option<Vec<FlushCallback>>,
 }
@@ -119,6 +138,12 @@ impl OpenStore {
             return Err(EngineError::Closed);
         }
         Ok(View { rows: Arc::clone(&self.rows), batches: self.rows.with(|rows| rows.written) })
+    }
+
+    fn node(&self) -> u64 {
+        let node = self.state.with(|state| state.node).or_else(|| self.disk.node());
+        self.state.with(|state| state.node = node);
+        node.unwrap_or(SINGLE_NODE)
     }
 
     /// After one failure, all writes fail until the store is opened again.
@@ -170,6 +195,9 @@ impl Engine for OpenStore {
         self.check_writable()?;
         if self.store == Store::Current {
             world().record.with(|record| record.observe(&batch));
+            if !world().record.with(|record| record.is_closed) {
+                raft::check(&Step { node: self.node(), batch: &batch, rows: &self.rows });
+            }
         }
         self.rows.with(|rows| rows.write(batch));
         self.disk.activity.notify_waiters();

@@ -1,8 +1,9 @@
 //! The ports of `quorate-env`, simulated.
 
 pub mod disk;
+pub mod messages;
 pub mod metrics;
 pub mod network;
-mod rows;
+pub mod rows;
 pub mod services;
 pub mod store;

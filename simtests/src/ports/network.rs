@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use futures_util::stream::{self, AbortHandle, StreamExt as _};
+use futures_util::stream::{self, AbortHandle, StreamExt as _, TryStreamExt as _};
 use madsim::runtime::NodeHandle;
 use quorate_env::network::limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
 use quorate_env::network::{Accept, Connection, Frames, Network, PeerService, REFUSED, TlsSession};
@@ -19,6 +19,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::{sleep, sleep_until};
 use tonic::Status;
 
+use super::messages::Tap;
 use crate::dice::dice;
 use crate::report;
 use crate::shared::Shared;
@@ -143,6 +144,14 @@ fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>) -> Frames<T> {
     far_end.boxed()
 }
 
+fn tapped<T: Send + 'static>(frames: Frames<T>, tap: Arc<Shared<Tap>>, pass: fn(&mut Tap, &mut T)) -> Frames<T> {
+    let frames = frames.map_ok(move |mut frame| {
+        tap.with(|tap| pass(tap, &mut frame));
+        frame
+    });
+    frames.boxed()
+}
+
 pub fn listen(machine: u16, process: NodeHandle) -> Accept {
     Box::new(move |service| {
         Box::pin(async move {
@@ -212,9 +221,11 @@ impl PeerService for Peer {
         let requests = requests.take_while(move |batch| {
             std::future::ready(!batch.as_ref().is_ok_and(|batch| breaks_snapshot((from, to), batch)))
         });
-        let requests = transmit((from, to), requests.boxed());
+        let tap = Arc::new(Shared::new(Tap::new((from, to))));
+        let requests = tapped(transmit((from, to), requests.boxed()), Arc::clone(&tap), Tap::pass_requests);
         self.call(move |service| async move {
-            Ok(transmit((to, from), service.exchange(&TlsSession::default(), requests).await?))
+            let responses = service.exchange(&TlsSession::default(), requests).await?;
+            Ok(tapped(transmit((to, from), responses), tap, Tap::pass_responses))
         })
         .await
     }

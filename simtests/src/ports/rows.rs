@@ -47,6 +47,11 @@ impl Rows {
         }
     }
 
+    /// Also reads damaged rows.
+    pub fn latest(&self, table: Table, key: &[u8]) -> Option<&Vec<u8>> {
+        value(self.tables[table as usize].get(key)?, u64::MAX)
+    }
+
     /// The store after this number of batches.
     pub fn as_of(&self, batches: u64) -> Self {
         let row = |(key, versions): (&Vec<u8>, &Versions)| {

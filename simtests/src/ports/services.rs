@@ -40,6 +40,8 @@ pub struct Services {
     pub notifications: Shared<BTreeSet<String>>,
     /// The links in all accepted e-mails.
     pub mailed: Shared<BTreeSet<String>>,
+    /// How many items the letters have only counted, because they were full.
+    pub only_counted: Shared<usize>,
     pub archived: Shared<BTreeSet<RunId>>,
     pub uploads: Shared<BTreeMap<FileId, Vec<u8>>>,
     pub backups: Shared<Arc<InMemory>>,
@@ -121,6 +123,7 @@ impl NoticeSender for Outside {
     ) -> BoxFuture<'a, Result<(), DeliveryError>> {
         let receive = async {
             world().services.mailed.with(|links| links.extend(letter.items.iter().map(|item| item.url.clone())));
+            world().services.only_counted.with(|count| *count += letter.more);
         };
         Box::pin(async {
             Service::Mail

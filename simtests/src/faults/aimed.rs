@@ -1,0 +1,93 @@
+//! Faults that wait for the one moment in which they can do harm. At a random time, they would rarely hit it.
+
+use std::time::{Duration, Instant};
+
+use quorate_proto::GroupId;
+use tokio::time::{sleep, timeout};
+
+use super::Fault;
+use crate::invariants::raft;
+use crate::machine::RunningNode;
+use crate::ports::messages::{Trap, WRITE};
+use crate::world::{sleep_ms, world};
+use crate::{clients, report};
+
+/// How long a fault waits for its moment.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+impl Fault {
+    /// A machine loses its unflushed writes as soon as its answer has arrived. After an answer to a client, all machines may.
+    pub(super) async fn crash_after_answers(&mut self) {
+        let end = Instant::now() + self.lasts;
+        while Instant::now() < end {
+            let kind = self.dice.of(&[WRITE, WRITE, "append", "vote", "propose", "api"]);
+            if let Some((group, leader)) = self.any_leader().filter(|_| kind == "vote") {
+                start_election(group, leader);
+            }
+            if let Ok(Some(number)) = timeout(PATIENCE, world().messages.next_answer(kind)).await {
+                report::note(format_args!("m{number} has just answered a request of the kind {kind}"));
+                report::count("event", "CrashAfterAnswer");
+                let crashes_all = kind == WRITE && self.dice.percent(50);
+                for machine in world().machines.get() {
+                    if crashes_all || machine.number == number {
+                        machine.crash();
+                    }
+                }
+            }
+            sleep(self.dice.ms(500, 2500)).await;
+        }
+    }
+
+    /// Single messages from and to a leader arrive after the next leader has committed an entry. Meanwhile a client reads at the old one.
+    pub(super) async fn hold_messages(&mut self) {
+        let (end, messages) = (Instant::now() + self.lasts, &world().messages);
+        while Instant::now() < end {
+            sleep(self.dice.ms(100, 600)).await;
+            let Some((group, leader)) = self.any_leader() else { continue };
+            let (machine, before) = (leader.machine, raft::leader(group));
+            let _client = clients::read_writes_at(machine);
+            let percent = self.dice.of(&[10, 30, 100]);
+            report::note(format_args!("{percent} % of the messages of m{} wait for an election", machine.number));
+            messages.trap.set(Some(Trap { machine: machine.number, percent }));
+            sleep(self.dice.ms(20, 400)).await;
+            // Without any answer, a leader sends no more heartbeats. Then the election happens behind its back.
+            if percent < 100 {
+                messages.trap.set(None);
+                start_election(group, leader);
+            }
+            let limit = Instant::now() + PATIENCE;
+            while raft::leader(group) == before && Instant::now() < limit {
+                sleep_ms(20).await;
+            }
+            if raft::leader(group) != before {
+                report::count("event", "HeldPastElection");
+            }
+            sleep(self.dice.ms(1, 600)).await;
+            messages.trap.set(None);
+            messages.releases.with(|releases| *releases += 1);
+        }
+    }
+
+    pub(super) async fn crowd(&mut self) {
+        let end = Instant::now() + self.lasts;
+        while Instant::now() < end {
+            clients::crowd::call_together().await;
+            sleep(self.dice.ms(100, 800)).await;
+        }
+    }
+
+    fn any_leader(&mut self) -> Option<(GroupId, RunningNode)> {
+        let mut leaders = Vec::new();
+        for node in world().nodes() {
+            let led = node.groups.stats().into_iter().filter(|replica| replica.leads);
+            leaders.extend(led.map(|replica| (replica.group, node.clone())));
+        }
+        self.dice.any(&leaders)
+    }
+}
+
+fn start_election(group: GroupId, leader: RunningNode) {
+    tokio::task::spawn_local(async move {
+        leader.ask(|node| async move { node.groups.transfer_leader_to_any(group).await }).await
+    });
+}
