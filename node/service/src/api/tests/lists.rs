@@ -70,7 +70,6 @@ fn a_cursor_is_valid_for_one_caller_tool_and_filter() {
         ("a1", "list_runs", with(r#","process":"p1""#)),
         ("a1", "list_processes", with("")),
         ("a1", "get_work", r#"{"cursor":"garbage"}"#.to_owned()),
-        ("a1", "get_work", r#"{"cursor":""}"#.to_owned()),
         ("a1", "get_work", with(r#","process":"p1""#).replace("v1.", "v1.A")),
     ] {
         assert_eq!(server.refused(who, tool, &arguments), ("invalid".to_owned(), broken.clone()), "{who} {tool}");

@@ -90,7 +90,8 @@ async fn the_first_token_of_reasoning_is_no_answer() {
 #[tokio::test]
 async fn an_answer_in_a_list_of_parts_is_read() {
     let parts = json!([{ "type": "thinking", "thinking": [] }, { "type": "text", "text": NO }]);
-    let reply = || Reply::Json(json!({ "choices": [{ "message": { "content": parts } }] }).to_string());
+    let reply =
+        || Reply::Json(json!({ "model": "tiny-1", "choices": [{ "message": { "content": parts } }] }).to_string());
     let server = Server::start(vec![reply(), reply()]).await;
     assert_eq!(ask_openai(&server, 0).await, Some(Answer::YesNo(number("0"))));
 }
