@@ -24,6 +24,8 @@ pub enum Failure {
     Broken(String),
     /// The step is hopeless. A person gets this note.
     Escalate(String),
+    /// The work has hit a limit, and a person gets this note. If many steps do in a row, the worker's options are at fault.
+    OverLimit(String),
     /// The work failed without saying whether the step or the worker is at fault.
     Crashed(Crash),
     /// The work has succeeded, but the server cannot take its result. Doing the work again would repeat its effects.

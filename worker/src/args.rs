@@ -162,10 +162,10 @@ pub(crate) struct ModelArgs {
     /// Field of each request to the model, such as temperature=0; repeat it for several
     #[arg(long, value_name = "NAME=VALUE", requires = "model", value_parser = pair)]
     pub model_param: Vec<(String, String)>,
-    /// Budget of requests to the model for one step
+    /// Budget of requests to the model for one claim
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = value_parser!(u32).range(1..))]
     pub max_turns: u32,
-    /// Budget of input and output tokens for one step
+    /// Budget of input and output tokens for one claim
     #[arg(long, value_name = "N", default_value_t = 200_000, value_parser = value_parser!(u64).range(1..))]
     pub max_tokens: u64,
     /// Limit for the earlier files that the model gets in one step; 0 sends none

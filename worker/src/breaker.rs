@@ -5,7 +5,8 @@
 //!
 //! Failures are counted for the whole worker, and for each kind of step (its process and id). If only `orders/book` fails, only that
 //! kind is paused, and the success of another kind does not resume it. A step that fails before and after the success of another
-//! step of its kind is poisonous: it is escalated, and does not count.
+//! step of its kind is poisonous: it is escalated, and does not count. This holds for two steps after each success, because a service
+//! that fails again would otherwise send all probes of its previous outage to people.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -55,6 +56,8 @@ pub struct Breaker {
     streaks: BTreeMap<Scope, Streak>,
     /// Steps that failed before another of their kind succeeded.
     suspects: BTreeSet<StepKey>,
+    /// For each kind, how many suspects have failed since its last success.
+    failed_suspects: BTreeMap<String, usize>,
 }
 
 /// The failures since the last success.
@@ -93,7 +96,7 @@ fn scopes(step: &StepKey) -> [Scope; 2] {
 
 impl Breaker {
     pub fn new(slots: usize) -> Self {
-        Self { slots, streaks: BTreeMap::new(), suspects: BTreeSet::new() }
+        Self { slots, streaks: BTreeMap::new(), suspects: BTreeSet::new(), failed_suspects: BTreeMap::new() }
     }
 
     fn pause(&self, scope: &Scope) -> Option<&Pause> {
@@ -167,12 +170,17 @@ impl Breaker {
             }
         }
         self.suspects.remove(step);
+        self.failed_suspects.remove(&step.kind);
     }
 
     /// Returns whether the step is to blame.
     pub fn failed(&mut self, step: &StepKey, fault: Fault, reason: &str, now: Instant) -> bool {
         if self.suspects.remove(step) && !self.is_paused(step) {
-            return true;
+            let failed = self.failed_suspects.entry(step.kind.clone()).or_default();
+            *failed += 1;
+            if *failed <= BLAMED {
+                return true;
+            }
         }
         let [worker, kind] = scopes(step);
         // The probes of a paused kind must not pause the other kinds.

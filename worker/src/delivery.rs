@@ -59,7 +59,9 @@ impl<'a> Delivery<'a> {
             Err(CallError::Refused(refusal)) if matches!(refusal.code.as_str(), "not_accepted" | "invalid") => {
                 Err(Failure::Retry(if refusal.issues.is_empty() { vec![refusal.message] } else { refusal.issues }))
             }
-            Err(error) if error.is("stale") || error.is("not_found") => Err(Failure::Lost(error)),
+            Err(error) if error.is("stale") || error.is("not_found") || error.has_issue("run_ended") => {
+                Err(Failure::Lost(error))
+            }
             Err(error) => Err(Failure::Undeliverable(error.to_string())),
         }
     }

@@ -99,12 +99,15 @@ impl<'a> Lease<'a> {
     /// `submit` or `escalate`. The work must not run again, so this outlasts an outage of the server, and the lease too.
     pub async fn finish(&self, tool: &str, mut arguments: Value) -> Result<RunView, CallError> {
         let (start, mut reclaims) = (Instant::now(), 0);
+        // An unanswered claim may have taken effect, so its repetition needs the same id.
+        let mut claim_id = request_id(&self.ready.run_id);
         loop {
             let mut result = self.send(tool, &mut arguments).await;
             if result.as_ref().is_err_and(|error| error.is("stale")) && reclaims < RECLAIMS {
-                match self.reclaim().await {
+                match self.reclaim(&claim_id).await {
                     Ok(true) => {
                         reclaims += 1;
+                        claim_id = request_id(&self.ready.run_id);
                         continue;
                     }
                     Ok(false) | Err(CallError::Refused(_)) => (),
@@ -137,9 +140,9 @@ impl<'a> Lease<'a> {
     }
 
     /// Claims the step again. Returns whether the finished work still fits it.
-    async fn reclaim(&self) -> Result<bool, CallError> {
+    async fn reclaim(&self, request_id: &str) -> Result<bool, CallError> {
         let (mut current, requested_at) = (self.current.lock().await, Instant::now());
-        let task = Task::new(self.ready.clone(), claim(self.worker, &self.ready).await?);
+        let task = Task::new(self.ready.clone(), claim(self.worker, &self.ready, request_id).await?);
         *current = Grant { token: task.claim.token.clone(), requested_at, renewal: None };
         drop(current);
         let now = completed(&task);
@@ -281,7 +284,7 @@ impl<'a> Lease<'a> {
     }
 }
 
-pub async fn claim(worker: &Worker, ready: &ReadyStep) -> Result<Claim, CallError> {
-    let arguments = json!({ "runId": ready.run_id, "stepId": ready.step_id });
-    worker.server.write(&ready.run_id, "claim", arguments, CALL_TIMEOUT).await
+pub async fn claim(worker: &Worker, ready: &ReadyStep, request_id: &str) -> Result<Claim, CallError> {
+    let arguments = json!({ "runId": ready.run_id, "stepId": ready.step_id, "requestId": request_id });
+    worker.server.call("claim", &arguments, CALL_TIMEOUT).await
 }

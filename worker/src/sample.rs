@@ -170,7 +170,9 @@ fn explain(failure: Failure) -> String {
     match failure {
         Failure::Retry(issues) => format!("the result would be refused:\n{}", issues.join("\n")),
         Failure::Temporary { note, .. } => format!("the step would wait for a later try: {note}"),
-        Failure::Escalate(note) | Failure::Undeliverable(note) => format!("the step would be escalated: {note}"),
+        Failure::Escalate(note) | Failure::OverLimit(note) | Failure::Undeliverable(note) => {
+            format!("the step would be escalated: {note}")
+        }
         Failure::Crashed(crash) => crash.issue.unwrap_or(crash.cause),
         Failure::Broken(reason) => reason,
         Failure::Lost(error) => error.to_string(),

@@ -41,7 +41,7 @@ impl Script {
             if error.is::<io::Error>() {
                 Failure::Broken(format!("The worker cannot run the program: {error:#}"))
             } else {
-                Failure::Escalate(format!("The program failed: {error:#}."))
+                Failure::OverLimit(format!("The program failed: {error:#}."))
             }
         })?;
         if !output.status.success() && output.status.code() != Some(TEMPORARY_FAILURE) {

@@ -53,6 +53,10 @@ impl CallError {
     pub fn is(&self, code: &str) -> bool {
         matches!(self, Self::Refused(refusal) if refusal.code == code)
     }
+
+    pub fn has_issue(&self, issue: &str) -> bool {
+        matches!(self, Self::Refused(refusal) if refusal.issues.iter().any(|own| own == issue))
+    }
 }
 
 impl fmt::Display for CallError {

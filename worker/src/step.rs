@@ -19,7 +19,7 @@ use crate::folder::StepFolder;
 use crate::lease::{self, Lease};
 use crate::log::{log, shorten};
 use crate::rate::Turn;
-use crate::server::CallError;
+use crate::server::{CallError, request_id};
 use crate::task::{ReadyStep, Task};
 use crate::verdict::{self, Verdict};
 use crate::worker::Worker;
@@ -31,6 +31,8 @@ const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(4);
 /// While a model is busy, the worker claims no step for the time that it asks for, within these limits.
 const SHORTEST_REST: Duration = Duration::from_secs(1);
 const LONGEST_REST: Duration = Duration::from_mins(1);
+const STOPPED_IN_DELIVERY: &str = "The work is done, but the worker was stopped before it could submit the result.\n\
+    Returning the step does the work again.";
 const NO_WORKFLOW: &str = "This step has no workflow, and the worker that claimed it runs only workflows. Return the \
     step to offer it to other agents. To prevent this, start that worker with --process or --step.";
 
@@ -70,7 +72,9 @@ pub async fn run(
         }
     }
     let (start, is_calling) = (Instant::now(), AtomicBool::new(true));
-    let mut task = match until_shutdown(&shutdown, &is_calling, Box::pin(lease::claim(&worker, &ready))).await {
+    let claim_id = request_id(&ready.run_id);
+    let claim = Box::pin(lease::claim(&worker, &ready, &claim_id));
+    let mut task = match until_shutdown(&shutdown, &is_calling, claim).await {
         None => return Ok(Report::Ended),
         Some(Err(error)) if error.is("conflict") => return Ok(Report::Taken),
         Some(claim) => Task::new(ready.clone(), claim?),
@@ -94,6 +98,7 @@ pub async fn run(
         start,
         worked: Duration::ZERO,
         has_waited: false,
+        is_delivering: false,
         result: String::new(),
     };
     let settled = until_shutdown(&shutdown, &is_calling, Box::pin(step.settle(turn))).await;
@@ -158,6 +163,8 @@ struct Step<'a> {
     /// The time of all tries, without the waits between them.
     worked: Duration,
     has_waited: bool,
+    /// Whether the work has succeeded, and its result is on the way to the server.
+    is_delivering: bool,
     /// The text of the latest try's result.
     result: String,
 }
@@ -217,7 +224,9 @@ impl Step<'_> {
         let answer = lease.during(Box::pin(self.work(turn))).await.map_err(Failure::Lost)?;
         self.is_calling.store(true, Ordering::Relaxed);
         self.delivery.usage = self.executor.as_ref().and_then(Executor::usage);
+        self.is_delivering = answer.is_ok();
         let submitted = async { lease.renewing(Box::pin(self.delivery.submit(answer?, &self.task))).await }.await;
+        self.is_delivering = false;
         match submitted {
             // A model corrects its answer without repeating its work.
             Err(Failure::Undeliverable(issue)) if self.delivery.usage.is_some() => Err(Failure::retry(issue)),
@@ -238,7 +247,8 @@ impl Step<'_> {
         // After a wait, the state is that of a workflow that has ended.
         let resume = is_workflow && !self.has_waited;
         self.task.folder = folder.for_try(self.task.try_number, resume).await.map_err(|error| no_folder(&error))?;
-        if !is_workflow && self.task.files.is_empty() && earlier::has_files(&self.task) {
+        let takes_files = !is_workflow && self.worker.model.as_ref().is_none_or(|model| model.max_file_bytes > 0);
+        if takes_files && self.task.files.is_empty() && earlier::has_files(&self.task) {
             let downloads = folder.for_downloads().await.map_err(|error| no_folder(&error))?;
             self.task.files =
                 earlier::download(&self.worker.server, &self.task, &downloads, &self.lease.progress).await?;
@@ -284,13 +294,14 @@ impl Step<'_> {
             return self.escalate(&too_long).await.map(ControlFlow::Break);
         }
         let fits_lease = self.start.elapsed() + pause < self.worker.description.lease() * 4 / 5;
-        if keeps_claim && fits_lease && self.worked < limits.timeout && !self.worker.args.once {
+        let renews = has_effects && self.worker.description.offers("renew");
+        if keeps_claim && (fits_lease || renews) && self.worked < limits.timeout && !self.worker.args.once {
             self.has_waited = true;
             self.lease.progress.report(&format!("Waiting for {}: {note}", format_duration(pause)));
             return Ok(ControlFlow::Continue(pause));
         }
         match self.give_back(&format!("Waiting: {note}"), pause).await {
-            Err(CallError::Refused(refusal)) if refusal.issues.iter().any(|issue| issue == "given_back_too_often") => {
+            Err(error) if error.has_issue("given_back_too_often") => {
                 self.escalate(&format!("The step was given back too often: {note}")).await
             }
             outcome => outcome,
@@ -298,9 +309,15 @@ impl Step<'_> {
         .map(ControlFlow::Break)
     }
 
-    /// The worker stops. The next one gets the step at once, with its progress.
+    /// The worker stops. The next one gets the step at once, with its progress. Finished work goes to a person instead.
     async fn hand_over(&mut self) -> Result<Outcome, CallError> {
         self.stop_work().await;
+        if self.is_delivering {
+            let note = verdict::with_result(STOPPED_IN_DELIVERY.to_owned(), &self.result);
+            let outcome = timeout(LAST_CALL_TIMEOUT, self.escalate(&note)).await;
+            let late = format!("the server does not answer, so nobody may get this note: {note}");
+            return outcome.unwrap_or_else(|_| Ok(Outcome::Stopped(shorten(&late, NOTE_CHARS))));
+        }
         let progress = Some(self.lease.progress.latest()).filter(|line| !line.is_empty());
         let note = progress.unwrap_or_else(|| "The worker was stopped.".to_owned());
         let outcome = timeout(LAST_CALL_TIMEOUT, self.give_back(&note, Duration::ZERO)).await;
@@ -311,7 +328,10 @@ impl Step<'_> {
     async fn give_back(&mut self, note: &str, pause: Duration) -> Result<Outcome, CallError> {
         self.stop_work().await;
         self.delivery.report(&[]).await;
-        let when = match self.lease.give_back(note, pause).await? {
+        let tools: Vec<_> = self.delivery.usage.iter().flat_map(|usage| usage.tools.keys().cloned()).collect();
+        let note =
+            if tools.is_empty() { note.to_owned() } else { format!("Already called: {}. {note}", tools.join(", ")) };
+        let when = match self.lease.give_back(&note, pause).await? {
             false => "when its lease ends".to_owned(),
             true if pause.is_zero() => "now".to_owned(),
             true => format!("in {}", format_duration(pause)),

@@ -74,7 +74,7 @@ pub struct Task {
     /// The private folder of this try.
     #[serde(skip)]
     pub folder: PathBuf,
-    /// The files of the run's inputs and of earlier steps.
+    /// The files of earlier steps.
     #[serde(skip)]
     pub files: Vec<EarlierFile>,
 }

@@ -39,7 +39,7 @@ pub fn judge(
     let gave_up = |issues: &str| format!("The worker gave up after try {tries}:\n{issues}");
     let bad_result = |note: String| {
         health.failed(&task.ready, Fault::BadResult, &note);
-        Verdict::Escalate(if result.is_empty() { note } else { format!("{note}\nThe result was:\n{result}") })
+        Verdict::Escalate(with_result(note, result))
     };
     let blame = |fault, cause: String, details: Option<String>| {
         if health.failed(&task.ready, fault, &cause) {
@@ -48,7 +48,7 @@ pub fn judge(
             Verdict::Wait { note: cause, pause: None }
         }
     };
-    if !matches!(failure, Failure::Lost(_) | Failure::Escalate(_)) {
+    if !matches!(failure, Failure::Lost(_) | Failure::Escalate(_) | Failure::OverLimit(_)) {
         worker.metrics.failed_tries.inc();
     }
     Ok(match failure {
@@ -57,6 +57,7 @@ pub fn judge(
             health.succeeded(&task.ready, began);
             Verdict::Escalate(note)
         }
+        Failure::OverLimit(note) => bad_result(note),
         Failure::Temporary { note, pause } => Verdict::Wait { note, pause },
         Failure::Broken(reason) => blame(Fault::Broken, reason, None),
         Failure::Crashed(Crash { issue: Some(issue), .. }) if has_tries_left && !health.is_paused(&task.ready) => {
@@ -73,6 +74,10 @@ pub fn judge(
             "The work is done, but its result cannot be submitted: {issue}\nReturning the step does the work again."
         )),
     })
+}
+
+pub fn with_result(note: String, result: &str) -> String {
+    if result.is_empty() { note } else { format!("{note}\nThe result was:\n{result}") }
 }
 
 /// A third of the time that the step has been failing, so that the delay after an outage stays in proportion to its length.

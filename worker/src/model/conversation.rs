@@ -148,7 +148,7 @@ impl<'a> Conversation<'a> {
                 return Ok(choice["message"].take());
             }
             if std::mem::replace(&mut self.was_cut_off, true) {
-                return Err(Failure::Escalate(CUT_OFF.to_owned()));
+                return Err(Failure::OverLimit(CUT_OFF.to_owned()));
             }
             // Some servers insist that the roles alternate.
             self.say("assistant", "(cut off)");
@@ -177,7 +177,7 @@ impl<'a> Conversation<'a> {
             Err(rejection) => return Err(self.model.failure(&rejection, tools.len())),
         };
         if !self.files.withdraw() {
-            return Err(Failure::Escalate(format!("The step does not fit into the context of the model:\n{reason}")));
+            return Err(Failure::OverLimit(format!("The step does not fit into the context of the model:\n{reason}")));
         }
         progress.report(&format!("asking again without the earlier files: {reason}"));
         self.last_input_tokens = 0;
@@ -225,7 +225,7 @@ impl<'a> Conversation<'a> {
         } else {
             return Ok(());
         };
-        Err(Failure::Escalate(format!(
+        Err(Failure::OverLimit(format!(
             "The model did not finish within its budget of {budget}.{}",
             progress.for_note()
         )))

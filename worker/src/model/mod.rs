@@ -55,7 +55,7 @@ pub struct Model {
     test_tools: Vec<String>,
     max_turns: u32,
     max_tokens: u64,
-    max_file_bytes: u64,
+    pub max_file_bytes: u64,
     used_tokens: Counter,
 }
 
@@ -214,7 +214,7 @@ impl Model {
                 Failure::Escalate(format!("The content filter of the model has refused the step:\n{rejection}"))
             }
             Kind::TooLong | Kind::Refused => {
-                Failure::Escalate(format!("The model's server refuses the request for this step:\n{rejection}"))
+                Failure::OverLimit(format!("The model's server refuses the request for this step:\n{rejection}"))
             }
         }
     }

@@ -41,6 +41,9 @@ fn steps_are_blamed_until_several_fail_in_a_row() {
         (4, "-a1 -a2 -a3 +b4 -a5 +b6 -a7 -a8 -a9", "a1 a2", "a"),
         // Poisonous steps are escalated once another one has succeeded.
         (4, "-a1 -a2 -a3 -a4 -a5 +a6 -a3 -a4 -a5", "a1 a2 a3 a4 a5", ""),
+        // A second outage does not escalate all probes of the first one.
+        (4, "-a1 -a2 -a3 -a4 -a5 -a6 -a7 -a8 +a9 -a3 -a4 -a5 -a6 -a7 -a8", "a1 a2 a3 a4 a5 a6", "a"),
+        (4, "!a1 !a2 !a3 !a4 +a5 !a1 +b6 !a2 +b7 !a3 !a4", "a1 a2", "*"),
         (4, "!a1", "", "*"),
         (4, "!a1 !b2 +c3", "", ""),
         (4, "!a1 +a2 !a1", "a1", ""),

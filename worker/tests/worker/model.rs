@@ -181,3 +181,14 @@ async fn a_real_model_completes_a_step() {
     println!("{}", fixture.once(&options).await.unwrap());
     println!("{}", fixture.accepted(&run).await);
 }
+
+#[tokio::test]
+async fn a_context_that_fits_no_step_stops_the_worker() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    for _ in 0..6 {
+        fixture.start("job", "pay").await;
+    }
+    let chat = Chat::scripted(&vec![error(400, "context_length_exceeded", "Too many tokens."); 6]).await;
+    let log = fixture.once(&format!("{} --concurrency=1", chat.options())).await.unwrap_err();
+    assert_eq!(log.matches(": escalated").count(), 3, "{log}");
+}

@@ -125,7 +125,7 @@ async fn a_worker_whose_key_is_revoked_stops_claiming_and_resumes() {
 /// Stops the worker that has the step, again and again. Returns the longest time until the other one had it.
 async fn hand_over(stops: usize) -> Duration {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    fixture.script(r#"echo "$claim" >claim; echo half done >&2; sleep 600"#);
+    fixture.script(r#"printf %s "$claim" >claim; echo half done >&2; sleep 600"#);
     let run = fixture.start("job", "long").await;
     let (mut holder, mut longest) = (fixture.worker("--drain=100ms -- ./script"), Duration::ZERO);
     fixture.wait_for("worker.log", "| half done").await;

@@ -325,7 +325,7 @@ async fn a_step_waits_for_a_model_that_is_busy_or_down() {
     ] {
         let run = fixture.start("job", "pay").await;
         let chat = Chat::start((404, json!("")), move |_| response.clone()).await;
-        let (Ok(log) | Err(log)) = fixture.once(&chat.options()).await;
+        let log = fixture.once(&chat.options()).await.unwrap();
         assert_contains(&log, "The model is not available");
         assert_not_escalated(&fixture, &run).await;
     }

@@ -240,3 +240,23 @@ async fn the_folder_of_a_returned_step_has_a_plain_path() {
     let folder = fixture.read("folder");
     assert!(folder.trim().chars().all(|c| c.is_ascii_alphanumeric() || "/-_.".contains(c)), "{folder}");
 }
+
+#[tokio::test]
+async fn a_result_is_escalated_if_the_worker_stops_during_its_delivery() {
+    let mut fixture = Fixture::new(1, LONG_LEASE_S).await;
+    let uploads = fixture.path("uploads");
+    let without_uploads = proxy(&fixture, move |call, _| {
+        if call["name"] == "upload" {
+            std::fs::write(&uploads, "tried").unwrap();
+        }
+        call["name"] != "upload"
+    });
+    fixture.connection[0] = format!("--server={}", without_uploads.await);
+    fixture.script(&format!(r#"echo 1 >"$QUORATE_FILES/f"; {}"#, with_files(r#"["f"]"#)));
+    let run = fixture.start("job", "pay").await;
+    let mut worker = fixture.worker("--drain=100ms -- ./script");
+    fixture.wait_for("uploads", "tried").await;
+    worker.terminate().await.unwrap();
+    assert_eq!(fixture.count("worker.log", "given back"), 0);
+    assert_contains(&fixture.escalated(&run).await, "Paid 17.");
+}

@@ -153,3 +153,23 @@ async fn a_tool_server_that_crashes_is_started_again_and_a_dead_one_stops_the_wo
     }
     assert_not_escalated(&fixture, &run).await;
 }
+
+#[tokio::test]
+async fn a_busy_model_does_not_repeat_its_calls() {
+    // The pause that Gemini asks for is longer than 80 % of this lease.
+    let fixture = Fixture::new(1, 6).await;
+    let details = json!([{ "@type": "type.googleapis.com/google.rpc.RetryInfo", "retryDelay": "5s" }]);
+    let busy = (429, json!([{ "error": { "code": 429, "message": "Slow down.", "details": details } }]));
+    configure_ledger(&fixture, &json!({}));
+    let run = fixture.start("job", "pay").await;
+    let chat = Chat::scripted(&[calls("ledger__book", PAID), busy.clone(), says(RESULT)]).await;
+    let mut worker = fixture.worker(&format!("{} {CONFIG}", chat.options()));
+    fixture.accepted(&run).await;
+    worker.terminate().await.unwrap();
+    assert_contains(chat.take_requests()[2].last_text(), "paid\n");
+    assert_contains(&fixture.read("worker.log"), "Waiting for 5s");
+
+    fixture.start("job", "pay").await;
+    converse(&fixture, CONFIG, &[calls("ledger__book", PAID), busy]).await;
+    assert_contains(&fixture.read("worker.log"), "Already called: ledger");
+}
