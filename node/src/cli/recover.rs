@@ -9,7 +9,8 @@ use quorate_adapters::data_folder::DataFolder;
 use quorate_adapters::peers::GrpcNetwork;
 use quorate_cluster::cluster::bootstrap::{BootstrapStage, Identity};
 use quorate_cluster::cluster::recovery::{
-    StoppedNode, StoredGroup, check_is_needed, create_new_cluster, has_all_majorities, open_folders, stored_groups,
+    StoppedNode, StoredGroup, check_is_needed, create_new_cluster, has_all_acknowledged_writes, open_folders,
+    stored_groups,
 };
 use quorate_cluster::peers::Connector;
 use quorate_env::engine::Engine;
@@ -51,7 +52,7 @@ impl Recover {
         let reachable = reachable_nodes(own.engine.as_ref(), cluster, &own.identity).await?;
         print_groups(own, &groups, &reachable);
         check_is_needed(&folders, &groups, reachable.keys().copied())?;
-        if has_all_majorities(&groups, folders.iter().map(|folder| folder.identity.node)) {
+        if has_all_acknowledged_writes(&folders, &groups) {
             println!(
                 "These folders are a majority of each group, so no acknowledged write is lost. Recover only if a group has no leader \
                  although their nodes run."

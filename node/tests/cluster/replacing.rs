@@ -115,12 +115,18 @@ async fn a_removed_node_stays_while_it_is_needed_and_missing_replicas_are_report
     let (_, text) = command(&cluster, 0, &["status"]);
     assert!(text.contains("fewer replicas than replication_factor, by up to 1: 0, 1. Add nodes"), "{text}");
     assert!(command(&cluster, 0, &["plan"]).1.contains("only 2 of 3 replicas"));
-    let (client, mut metrics) = (quorate::http::client::client(TIMEOUT).unwrap(), String::new());
-    for index in 0..2 {
+    // Only the leader has this metric, and leaders still move.
+    let client = quorate::http::client::client(TIMEOUT).unwrap();
+    let start = Instant::now();
+    for index in [0, 1].into_iter().cycle() {
         let response = client.get(format!("{}/metrics", cluster.admin_url(index))).send().await.unwrap();
-        metrics += &response.text().await.unwrap();
+        let metrics = response.text().await.unwrap();
+        if metrics.contains("quorate_group_replicas_missing{group=\"0\"} 1") {
+            break;
+        }
+        assert!(start.elapsed() < TIMEOUT, "{metrics}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    assert!(metrics.contains("quorate_group_replicas_missing{group=\"0\"} 1"), "{metrics}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -18,7 +18,7 @@ use crate::store::{Fatal, Read, Store};
 ///
 /// Also pauses deletion, because the backup may lack legal holds. A release with only feature level 1 ignores that row.
 pub fn forget_nodes(store: &mut dyn Store, node: u64) -> Result<(), Fatal> {
-    for tag in [b'n', b'i', b'q', b'p', b't', b'S'] {
+    for tag in [b'n', b'i', b'q', b'p', b't', b'S', b'F'] {
         for (key, _) in store.scan(keys::all(tag), false, usize::MAX)? {
             store.delete(key);
         }

@@ -90,8 +90,15 @@ pub fn check_is_needed(
     Ok(())
 }
 
-/// Whether these nodes are a majority of each group. Then their folders have all acknowledged writes.
-pub fn has_all_majorities(groups: &BTreeMap<GroupId, StoredGroup>, nodes: impl IntoIterator<Item = u64>) -> bool {
+/// Whether the folders have the replicas of a majority of each group. A node that was only planned for a group does not count.
+pub fn has_all_acknowledged_writes(folders: &[StoppedNode], groups: &BTreeMap<GroupId, StoredGroup>) -> bool {
+    groups.iter().all(|(id, group)| {
+        let with_replica = folders.iter().filter(|folder| folder.replicas.get(id).is_some_and(Option::is_some));
+        with_replica.filter(|folder| group.voters.contains(&folder.identity.node)).count() > group.voters.len() / 2
+    })
+}
+
+fn has_all_majorities(groups: &BTreeMap<GroupId, StoredGroup>, nodes: impl IntoIterator<Item = u64>) -> bool {
     let nodes: BTreeSet<_> = nodes.into_iter().collect();
     groups.values().all(|group| group.voters.intersection(&nodes).count() > group.voters.len() / 2)
 }
@@ -197,4 +204,29 @@ async fn change_nodes(groups: &RaftGroups, command: NodeCommand) -> anyhow::Resu
     let command = Command::Catalog(CatalogCommand::Node(command));
     let result = groups.propose(GroupId::Catalog, command).await.map_err(|e| anyhow!(e.0))?;
     result.map_err(|refusal| anyhow!(refusal.message))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_env::engine::memory::Memory;
+
+    use super::*;
+
+    #[test]
+    fn only_folders_with_a_replica_have_acknowledged_writes() {
+        let shard = GroupId::Shard(0);
+        let voters = BTreeSet::from([1, 2, 3]);
+        let folder = |node, has_replica: bool| {
+            let nodes = BTreeMap::new();
+            let identity =
+                Identity { cluster: [0; 16], node, shards: 1, replication_factor: 3, is_initial: false, nodes };
+            let replica = has_replica.then(|| StoredReplica { voters: voters.clone(), last: (1, 1), last_leader: 1 });
+            let replicas = [(shard, replica)].into();
+            StoppedNode { identity, engine: Arc::new(Memory::new()), replicas, is_half_recovered: false }
+        };
+        let groups = [(shard, StoredGroup { voters: voters.clone(), best: None })].into();
+        assert!(has_all_acknowledged_writes(&[folder(1, true), folder(2, true)], &groups));
+        assert!(!has_all_acknowledged_writes(&[folder(1, true), folder(4, true)], &groups));
+        assert!(!has_all_acknowledged_writes(&[folder(1, true), folder(2, false), folder(3, false)], &groups));
+    }
 }

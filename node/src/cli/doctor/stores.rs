@@ -26,13 +26,16 @@ enum Purpose {
     Uploads,
     /// Only writes.
     Archive,
+    /// Writes and reads, since the nodes of a cluster check that they share it.
+    SharedArchive,
 }
 
 pub(super) fn checks(config: &Config) -> Vec<Check<'_>> {
+    let archive = if config.cluster.is_some() { Purpose::SharedArchive } else { Purpose::Archive };
     let stores = [
         ("backup store", "backup", config.backup.as_ref().map(|backup| backup.url.as_str()), Purpose::Backup),
         ("upload store", "upload_store", config.upload_store.as_deref(), Purpose::Uploads),
-        ("archive store", "retention.archive", config.retention.archive.as_deref(), Purpose::Archive),
+        ("archive store", "retention.archive", config.retention.archive.as_deref(), archive),
     ];
     let checks = stores.map(|(service, setting, url, purpose)| match url {
         Some(url) => Check::new(service, "probe object", try_store(url, purpose)),
@@ -83,15 +86,18 @@ async fn probe(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, Stri
     let read = read_back(store, &path).await;
     let deleted = store.delete(&path).await;
     let deleted = deleted.map_err(|error| format!("cannot delete {path}, so it stays: {}", with_causes(error)));
+    let is_enough = purpose == Purpose::Archive || (purpose == Purpose::SharedArchive && read.is_ok());
     let faults: Vec<String> = [read, deleted].into_iter().filter_map(Result::err).collect();
     match (purpose, faults.is_empty()) {
         (Purpose::Backup, true) => {
             let found = clusters(store).await.map_err(|error| format!("cannot list: {error}"))?;
             Ok(format!("wrote, read, deleted and listed; clusters with a backup there: {}", found.len()))
         }
-        (Purpose::Uploads | Purpose::Archive, true) => Ok("wrote, read and deleted".to_owned()),
-        (Purpose::Archive, false) => Ok(format!("wrote, and the server needs no more; {}", faults.join("; "))),
-        (Purpose::Backup | Purpose::Uploads, false) => Err(faults.join("; ")),
+        (Purpose::Uploads | Purpose::Archive | Purpose::SharedArchive, true) => {
+            Ok("wrote, read and deleted".to_owned())
+        }
+        (_, false) if is_enough => Ok(format!("wrote, and the server needs no more; {}", faults.join("; "))),
+        (_, false) => Err(faults.join("; ")),
     }
 }
 

@@ -81,6 +81,9 @@ fn a_removal_can_be_final_at_once_or_later() {
     }
     assert_eq!(read::final_removals(&world.state).unwrap(), [2, 3].into());
     assert!(list_nodes(&world).iter().all(|(node, _, removed)| *removed == (*node != 1)));
+    // A restored cluster uses the numbers again.
+    crate::catalog::restore::forget_nodes(&mut world.state, 1).unwrap();
+    assert_eq!(read::final_removals(&world.state).unwrap(), [].into());
 }
 
 #[test]

@@ -25,7 +25,7 @@ spec:
       workingDir: /
       args:
         - ready
-        - --wait=60
+        - --wait=3600
         - http://{{ include "quorate.adminService" . }}:8081
         {{- range until (int .Values.replicaCount) }}
         - http://{{ $name }}-{{ . }}.{{ include "quorate.domain" $ }}:8081
