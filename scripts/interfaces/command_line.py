@@ -49,7 +49,7 @@ def command_lines(binary: Path, command: list[str]) -> Iterator[str]:
     position = 0
     for entry in re.split(r"\n {2,6}(?=\S)", text)[1:]:
         entry = " ".join(entry.split())
-        if option := re.match(r"(?:(-\w), )?(--[\w-]+)( <)?", entry):
+        if option := re.match(r"(?:(-\w), )?(--[\w-]+)( \[?<)?", entry):
             if option[2] == "--help":
                 continue
             yield from (f"{name} {flag}{' VALUE' if option[3] else ''}" for flag in option.group(1, 2) if flag)
