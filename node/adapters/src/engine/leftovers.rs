@@ -6,13 +6,12 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
-use rocksdb::{DB, DBRecoveryMode, Options};
+use rocksdb::{DB, DBRecoveryMode};
 use rustix::fs::{FlockOperation, fcntl_lock};
 
 use super::blob_files::{self, BlobFile};
-use super::rocks_options::open_files_max;
 use super::scrub::file_names;
-use super::wal_recovery::{check_complete, failed};
+use super::wal_recovery::{check_complete, failed, options};
 use super::{EngineError, Result};
 
 /// Deletes the table and blob files that the manifest does not name, and returns their size. It writes nothing, and deletes
@@ -38,9 +37,8 @@ pub fn remove(folder: &Path) -> Result<u64> {
 }
 
 fn needed_files(folder: &Path) -> Result<BTreeSet<String>> {
-    let mut options = Options::default();
-    options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
-    options.set_max_open_files(open_files_max());
+    // With its default options, `RocksDB` crashes if the manifest names a write-ahead log.
+    let options = options(DBRecoveryMode::PointInTime);
     let families = DB::list_cf(&options, folder).map_err(failed)?;
     let database = DB::open_cf_for_read_only(&options, folder, &families, false).map_err(failed)?;
     check_complete(&database)?;

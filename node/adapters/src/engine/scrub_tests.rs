@@ -163,3 +163,17 @@ fn only_unfinished_files_are_leftovers() {
     std::fs::write(folder.path().join("CURRENT"), "MANIFEST-999999\n").unwrap();
     assert!(leftovers::remove(folder.path()).is_err() && folder.path().join("000902.sst").exists());
 }
+
+#[test]
+fn leftovers_are_found_while_the_manifest_names_a_write_ahead_log() {
+    let folder = Folder::new();
+    let (database, flushes) = wal_recovery::open(folder.path()).unwrap();
+    // The row of the other column family keeps the first log alive.
+    database.put_cf(ColumnFamily::State.handle(&database).unwrap(), [1], [1]).unwrap();
+    flushes.flush(&database).unwrap();
+    database.flush().unwrap();
+    flushes.flush(&database).unwrap();
+    drop(database);
+    std::fs::write(folder.path().join("000900.blob"), [0; 500]).unwrap();
+    assert_eq!(leftovers::remove(folder.path()), Ok(500));
+}

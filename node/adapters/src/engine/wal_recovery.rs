@@ -119,7 +119,7 @@ fn open_database(folder: &Path, recovery: DBRecoveryMode) -> std::result::Result
     DB::open_cf_descriptors(&options(recovery), folder, column_families.into_iter().chain([default]))
 }
 
-fn options(recovery: DBRecoveryMode) -> rocksdb::Options {
+pub(super) fn options(recovery: DBRecoveryMode) -> rocksdb::Options {
     let mut options = database_options();
     options.set_wal_recovery_mode(recovery);
     options
