@@ -117,6 +117,13 @@ impl Observed {
         (may_add && !missing.is_empty() && topology.is_placement_optimal()).then_some(missing)
     }
 
+    /// A node that has just died counts as in sync for a moment. A change of members that relied on it could cost the majority.
+    fn without_disconnected(&self, group: &ReplicaStats) -> ReplicaStats {
+        let mut group = group.clone();
+        group.in_sync.retain(|node| !self.disconnected_for.contains_key(node));
+        group
+    }
+
     fn is_absent(&self, node: u64) -> bool {
         self.disconnected_for.get(&node).is_some_and(|disconnected_for| *disconnected_for >= ABSENT_AFTER)
     }
@@ -154,7 +161,9 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
             continue;
         }
         let planned = members.get(&group.group);
-        if let Some(change) = planned.and_then(|planned| next_change(*node, group, planned)) {
+        if let Some(change) =
+            planned.and_then(|planned| next_change(*node, &observed.without_disconnected(group), planned))
+        {
             actions.push(change);
         } else if planned.is_none_or(|planned| planned.voters == group.voters)
             && let Some(leader) = leaders.get(&group.group).filter(|leader| may_lead && *leader != node)
@@ -262,6 +271,14 @@ mod tests {
         (catalog.voters, catalog.learners) = (set(voters), &set(nodes) - &set(voters));
         catalog.in_sync = nodes.iter().copied().filter(|node| !observed.disconnected_for.contains_key(node)).collect();
         observed
+    }
+
+    #[test]
+    fn a_voter_stays_if_another_has_just_died() {
+        let mut observed = leading(observed(&[1, 2, 3], &[1, 2]), 1);
+        assert_eq!(decide(&observed), [Action::ChangeMembers(SHARD, MemberChange::Remove(3))]);
+        observed.disconnected_for.insert(2, Duration::ZERO);
+        assert_eq!(decide(&observed), []);
     }
 
     /// A description, what node 1 observes, and its actions.

@@ -263,9 +263,10 @@ fn separate_zones(input: &PlannerInput, shard: u16) -> Option<Move> {
 }
 
 /// Moves a replica to a node that has at least two less, unless more replicas of the shard would share a zone. Among equal
-/// moves, it takes the oldest shard from the fullest disk.
+/// moves, it takes the oldest shard from the fullest disk. Disks whose free space differs by less than a tenth count as equal, so
+/// that the plan does not change with each write.
 fn balance(input: &PlannerInput, can_start: impl Fn(&u16) -> bool) -> Option<Move> {
-    let mut best: Option<((usize, Reverse<u64>), Move)> = None;
+    let mut best: Option<(usize, u64, Move)> = None;
     let counts: BTreeMap<_, _> = input.nodes.keys().map(|node| (*node, replica_count(input, *node))).collect();
     let count = |node: u64| counts.get(&node).copied().unwrap_or(0);
     for (shard, from) in input.placement.iter().filter(|(shard, _)| can_start(shard)) {
@@ -273,17 +274,17 @@ fn balance(input: &PlannerInput, can_start: impl Fn(&u16) -> bool) -> Option<Mov
         for (old, new, to) in possible_moves(input, from) {
             let (most, least) = (count(old), count(new));
             let difference = most.saturating_sub(least);
-            let benefit = (difference, Reverse(input.free_bytes.get(&old).copied().unwrap_or(u64::MAX)));
-            if difference >= 2
-                && pairs_in_same_zone(input, &to) <= pairs
-                && best.as_ref().is_none_or(|(best, _)| benefit > *best)
-            {
+            let free = input.free_bytes.get(&old).copied().unwrap_or(u64::MAX);
+            let is_better = best.as_ref().is_none_or(|(best_difference, best_free, _)| {
+                (difference, Reverse(free)) > (*best_difference, Reverse(best_free - best_free / 10))
+            });
+            if difference >= 2 && pairs_in_same_zone(input, &to) <= pairs && is_better {
                 let why = format!("node {old} has {most} replicas and node {new} has {least}");
-                best = Some((benefit, Move { shard: *shard, from: from.clone(), to, why }));
+                best = Some((difference, free, Move { shard: *shard, from: from.clone(), to, why }));
             }
         }
     }
-    best.map(|(_, change)| change)
+    best.map(|(.., change)| change)
 }
 
 fn replica_move(shard: u16, from: &NodeSet, to: NodeSet, why: String) -> PlannerStep {

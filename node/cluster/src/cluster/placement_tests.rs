@@ -135,6 +135,8 @@ fn the_plan_waits_for_the_group_while_removed_nodes_work() {
 fn an_added_node_takes_the_oldest_shard_from_the_fullest_disk() {
     let input = PlannerInput { free_bytes: [(1, 9), (2, 5), (3, 7)].into(), ..input("1 2 3 4", &[&[1, 2, 3][..]; 3]) };
     assert_eq!(parts(next_step(&input)).0, Some((0, vec![1, 3, 4])));
+    let similar = PlannerInput { free_bytes: [(1, 99), (2, 95), (3, 97)].into(), ..input };
+    assert_eq!(parts(next_step(&similar)).0, Some((0, vec![2, 3, 4])));
 }
 
 #[test]
