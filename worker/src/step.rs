@@ -247,8 +247,7 @@ impl Step<'_> {
         // After a wait, the state is that of a workflow that has ended.
         let resume = is_workflow && !self.has_waited;
         self.task.folder = folder.for_try(self.task.try_number, resume).await.map_err(|error| no_folder(&error))?;
-        let takes_files = !is_workflow && self.worker.model.as_ref().is_none_or(|model| model.max_file_bytes > 0);
-        if takes_files && self.task.files.is_empty() && earlier::has_files(&self.task) {
+        if !is_workflow && self.task.files.is_empty() && earlier::has_files(&self.task) {
             let downloads = folder.for_downloads().await.map_err(|error| no_folder(&error))?;
             self.task.files =
                 earlier::download(&self.worker.server, &self.task, &downloads, &self.lease.progress).await?;

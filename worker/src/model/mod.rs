@@ -55,7 +55,7 @@ pub struct Model {
     test_tools: Vec<String>,
     max_turns: u32,
     max_tokens: u64,
-    pub max_file_bytes: u64,
+    max_file_bytes: u64,
     used_tokens: Counter,
 }
 
