@@ -64,13 +64,15 @@ def node_starts_with_an_older_copy(experiment: Experiment) -> None:
     wait_for_text(cluster.status, "older copy of its data folder")
 
 
-@cases.add(Onset.LATER, "QuorateReplicaDamaged")
+@cases.add(Onset.LATER, "QuorateReplicaDamaged", "QuorateReplicasMissing")
 def states_differ_without_a_majority(experiment: Experiment) -> None:
     cluster, text = experiment.cluster(2), "canary in the state"
     intact, damaged = cluster.nodes
     for node in cluster.nodes:
         node.settings["watch"]["digest_every_s"] = 2
-    experiment.start_healthy()
+    experiment.start()
+    cluster.wait_until_ready()
+    experiment.wait_for_series("count(count by (instance) (quorate_group_state_mismatch == 0)) == 2")
     cluster.publish()
     cluster.start_run(1, text)
     # A later flush also stores the state of the first run.
@@ -222,6 +224,7 @@ def second_cluster_is_killed(experiment: Experiment) -> None:
 @cases.add(Onset.AT_START, "QuorateSettingsUnequal")
 def node_has_its_own_upload_store(experiment: Experiment) -> None:
     cluster = experiment.cluster(2)
+    cluster.set_initial_nodes(2, replication_factor=1)
     for node in cluster.nodes:
         node.settings["upload_store"] = f"file://{node.folder}/uploads"
     experiment.start()
@@ -232,6 +235,7 @@ def node_has_its_own_upload_store(experiment: Experiment) -> None:
 @cases.add(Onset.LATER, "QuorateSettingsUnequal")
 def node_reloads_another_origin(experiment: Experiment) -> None:
     cluster = experiment.cluster(2)
+    cluster.set_initial_nodes(2, replication_factor=1)
     node = cluster.nodes[1]
     experiment.start_healthy()
     (node.folder / "quorate.yaml").write_text(json.dumps({**node.settings, "allowed_origins": ["https://a.example"]}))

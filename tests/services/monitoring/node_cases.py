@@ -310,6 +310,7 @@ def issuer_of_opaque_tokens_stops(experiment: Experiment) -> None:
 def use_archived_channel(experiment: Experiment) -> Cluster:
     (cluster, node), channel = single_node(experiment), experiment.service(ArchivedChannel)
     node.settings["organizations"] = {"demo": {"members": {"g_ops": [f"slack+{channel.url}"]}}}
+    node.settings["notifications"] = {"private_addresses": True}
     channel.start()
     return cluster
 
@@ -469,6 +470,7 @@ def table_file_is_damaged(experiment: Experiment) -> None:
             path.write_bytes(table.replace(middle, middle.upper()))
     experiment.start()
     node.wait_until_ready()
-    assert not cluster.call("list_runs", {})
+    # Without a limit, the page could end before the damaged run.
+    assert not cluster.call("list_runs", {"limit": len(texts)})
     experiment.wait_for_alerts(instance=node.instance)
     wait_for_text(cluster.status, "a file of its store is damaged")
