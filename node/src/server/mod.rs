@@ -31,6 +31,7 @@ use quorate_http::http::{Public, public};
 use quorate_proto::Refusal;
 use quorate_raft::raft::RaftGroups;
 use quorate_service::api::HasMembers;
+use quorate_service::api::Settings;
 use quorate_service::node::{Node, NodeOptions, Ports};
 use quorate_service::operations::HasSeenGroup;
 use quorate_web::{Web, pages};
@@ -70,11 +71,9 @@ impl Server {
             listeners::bind(options.listen, options.admin_listen, &options.live)?;
         let own_url = listeners::url(&public_listener, public_address);
         let (mcp_url, admin_url) = (format!("{own_url}/mcp"), format!("http://{admin_address}"));
-        let mut settings = options.settings;
-        if settings.public_url.is_empty() {
-            settings.public_url = own_url;
-        }
-        let (public_url, upload_bytes_max) = (settings.public_url.clone(), settings.upload_bytes_max);
+        let public_url = if options.settings.public_url.is_empty() { own_url } else { options.settings.public_url };
+        let settings = Settings { public_url: public_url.clone(), ..options.settings };
+        let upload_bytes_max = settings.upload_bytes_max;
         let live = options.live;
         let authenticator = live.map(|live| Arc::clone(&live.authenticator));
         let guard = live.map(|live| Arc::clone(&live.guard));

@@ -135,12 +135,8 @@ impl Node {
         tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
         tasks.push(start_notices(&groups, &ports, options.settings, options.organizations.clone(), &stop));
         let problems = problems.map(move |own| Arc::new([&own[..], &options.token_problems.get()[..]].concat()));
-        let warnings = warnings::warnings(
-            peers.clone(),
-            comparison,
-            backup.as_ref().map(|backup| backup.monitor.clone()),
-            problems,
-        );
+        let backup_monitor = backup.as_ref().map(|backup| backup.monitor.clone());
+        let warnings = warnings::warnings(peers.clone(), comparison, backup_monitor, problems);
         groups.set_warnings(&warnings);
         let operations = Operations {
             api: Arc::clone(&api),
