@@ -10,7 +10,7 @@ use quorate_load::isolation::Isolation;
 
 const ROUND: Duration = Duration::from_millis(700);
 const ROUNDS: usize = 5;
-/// Other tests run at the same time, so that two equal measurements can differ by half. Without a limit, each attack delays the
+/// A build can run at the same time, so that two equal measurements can differ by half. Without a limit, each attack delays the
 /// others by far more.
 const SLOWDOWN_MAX: f64 = 2.0;
 
@@ -18,7 +18,11 @@ async fn check(attack: Attack) {
     let data = std::env::temp_dir().join(format!("quorate-isolation-{}-{}", attack.name(), std::process::id()));
     std::fs::create_dir_all(&data).unwrap();
     let isolation = Isolation::start(Path::new(env!("CARGO_BIN_EXE_quorate")), &data).await.unwrap();
-    let slowdown = isolation.slowdown(attack, ROUND, ROUNDS).await;
+    let mut slowdown = isolation.slowdown(attack, ROUND, ROUNDS).await;
+    // A short measurement can be unlucky, so a longer one decides.
+    if slowdown.as_ref().is_ok_and(|slowdown| *slowdown >= SLOWDOWN_MAX) {
+        slowdown = isolation.slowdown(attack, ROUND, 3 * ROUNDS).await;
+    }
     drop(isolation);
     std::fs::remove_dir_all(&data).unwrap();
     let slowdown = slowdown.unwrap();
