@@ -42,8 +42,9 @@ impl Evaluator {
         let evaluator = Self { url, behaviour: Arc::new(Mutex::new(Behaviour::Answer)), requests: Arc::default() };
         let state = evaluator.clone();
         let router = Router::new().fallback(move |_: Bytes| {
+            let behaviour = *state.behaviour.lock().unwrap();
             *state.requests.lock().unwrap() += 1;
-            respond(*state.behaviour.lock().unwrap())
+            respond(behaviour)
         });
         tokio::spawn(async { axum::serve(listener, router).await });
         evaluator
@@ -139,7 +140,7 @@ async fn another_node_checks_the_work_if_the_first_one_dies() {
     let mut cluster = start_cluster(3, &evaluator).await;
     let (run, submit) = claim(&cluster, "one").await;
     let shard = run.parse::<RunId>().unwrap().0.shard;
-    let status = cluster.status(0).await;
+    let status = cluster.wait_for_planned_leaders().await;
     let groups = status["groups"].as_array().unwrap();
     let group =
         groups.iter().find(|group| group["group"] == json!(shard.to_string())).unwrap_or_else(|| panic!("{status}"));
@@ -152,8 +153,9 @@ async fn another_node_checks_the_work_if_the_first_one_dies() {
     let (token, call) = (cluster.tokens.agent.clone(), submit.clone());
     let submitted = tokio::spawn(async move { super::call_tool(&url, &token, "submit", call).await });
     evaluator.wait_for_request().await;
-    cluster.kill(leader);
+    // The first request still hangs.
     evaluator.set(Behaviour::Answer);
+    cluster.kill(leader);
     let done = submitted.await.unwrap();
     assert_eq!(done["data"]["run"]["state"], "ended", "{done}");
     let repeated = cluster.tool((leader + 2) % 3, "submit", submit).await;

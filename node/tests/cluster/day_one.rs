@@ -102,7 +102,7 @@ async fn the_files_of_config_init_give_a_cluster_with_tls() {
 
     let ca = "--ca-file quorate-setup/web-ca.pem";
     let nodes: Vec<_> = site.hosts[..3].iter().map(|host| format!("https://{host}:8443")).collect();
-    site.succeed(&format!("ready {} {ca}", nodes.join(" ")));
+    site.succeed(&format!("ready {} {ca} --wait 60", nodes.join(" ")));
     assert_eq!(site.run(&format!("ready {}", nodes[0])).0, 1, "the system does not know this CA");
     site.succeed(&format!("cluster drill --watch --seconds 1 --server {admin} --node {} {ca}", nodes.join(",")));
     let (status, hint) = http("GET", &format!("http://{first}:8443/"), "", "").await;

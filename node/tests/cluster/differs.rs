@@ -109,7 +109,7 @@ async fn a_leader_with_a_damaged_file_steps_down_and_is_rebuilt() {
     for index in 0..3 {
         numbers.push(cluster.node_number(index).await);
     }
-    let planned = cluster.status(0).await["groups"][1]["leader"].as_u64().unwrap();
+    let planned = cluster.wait_for_planned_leaders().await["groups"][1]["leader"].as_u64().unwrap();
     let damaged = numbers.iter().position(|number| *number == planned).unwrap();
     cluster.stop(damaged);
     flip_byte(&cluster.folder.0.join(format!("node-{damaged}")), text);

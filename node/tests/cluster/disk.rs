@@ -171,7 +171,9 @@ async fn an_erasure_on_a_mostly_full_disk_stops_no_writes() {
 
 /// The number of groups that the node with the full disk leads.
 async fn led_by_full_node(cluster: &Cluster) -> u64 {
-    let status = cluster.status(1).await;
+    let has_answered = |node: &serde_json::Value| node["state"] != "unreachable";
+    let status =
+        cluster.wait_for_status(1, |status| status["nodes"].as_array().unwrap().iter().all(has_answered)).await;
     let is_full = |node: &&serde_json::Value| node["diskFreeBytes"].as_u64().is_some_and(|free| free <= 20 * MIB);
     let full: Vec<_> = status["nodes"].as_array().unwrap().iter().filter(is_full).collect();
     assert!(

@@ -44,11 +44,11 @@ async fn a_drained_node_leads_no_groups_and_no_call_fails() {
 
     let (status, output, error) = command(&cluster, 1, &["drain", &first.to_string()]);
     assert!(status == 0 && output.contains("is drained"), "{output}{error}");
-    let drained = node_status(&cluster, 2, *first).await;
-    assert_eq!(
-        (&drained["state"], &drained["leads"], &drained["drainedBy"]),
-        (&json!("drained"), &json!(0), &json!("ops@example.com"))
-    );
+    assert_eq!(node_status(&cluster, 0, *first).await["leads"], json!(0));
+    // The catalog of the third node can be behind.
+    let is_drained = |node: &Value| node["state"] == "drained";
+    let drained = wait_for(async || node_status(&cluster, 2, *first).await, is_drained).await;
+    assert_eq!((&drained["leads"], &drained["drainedBy"]), (&json!(0), &json!("ops@example.com")));
     let readiness = cluster.readiness(0).await;
     assert!(readiness.contains("ops@example.com drained this node"), "{readiness}");
     let (_, output, _) = command(&cluster, 0, &["status"]);
@@ -58,9 +58,14 @@ async fn a_drained_node_leads_no_groups_and_no_call_fails() {
     load.set_nodes(&[1, 2]).await;
     cluster.stop(0);
     cluster.start(0);
+    cluster.wait_for_readiness(0, &["drained this node"]).await;
     wait_for_status(&cluster, 1, *first, ("drained", 0)).await;
     load.set_nodes(&[0, 2]).await;
+    // If the drained node had a longer log than the third one, only it could be elected.
+    let pause = load.pause().await;
+    cluster.wait_until_caught_up(2).await;
     cluster.kill(1);
+    drop(pause);
     while node_status(&cluster, 2, *third).await["leads"] != json!(3) {
         assert_eq!(node_status(&cluster, 0, *first).await["leads"], json!(0));
     }
@@ -78,8 +83,11 @@ async fn a_drained_node_leads_no_groups_and_no_call_fails() {
     load.set_nodes(&[0, 1]).await;
 
     // When that node is lost, the drained nodes lead after a while. They transfer their leadership when it is back.
-    cluster.kill(2);
+    // A write waits for them, but a list would get `retry`.
+    let pause = load.pause().await;
     let start = Instant::now();
+    cluster.kill(2);
+    drop(pause);
     cluster.start_run(0, "drained").await;
     assert!(start.elapsed() > Duration::from_secs(2), "the drained nodes did not wait: {:?}", start.elapsed());
     cluster.start(2);

@@ -38,11 +38,17 @@ impl WaitingAgent {
         }
     }
 
+    /// All work fits on one page. A cursor means that a slow shard was left out.
     async fn read_work(&self) {
-        let (outcome, _) = self.client.call_with_retries("get_work", &json!({ "limit": 100 }), || false).await;
-        let work = outcome.data().unwrap();
-        let runs = work["items"].as_array().unwrap().iter().map(|item| item["runId"].as_str().unwrap().to_owned());
-        self.seen.lock().unwrap().extend(runs);
+        loop {
+            let (outcome, _) = self.client.call_with_retries("get_work", &json!({ "limit": 100 }), || false).await;
+            let work = outcome.data().unwrap();
+            let runs = work["items"].as_array().unwrap().iter().map(|item| item["runId"].as_str().unwrap().to_owned());
+            self.seen.lock().unwrap().extend(runs);
+            if work["nextCursor"].is_null() {
+                return;
+            }
+        }
     }
 }
 

@@ -40,7 +40,7 @@ use quorate_load::server_process::Signal;
 use serde_json::json;
 
 use support::binary::{Folder, Server, call_tool, dev_json};
-use support::cluster::{Cluster, TIMEOUT};
+use support::cluster::{Cluster, TIMEOUT, wait_for};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_create_a_cluster_and_replace_a_lost_node() {
@@ -104,10 +104,14 @@ async fn three_nodes_create_a_cluster_and_replace_a_lost_node() {
     cluster.stop(1);
 }
 
+/// Asks again if there are several: a busy node can miss the time limit of the status.
 async fn unreachable_nodes(cluster: &Cluster, index: usize) -> Vec<u64> {
-    let status = cluster.status(index).await;
-    let nodes = status["nodes"].as_array().unwrap().iter().filter(|node| node["state"] == "unreachable");
-    nodes.map(|node| node["node"].as_u64().unwrap()).collect()
+    let unreachable = |status: &serde_json::Value| -> Vec<u64> {
+        let nodes = status["nodes"].as_array().unwrap().iter().filter(|node| node["state"] == "unreachable");
+        nodes.map(|node| node["node"].as_u64().unwrap()).collect()
+    };
+    let status = cluster.wait_for_status(index, |status| unreachable(status).len() <= 1).await;
+    unreachable(&status)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

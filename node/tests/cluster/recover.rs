@@ -17,6 +17,7 @@ async fn the_last_of_three_nodes_becomes_a_new_cluster() {
     // Refused while the node is running, and while a majority is available.
     let (status, _, error) = recover(&["--accept-data-loss"]);
     assert!(status == 1 && error.contains("stop the node first"), "{error}");
+    cluster.wait_until_caught_up(2).await;
     cluster.stop(2);
     let (status, _, error) = recover(&["--accept-data-loss"]);
     assert!(status == 1 && error.contains("refused: a majority of the nodes {1, 2, 3} is still available"), "{error}");
@@ -76,10 +77,12 @@ async fn each_shard_is_recovered_from_a_node_that_has_it() {
     }
     let [other, lost @ ..] = with_shard.as_slice() else { panic!("{plan}") };
     assert_eq!(lost.len(), 2, "{plan}");
+    cluster.wait_until_caught_up(own).await;
     // The other node has a later state of the catalog.
     cluster.kill(own);
     let draft = "---\nname: later\ndescription: d\nsteps: [{ id: a, wait: 1d }, { id: z, finish: ok }]\n---\n";
     cluster.admin(*other, "POST", "/drafts", draft).await;
+    cluster.wait_until_caught_up(*other).await;
     for index in 0..4 {
         cluster.kill(index);
     }

@@ -114,7 +114,7 @@ async fn a_removed_node_stays_while_it_is_needed_and_missing_replicas_are_report
     assert_closed(&cluster, 0, &["--can-stop", &dead], "no majority");
     let (_, text) = command(&cluster, 0, &["status"]);
     assert!(text.contains("fewer replicas than replication_factor, by up to 1: 0, 1. Add nodes"), "{text}");
-    assert!(command(&cluster, 0, &["plan"]).1.contains("only 2 of 3 replicas"));
+    wait_for(async || command(&cluster, 0, &["plan"]).1, |plan: &String| plan.contains("only 2 of 3 replicas")).await;
     // Only the leader has this metric, and leaders still move.
     let client = quorate::http::client::client(TIMEOUT).unwrap();
     let start = Instant::now();

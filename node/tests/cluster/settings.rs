@@ -38,7 +38,8 @@ async fn other_keys_stores_and_audiences_are_reported_until_they_are_corrected()
     let (one, two) = (cluster.node_number(1).await, cluster.node_number(2).await);
     let keys = format!("its setting backup.key_env differs from that of the nodes {:?}", [one.min(two), one.max(two)]);
     cluster.wait_for_readiness(0, &[&keys]).await;
-    assert_eq!(gauge(&cluster, 0, "quorate_settings_unequal").await, 3);
+    // The retention rules differ, too, until all nodes have reported theirs.
+    wait_for(async || gauge(&cluster, 0, "quorate_settings_unequal").await, |count: &u64| *count == 3).await;
     let start = Instant::now();
     while !cluster.log(2).contains("encrypt the backup, and this node has no key") {
         assert!(start.elapsed() < TIMEOUT, "{}", cluster.log(2));

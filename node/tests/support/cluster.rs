@@ -1,5 +1,6 @@
 //! What tests ask of a [`QuorateCluster`]. Each error fails the test.
 
+use std::fmt::Display;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,19 @@ pub const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Its runs wait for a day, so they stay open.
 const PROCESS: &str = "---\nname: wait\ndescription: d\ninputs: {n: number}\nsteps:\n  - { id: a, wait: 1d }\n  - { id: z, finish: ok }\n---\n";
+
+/// Looks until it sees what is expected, and returns that.
+pub async fn wait_for<T: Display>(look: impl AsyncFn() -> T, is_expected: impl Fn(&T) -> bool) -> T {
+    let start = Instant::now();
+    loop {
+        let seen = look().await;
+        if is_expected(&seen) {
+            return seen;
+        }
+        assert!(start.elapsed() < TIMEOUT, "after {TIMEOUT:?}, it is still {seen}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
 
 /// Access tokens of an operator and an agent.
 pub struct Tokens {
@@ -200,8 +214,32 @@ impl Cluster {
         self.admin(index, "GET", "/cluster", "").await
     }
 
+    pub async fn wait_for_status(&self, index: usize, is_expected: impl Fn(&Value) -> bool) -> Value {
+        wait_for(async || self.status(index).await, is_expected).await
+    }
+
+    /// Waits until node 1 leads the catalog, node 2 the first shard, and node 3 the second. Three nodes move their leaders until then.
+    pub async fn wait_for_planned_leaders(&self) -> Value {
+        let are_planned = |status: &Value| {
+            status["groups"].as_array().unwrap().iter().zip(1_u64..).all(|(group, node)| group["leader"] == node)
+        };
+        self.wait_for_status(0, are_planned).await
+    }
+
+    /// Waits until the replicas of a node have all writes. An answer only means that a majority has them.
+    pub async fn wait_until_caught_up(&self, index: usize) {
+        let node = self.node_number(index).await;
+        let is_behind = |replica: &Value| replica["node"] == node && replica["behind"] != 0;
+        let has_all =
+            |group: &Value| group["leader"].is_u64() && !group["replicas"].as_array().unwrap().iter().any(is_behind);
+        self.wait_for_status(index, |status| status["groups"].as_array().unwrap().iter().all(has_all)).await;
+    }
+
+    /// Waits for a plan with the voters of all shards. It lacks those of a shard whose leader is moving.
     pub async fn plan(&self, index: usize) -> Value {
-        self.admin(index, "GET", "/cluster/plan", "").await
+        let has_voters =
+            |plan: &Value| plan["shards"].as_array().unwrap().iter().all(|shard| shard["voters"].is_array());
+        wait_for(async || self.admin(index, "GET", "/cluster/plan", "").await, has_voters).await
     }
 
     /// The number of a node in the cluster.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use tokio::sync::RwLock;
+use tokio::sync::{RwLock, RwLockWriteGuard};
 use tokio::task::JoinHandle;
 
 use super::binary::call_tool;
@@ -44,6 +44,11 @@ impl Load {
     pub async fn set_nodes(&self, nodes: &[usize]) {
         assert!(self.clients.iter().all(|client| !client.is_finished()), "a call failed");
         *self.targets.write().await = nodes.iter().map(|index| self.urls[*index].clone()).collect();
+    }
+
+    /// Waits for running calls. When the result is dropped, each client goes on with a write.
+    pub async fn pause(&self) -> RwLockWriteGuard<'_, Vec<String>> {
+        self.targets.write().await
     }
 
     /// Stops the clients and checks that the nodes have all runs. Returns the number of runs.
