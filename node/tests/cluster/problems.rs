@@ -186,3 +186,23 @@ async fn the_status_shows_an_expired_certificate_and_unequal_settings() {
     let line = status.lines().find(|line| line.contains(&format!("Node {expired}: "))).unwrap_or_default();
     assert!(line.contains("cannot restart") && line.contains("expired") && status.contains(&problem), "{status}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_moves_is_no_problem() {
+    let mut cluster = Cluster::new(3);
+    cluster.start_first(3).await;
+    for _ in 0..4 {
+        let node = cluster.status(0).await["groups"][1]["leader"].as_u64().expect("a leader");
+        let (start, path) = (Instant::now(), format!("/cluster/nodes/{node}/drain"));
+        cluster.admin(0, "PUT", &path, "").await;
+        loop {
+            let status = cluster.status(0).await;
+            let groups = status["groups"].as_array().unwrap();
+            assert!(groups.iter().all(|group| group["leader"].is_u64()) && start.elapsed() < TIMEOUT, "{status}");
+            if groups.iter().all(|group| group["leader"] != node) {
+                break;
+            }
+        }
+        cluster.admin(0, "DELETE", &path, "").await;
+    }
+}

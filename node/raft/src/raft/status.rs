@@ -18,6 +18,7 @@ use super::type_config::{LogId, name};
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// An election takes less time. A shard without a leader for longer has lost the majority of its voters.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
+const NO_LEADER: &str = "has no leader";
 
 /// What is wrong on a node, in words for operators.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +27,13 @@ pub struct Problems {
     pub blocking: Vec<String>,
     /// What does not work although clients can call this node.
     pub warnings: Vec<String>,
+}
+
+impl Problems {
+    /// Whether the node lacks only leaders, of groups that have their majority. Each move of a leader causes this for a moment.
+    pub fn awaits_election(&self) -> bool {
+        !self.blocking.is_empty() && self.blocking.iter().all(|problem| problem.ends_with(NO_LEADER))
+    }
 }
 
 /// Returns the problems of a node outside its groups.
@@ -168,7 +176,7 @@ impl RaftGroups {
                 let why = format!("{name} has no leader, because a majority of its voters {voters:?} is unreachable");
                 if group.id == GroupId::Catalog { &mut problems.blocking } else { &mut leaderless }.push(why);
             } else if group.leader().is_none() {
-                problems.blocking.push(format!("{} has no leader", name(group.id)));
+                problems.blocking.push(format!("{} {NO_LEADER}", name(group.id)));
             } else if group.applies_migrated_log() {
                 problems.blocking.push(format!("{} is still applying the rows of its migration", name(group.id)));
             } else {

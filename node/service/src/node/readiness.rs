@@ -18,8 +18,10 @@ use super::problems::{lag_problems, lost_shards, missing_logs, peer_problems};
 /// Checks whether the node is ready for requests.
 pub type Readiness = Arc<dyn Fn() -> BoxFuture<'static, Problems> + Send + Sync>;
 
-/// Shorter than the time-out of most probes.
-const CATALOG_READ_LIMIT: Duration = Duration::from_millis(800);
+/// For elections and the read of the catalog together. Shorter than the time-out of most probes.
+const CHECK_LIMIT: Duration = Duration::from_millis(800);
+const ELECTION_WAIT: Duration = Duration::from_millis(500);
+const ELECTION_POLL: Duration = Duration::from_millis(50);
 
 /// Every call reads the catalog on the node that receives it. So a node that returns after a long time is not ready
 /// before it has the catalog's log.
@@ -35,12 +37,14 @@ pub(super) fn readiness(
         let (groups, peers, clock) = (Arc::clone(&groups), peers.clone(), Arc::clone(&clock));
         let caught_up = Arc::clone(&caught_up);
         Box::pin(async move {
-            let mut problems = groups.problems().await;
+            let start = tokio::time::Instant::now();
+            let mut problems = after_elections(ELECTION_WAIT, || groups.problems(), Problems::awaits_election).await;
+            let time_left = CHECK_LIMIT.saturating_sub(start.elapsed());
             if problems.blocking == [LEAVING] && !is_any_node_ready(&groups).await {
                 problems.warnings.append(&mut problems.blocking);
             }
             if problems.blocking.is_empty()
-                && !matches!(tokio::time::timeout(CATALOG_READ_LIMIT, groups.state(GroupId::Catalog)).await, Ok(Ok(_)))
+                && !matches!(tokio::time::timeout(time_left, groups.state(GroupId::Catalog)).await, Ok(Ok(_)))
             {
                 let problem = "this node cannot read the catalog yet; it may still receive its log";
                 problems.blocking.push(problem.to_owned());
@@ -62,6 +66,22 @@ pub(super) fn readiness(
             problems
         })
     })
+}
+
+/// Looks again while there is an election, for at most `limit`. Leaders move in a healthy cluster, too, which must not look like a fault.
+pub(super) async fn after_elections<T, Look: Future<Output = T>>(
+    limit: Duration,
+    look: impl Fn() -> Look,
+    has_election: impl Fn(&T) -> bool,
+) -> T {
+    let start = tokio::time::Instant::now();
+    loop {
+        let seen = look().await;
+        if !has_election(&seen) || start.elapsed() >= limit {
+            return seen;
+        }
+        tokio::time::sleep(ELECTION_POLL).await;
+    }
 }
 
 /// If all old nodes are removed before a new one has its replicas, the old ones must go on serving.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use agentprocess::time::Span;
 use quorate_cluster::cluster::members::Members;
@@ -20,8 +21,11 @@ use quorate_raft::raft::{NodeDetails, NodeStats, Problems, RaftGroups, ReplicaSt
 
 use super::metrics::group_name;
 use super::problems::problems;
+use super::readiness::after_elections;
 use crate::jobs::retention;
 use crate::operations::{Cluster, Plan};
+
+const ELECTION_WAIT: Duration = Duration::from_secs(3);
 
 pub(super) fn cluster(
     groups: Arc<RaftGroups>,
@@ -51,14 +55,16 @@ async fn ask_all_nodes(
     behind_max: u64,
 ) -> ClusterStatus {
     // The status must also work while the catalog is unavailable. Then it lacks the facts from the catalog.
-    let mut topology = Topology::read_local(&groups);
-    let reports = if groups.is_refused() {
-        // The others refuse this node, so it knows nothing about them.
-        topology = None;
-        vec![(groups.node(), Ok(NodeStats { groups: Vec::new(), ..groups.status().await }))]
-    } else {
-        groups.statuses(topology.iter().flat_map(Topology::replica_nodes)).await
+    let look = || async {
+        if groups.is_refused() {
+            // The others refuse this node, so it knows nothing about them.
+            return (None, vec![(groups.node(), Ok(NodeStats { groups: Vec::new(), ..groups.status().await }))]);
+        }
+        let topology = Topology::read_local(&groups);
+        let reports = groups.statuses(topology.iter().flat_map(Topology::replica_nodes)).await;
+        (topology, reports)
     };
+    let (topology, reports) = after_elections(ELECTION_WAIT, look, |(_, reports)| is_moving_leader(reports)).await;
     let reached: Vec<_> = reports.iter().filter(|(_, report)| report.is_ok()).map(|(node, _)| *node).collect();
     let mut status = cluster_status(groups.node(), reports, peers.as_deref(), topology.as_ref());
     if let Some(topology) = &topology {
@@ -76,6 +82,18 @@ async fn ask_all_nodes(
     status.feature_level = topology.map(|topology| feature_level(&topology, &releases, upgrade_after));
     status.problems = problems(&status, behind_max);
     status
+}
+
+/// Whether a group is between two leaders although all nodes answer.
+fn is_moving_leader(reports: &[Report]) -> bool {
+    let leaders = reported_leaders(reports);
+    let nodes: Vec<_> = reports.iter().filter_map(|(_, report)| report.as_ref().ok()).collect();
+    // The nodes answer at different moments, so each can name another one as the leader.
+    let has_left = |replica: &ReplicaStats| {
+        replica.stopped.is_none() && replica.leader.is_some() && !leaders.contains_key(&replica.group)
+    };
+    nodes.len() == reports.len()
+        && nodes.iter().any(|node| node.problems.awaits_election() || node.groups.iter().any(has_left))
 }
 
 /// Lists a removed node while a group has it, or should have it.
@@ -235,7 +253,8 @@ pub(super) fn plan(groups: Arc<RaftGroups>) -> Plan {
 
 async fn cluster_plan(groups: Arc<RaftGroups>) -> Result<ClusterPlan, Unavailable> {
     let topology = Topology::read(&groups.state(GroupId::Catalog).await?).map_err(|e| Unavailable(e.0))?;
-    let reports = groups.statuses(topology.replica_nodes()).await;
+    let look = || groups.statuses(topology.replica_nodes());
+    let reports = after_elections(ELECTION_WAIT, look, |reports| is_moving_leader(reports)).await;
     let input = topology.planner_input(&reports);
     let shards = input.placement.iter().map(|(shard, planned)| ShardPlan {
         shard: *shard,
