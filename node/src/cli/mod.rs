@@ -116,7 +116,7 @@ enum Command {
 
 /// Runs the command of this process. Exits with status 0 on success, 1 on an error, and 2 on wrong usage.
 pub fn main() -> ExitCode {
-    let command = Cli::parse().command;
+    let command = parse_command();
     // A worker starts this program again for each step, and one thread starts fastest.
     let runtime = if matches!(command, Command::Worker(_)) {
         Builder::new_current_thread().enable_all().build()
@@ -135,6 +135,19 @@ pub fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// A worker starts a supervisor for each step. Building the parsers of all other commands would take a fifth of its time.
+fn parse_command() -> Command {
+    #[derive(Parser)]
+    enum Supervisor {
+        Worker(Box<quorate_worker::Args>),
+    }
+    if std::env::args_os().skip(1).take(2).eq(["worker", "--supervise"]) {
+        let Supervisor::Worker(args) = Supervisor::parse();
+        return Command::Worker(args);
+    }
+    Cli::parse().command
 }
 
 async fn run(command: Command) -> anyhow::Result<()> {
