@@ -27,11 +27,11 @@ impl<'a> Executor<'a> {
         model.or(worker.script.as_ref().map(Self::Script))
     }
 
-    /// Scripts and workflows leave the text of their result in `result`, also if it is invalid.
+    /// Leaves the text of the result in `result`, also if it is invalid.
     pub async fn execute(&mut self, task: &Task, children: &Children, result: &mut String) -> Result<Answer, Failure> {
         match self {
             Self::Script(script) => script.execute(task, children, result).await,
-            Self::Model(conversation) => Box::pin(conversation.execute(task, children)).await,
+            Self::Model(conversation) => Box::pin(conversation.execute(task, children, result)).await,
             Self::Agentd(agentd, workflow) => agentd.execute(workflow, task, children, result).await,
         }
     }

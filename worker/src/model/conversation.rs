@@ -58,7 +58,7 @@ impl<'a> Conversation<'a> {
     }
 
     /// After a failed request, another call continues with that request.
-    pub async fn execute(&mut self, task: &Task, children: &Children) -> Result<Answer, Failure> {
+    pub async fn execute(&mut self, task: &Task, children: &Children, result: &mut String) -> Result<Answer, Failure> {
         let schemas = Schemas::new(task.claim.step.get());
         match self.messages.last() {
             None => self.open(task, &schemas, children).await?,
@@ -78,7 +78,8 @@ impl<'a> Conversation<'a> {
             if let Some(refusal) = message["refusal"].as_str().filter(|text| !text.is_empty()) {
                 return Err(Failure::Escalate(format!("The model refused the step: {refusal}")));
             }
-            match reply::object(&reply::text(&message)) {
+            *result = reply::text(&message);
+            match reply::object(result) {
                 Ok(fields) => return reply::answer(fields),
                 Err(failure) if self.enforce => return Err(failure),
                 Err(_) => self.say("user", "Now answer with the JSON object only."),

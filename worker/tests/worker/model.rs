@@ -98,6 +98,7 @@ async fn a_hopeless_request_is_not_repeated_and_the_note_names_the_cause() {
         ("", vec![error(429, "rate_limit_exceeded", "Request too large for m")], "does not fit into the context"),
         ("", vec![error(400, "content_filter", "The response was filtered")], "content filter"),
         ("", vec![ends("content_filter", &Value::Null)], "content filter"),
+        ("--tries=1", vec![says(r#"{"summary": "Paid 4711."}"#)], "Paid 4711."),
         // Once for each form of the schema, and once without it.
         ("", vec![error(400, "", "An argument is invalid."); 4], "An argument is invalid."),
     ] {

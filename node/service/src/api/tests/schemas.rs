@@ -183,6 +183,13 @@ fn schemas_are_valid_and_describe_each_argument() {
 }
 
 #[test]
+fn list_runs_says_that_inputs_must_match_exactly() {
+    let schema = read(&ours().join("tools/list_runs.arguments.json"));
+    let description = schema["properties"]["inputs"]["description"].as_str().unwrap();
+    assert!(description.contains("a misspelt name, or a number sent as a string, finds nothing"), "{description}");
+}
+
+#[test]
 fn there_is_a_schema_for_each_of_the_protocol() {
     let Some(theirs) = upstream() else { return };
     let index = read(&theirs.join("index.json"));
