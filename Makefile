@@ -64,10 +64,10 @@ agentd: setup ## Install agentd 1.21.1 into the cache for tests, and print its p
 ##@ Simulation
 
 sim-long: setup ## Simulate 5,000 seeds, and fail if a fault, command, code or action was never reached (SEEDS=)
-	@LIMIT_S=14400 SEEDS=$(or $(SEEDS),5000) simtests/run --coverage $(ARGS)
+	@PROFILE=sim-long LIMIT_S=14400 SEEDS=$(or $(SEEDS),5000) simtests/run --coverage $(ARGS)
 
 sim-large: setup ## Simulate 50 nodes with 100 shards, and count the messages for a write and when idle (at most an hour)
-	@LIMIT_S=3600 simtests/run --large $(ARGS)
+	@PROFILE=sim-long LIMIT_S=3600 simtests/run --large $(ARGS)
 
 sim-proof: setup ## Check that the simulation finds the bugs in simtests/bugs (ARGS=stale-read)
 	@simtests/proof $(ARGS)

@@ -25,6 +25,8 @@ REQUIRED_PERCENT = 90
 MEMORY_BYTES_MAX = 4 << 30
 # Longer than the limit after which a seed reports that it hangs.
 SEED_LIMIT_S = 300
+# For a mutant that is said to be harmless. They would show a plainly wrong reason.
+HARMLESS_SEEDS = 10
 
 
 @dataclass
@@ -71,11 +73,11 @@ class Simulation:
         return Result(mutant, seed, failure and failure["invariant"], effects)
 
 
-def hunt(simulation: Simulation, mutant: int, clean: list[Result]) -> tuple[str, str]:
+def hunt(simulation: Simulation, mutant: int, clean: list[Result], is_harmless: bool) -> tuple[str, str]:
     """Returns "found", "survived" or "unfinished", and the details."""
     effects = {result.seed: result.effects.get(str(mutant)) for result in clean}
     changed = [seed for seed, effect in effects.items() if effect == "changed"]
-    for done, seed in enumerate(changed):
+    for done, seed in enumerate(changed[:HARMLESS_SEEDS] if is_harmless else changed):
         result = simulation.result(mutant, seed)
         if result is None:
             return "unfinished", f"after {done} of {len(changed)} seeds"
@@ -103,7 +105,9 @@ def main() -> int:
         for result in plain:
             if result.invariant:
                 print(f"seed {result.seed} violates {result.invariant} without a mutant")
-        verdicts = pool.map(lambda number: hunt(simulation, number, clean), range(len(mutants)))
+        verdicts = pool.map(
+            lambda number: hunt(simulation, number, clean, bool(mutants[number]["reason"])), range(len(mutants))
+        )
         for number, (mutant, (verdict, details)) in enumerate(zip(mutants, verdicts, strict=True)):
             if verdict == "survived" and len(plain) < options.seeds:
                 verdict = "unfinished"
