@@ -9,7 +9,7 @@ use quorate_statemachine::{catalog, shard};
 use crate::stored::{Payload, Step, decode};
 use crate::world::world;
 
-/// `entries`: those that no replica has applied before this step.
+/// `entries`: those that this step applies.
 pub fn check<'a>(step: &Step, group: GroupId, mut entries: impl Iterator<Item = &'a Payload>) {
     let key = match group {
         GroupId::Catalog => catalog::keys::Key::Clock.encode(),

@@ -169,8 +169,9 @@ impl Group {
             self.committed.extend(entry);
         }
         self.latest = applied;
-        // The other replicas repeat these changes, perhaps much later.
-        clock::check(step, id, self.committed[known..].iter().map(|entry| &self.entries[entry].0));
+        // The other replicas repeat these changes, perhaps much later. After a crash, the step can begin with known entries.
+        let entries = self.committed.iter().rev().take_while(|entry| Some(**entry) > before);
+        clock::check(step, id, entries.map(|entry| &self.entries[entry].0));
         if let GroupId::Shard(shard) = id {
             reservations::check(step, shard);
         }
