@@ -8,6 +8,7 @@ pub(crate) mod audit;
 pub(crate) mod calls;
 pub mod envelope;
 pub(crate) mod files;
+mod level;
 pub(crate) mod lists;
 pub(crate) mod people;
 pub(crate) mod runs;
@@ -162,9 +163,10 @@ impl Api {
     pub async fn call(&self, caller: &Caller, tool: &str, arguments: impl AsRef<[u8]>) -> Option<Envelope> {
         let tool = tools().iter().chain(extension_tools()).find(|known| known.name == tool)?;
         // The leader of the shard may have a release without these tools.
-        if tool.id.is_extension() && !self.has_claims_profile() {
-            let issue = format!("{}: not available until describe lists the profile {CLAIMS_PROFILE}", tool.name);
-            return Some(envelope::refused(&invalid(vec![issue])));
+        if tool.id.is_extension()
+            && let Err(refusal) = Box::pin(self.require_claims_profile(tool)).await
+        {
+            return Some(envelope::refused(&refusal));
         }
         let parsed = Arguments::parse(tool, &self.settings, arguments.as_ref());
         // Free the text early: it can be as large as an upload.

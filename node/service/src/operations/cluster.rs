@@ -117,7 +117,7 @@ impl Operations {
         node: u64,
     ) -> Result<Removed, OperationError> {
         self.refuse_single_node("It has no other node to remove.").await?;
-        if self.api.groups().feature_level() < FeatureLevels::FINAL_REMOVAL {
+        if !self.api.has_level(FeatureLevels::FINAL_REMOVAL).await? {
             let message = "A final removal is possible once the upgrade of the cluster is complete (see quorate cluster status). \
                            Until then, restart the node without cluster.rejoin before you remove it.";
             return Err(OperationError::new(Code::Conflict, message));

@@ -3,7 +3,7 @@
 use agentprocess::time::{Span, Timestamp};
 use quorate_model::admin::{AbsentPerson, DeputyList, RemoveDeputyRequest, SetDeputyRequest, read_time};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::{Absence, Assigned, Caller, Code};
+use quorate_proto::{Absence, Assigned, Caller, Code, FeatureLevels};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::deputies::{absences, deputy_at};
 use quorate_statemachine::catalog::names::label;
@@ -72,7 +72,7 @@ impl Operations {
         person: Assigned,
         absence: Option<Absence>,
     ) -> Result<GroupState, OperationError> {
-        self.api.check_repair_level()?;
+        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let command = CatalogCommand::SetDeputy { org: caller.org.clone(), by: caller.id.clone(), person, absence };
         self.change_catalog(caller, id, command).await?;
         Ok(self.catalog().await?)

@@ -102,7 +102,7 @@ impl Operations {
     /// For a change that writes to several runs: refuses an id that was used with another body. The shards cannot do that, since
     /// the other body may name other runs.
     async fn reserve_change(&self, caller: &Caller, id: ChangeId) -> Result<(), OperationError> {
-        if self.api.groups().feature_level() >= FeatureLevels::RESERVED_CHANGES {
+        if self.api.has_level(FeatureLevels::RESERVED_CHANGES).await? {
             self.change_catalog(caller, id, CatalogCommand::ReserveChange).await?;
         }
         Ok(())

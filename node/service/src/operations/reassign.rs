@@ -9,7 +9,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{Assigned, Caller, Code, Reassign, Refusal, WorkItemId};
+use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Reassign, Refusal, WorkItemId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::{deputies, read};
@@ -67,7 +67,7 @@ impl Operations {
         id: ChangeId,
         request: ReassignRequest,
     ) -> Result<Reassignment, OperationError> {
-        self.api.check_repair_level()?;
+        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let ReassignRequest { mut items, to, reason, dry_run } = request;
         if items.is_empty() || items.len() > WORK_ITEMS_MAX {
             return Err(invalid(format!("items: 1 to {WORK_ITEMS_MAX} ids are required")));

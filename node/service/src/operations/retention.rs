@@ -81,7 +81,7 @@ impl Operations {
         id: ChangeId,
         command: CatalogCommand,
     ) -> Result<DeletionStatus, OperationError> {
-        self.api.check_deletion_level()?;
+        self.api.require_deletion_level().await?;
         self.change_catalog(caller, id, command).await?;
         let paused = read::deletion(&self.catalog().await?)?.pause.as_ref().map(explain);
         tracing::warn!(is_paused = paused.is_some(), by = caller.id, org = caller.org, "changed the pause of deletion");

@@ -2,7 +2,7 @@
 
 use quorate_model::admin::{PageQuery, ProcessItem, ProcessPage, Version, VersionPage};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::{Caller, Code};
+use quorate_proto::{Caller, Code, FeatureLevels};
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::store::Read;
@@ -115,7 +115,7 @@ impl Operations {
         (process, version): (&str, u32),
         retired: bool,
     ) -> Result<Version, OperationError> {
-        self.api.check_repair_level()?;
+        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let (org, by) = (caller.org.clone(), caller.id.clone());
         let change = CatalogCommand::RetireVersion { org, process: process.to_owned(), version, retired, by };
         self.change_catalog(caller, id, change).await?;

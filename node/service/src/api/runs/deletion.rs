@@ -27,9 +27,14 @@ impl Api {
         Err(Refusal::new(Code::Conflict, message))
     }
 
+    pub(crate) async fn require_deletion_level(&self) -> Result<(), Refusal> {
+        self.has_level(FeatureLevels::AGREED_RETENTION).await?;
+        self.check_deletion_level()
+    }
+
     /// Counts the runs that the rules delete at `at`, for each shard and process. Fails unless all shards answer.
     pub async fn expired_runs(&self, rules: Rules, at: Timestamp) -> Result<Vec<ExpiredRuns>, Refusal> {
-        self.check_deletion_level()?;
+        self.require_deletion_level().await?;
         let query = Query::ExpiredRuns { rules, at };
         let gathered = self.query_groups(self.groups.shards().groups().collect(), &query, QUERY_LIMIT).await;
         if !gathered.unanswered.is_empty() {
@@ -45,7 +50,7 @@ impl Api {
 
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
-        self.check_deletion_level()?;
+        self.require_deletion_level().await?;
         let found = self.find_run(org, run).await?;
         let text = |name| found.get(name).and_then(Value::as_str).unwrap_or_default();
         let (issue, message) = if found.get("legalHold") == Some(&Value::Bool(true)) {

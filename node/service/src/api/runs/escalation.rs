@@ -53,7 +53,7 @@ impl Api {
         note: String,
     ) -> Result<(), Refusal> {
         let (level, needed) = (self.groups.feature_level(), FeatureLevels::FLEETS);
-        if level < needed {
+        if !self.has_level(needed).await? {
             let message = format!(
                 "The cluster uses feature level {level}, and operators can escalate steps from level {needed} on. To see when that \
                  starts: quorate cluster status"

@@ -3,7 +3,7 @@
 use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal, RunId};
+use quorate_proto::{Caller, FeatureLevels, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest, Sha256};
@@ -12,26 +12,9 @@ use crate::api::Api;
 use crate::api::envelope::{ToolError, retry};
 
 impl Api {
-    /// Refuses while nodes of an older release may run.
-    pub fn check_repair_level(&self) -> Result<(), Refusal> {
-        self.check_level(FeatureLevels::REPAIRS)
-    }
-
-    /// Refuses until the cluster uses this feature level.
-    pub fn check_level(&self, needed: u32) -> Result<(), Refusal> {
-        let level = self.groups.feature_level();
-        if level >= needed {
-            return Ok(());
-        }
-        let message = format!(
-            "The cluster uses feature level {level}, and this needs level {needed}. To see when that starts: quorate cluster status"
-        );
-        Err(Refusal::new(Code::Conflict, message))
-    }
-
     /// Executes an action on a run. A repeated change takes effect once for each run, or for each work item that it reassigns.
     pub async fn repair_run(&self, caller: &Caller, id: ChangeId, run: RunId, action: Action) -> Result<(), Refusal> {
-        self.check_repair_level()?;
+        self.require_level(FeatureLevels::REPAIRS).await?;
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }

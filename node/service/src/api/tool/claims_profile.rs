@@ -9,11 +9,11 @@ use quorate_proto::shard::Action;
 use quorate_proto::{FeatureLevels, Query, QueryAnswer, Refusal, Report, RunId};
 use quorate_statemachine::shard::{read, refuse};
 
-use crate::api::Api;
 use crate::api::calls::call::Call;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, invalid, retry, storage_error};
 use crate::api::signing::token::is_holder;
+use crate::api::{Api, CLAIMS_PROFILE, Tool};
 
 const TOOLS_MAX: usize = 200;
 const FILES_MAX: usize = 1000;
@@ -21,6 +21,13 @@ const FILES_MAX: usize = 1000;
 impl Api {
     pub(crate) fn has_claims_profile(&self) -> bool {
         self.groups.feature_level() >= FeatureLevels::GIVE_BACK
+    }
+
+    pub(crate) async fn require_claims_profile(&self, tool: &Tool) -> Result<(), Refusal> {
+        if self.has_level(FeatureLevels::GIVE_BACK).await? {
+            return Ok(());
+        }
+        Err(invalid(vec![format!("{}: not available until describe lists the profile {CLAIMS_PROFILE}", tool.name)]))
     }
 
     pub(crate) async fn give_back(&self, call: &Call) -> ToolResult {
