@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use crate::clients::owner::publish;
 use crate::clients::processes::NAMES;
 use crate::dice::dice;
+use crate::machine::RunningNode;
 use crate::report;
 use crate::world::{within, world};
 
@@ -42,11 +43,16 @@ async fn purge_logs() -> Result<(), String> {
             join_all(NAMES.map(publish)).await;
             continue;
         }
-        let ticks = leader.ask(|node| async move {
-            let tick = |_| node.groups.propose(group, Command::Shard(ShardCommand::Tick { run: None }));
-            join_all((0..SNAPSHOT_ENTRIES).map(tick)).await;
-        });
-        ticks.await?;
+        write_entries(&leader, group, SNAPSHOT_ENTRIES).await?;
     }
     if is_done { Ok(()) } else { Err("some logs are not purged".to_owned()) }
+}
+
+/// Proposes entries without an effect to a shard, all at once.
+pub async fn write_entries(node: &RunningNode, shard: GroupId, count: u64) -> Result<(), String> {
+    let written = node.ask(|node| async move {
+        let tick = |_| node.groups.propose(shard, Command::Shard(ShardCommand::Tick { run: None }));
+        join_all((0..count).map(tick)).await;
+    });
+    written.await
 }

@@ -6,7 +6,7 @@ use quorate_proto::FeatureLevels;
 
 use crate::aging;
 use crate::dice::Dice;
-use crate::faults::{Fault, KINDS, Kind};
+use crate::faults::{Fault, KINDS, Kind, LAST_KINDS};
 
 /// Larger clusters would need much time to move their replicas, and show nothing else.
 const AGED_NODES_MAX: u16 = 5;
@@ -100,6 +100,11 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         faults.extend(faults_of_age(&setup, &mut dice));
     }
     faults.sort_by_key(|fault| fault.at);
+    // Slow disks and links cause elections, and then no result is exact.
+    if flush_ms + latency_ms < 50 && !faults.iter().any(|fault| fault.kind.comes_last()) {
+        let at = Duration::from_millis(setup.duration_ms);
+        faults.push(Fault { kind: dice.of(LAST_KINDS), at, lasts: Duration::ZERO, dice: Dice(dice.roll()) });
+    }
     (setup, faults)
 }
 

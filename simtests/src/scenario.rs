@@ -50,7 +50,7 @@ async fn scenario(mut faults: Vec<Fault>) {
         }
     }
 
-    let (disasters, faults): (Vec<_>, Vec<_>) = faults.into_iter().partition(|fault| fault.kind.is_disaster());
+    let (last, faults): (Vec<_>, Vec<_>) = faults.into_iter().partition(|fault| fault.kind.comes_last());
     let faults: Vec<_> = faults.into_iter().map(|fault| spawn_local(fault.happen())).collect();
     let clients = clients::start();
     sleep_ms(world.setup.duration_ms + 2000).await;
@@ -60,8 +60,8 @@ async fn scenario(mut faults: Vec<Fault>) {
 
     report::note(format_args!("all faults have ended"));
     invariants::check_all().await;
-    if let Some(disaster) = disasters.into_iter().next() {
-        disaster.happen().await;
+    if let Some(fault) = last.into_iter().next() {
+        fault.happen().await;
     }
     report::finish(None);
 }

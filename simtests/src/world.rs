@@ -39,6 +39,7 @@ pub struct World {
     pub skew_max: Shared<Span>,
     /// All clocks are a year ahead, or some groups still are.
     pub are_clocks_ahead: Shared<bool>,
+    pub has_had_fault: Shared<bool>,
     skipped: Shared<Span>,
 }
 
@@ -65,6 +66,7 @@ impl World {
             history: Shared::default(),
             skew_max: Shared::new(Span(0)),
             are_clocks_ahead: Shared::new(false),
+            has_had_fault: Shared::new(false),
             skipped: Shared::new(Span(0)),
         });
     }

@@ -4,11 +4,13 @@ use futures_util::future::join;
 use quorate_cluster::cluster::recovery::{
     StoppedNode, check_is_needed, create_new_cluster, open_folders, stored_groups,
 };
+use quorate_cluster::cluster::topology::Topology;
 use quorate_env::volume::{Store, Volume};
 use quorate_proto::FeatureLevels;
 use quorate_service::backup::{RestoreOptions, RestoredNode, is_unused};
 
-use super::Fault;
+use super::operations::wait_for_redundancy;
+use super::{Fault, guide};
 use crate::invariants::{acknowledged, backup, digests, liveness, one_cluster};
 use crate::machine::{Hold, Machine};
 use crate::ports::disk::Disk;
@@ -79,6 +81,17 @@ impl Fault {
         states.retain(|group, _| kept.contains(group));
         acknowledged::check(&states, through);
         Some(())
+    }
+
+    /// The only folder that is left belongs to a node that was just removed.
+    pub(super) async fn recover_from_removed(&mut self) -> Option<()> {
+        wait_for_redundancy().await?;
+        let first = world().machines.get()[0];
+        let groups = first.node()?.groups;
+        guide::remove(groups.node()).await.ok()?;
+        let knows = || Topology::read_local(&groups).is_some_and(|topology| topology.is_removed(groups.node()));
+        liveness::watch(async || knows().then_some(()).ok_or_else(|| "the node misses its removal".to_owned())).await;
+        self.recover().await
     }
 
     /// Runs a command, and may kill it midway.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_cluster::cluster::topology::Topology;
-use quorate_model::admin::{Gate, GateQuery};
+use quorate_model::admin::GateQuery;
 
 use super::Fault;
 use super::operations::REPLACING;
@@ -82,12 +82,7 @@ fn node_of(machine: &Machine) -> Result<u64, String> {
 
 /// `quorate cluster wait --can-stop`, at any node.
 async fn can_stop(node: u64) -> Result<String, String> {
-    let asked = dice().any(&world().nodes()).ok_or("no node runs")?;
-    let query = GateQuery { can_stop: Some(node.to_string()), ..GateQuery::default() };
-    match asked.ask(|asked| (asked.operations.gate)(query)).await? {
-        Ok(Gate { open: true, .. }) => Ok(format!("the gate of m{} is open", asked.machine.number)),
-        closed => Err(format!("the gate for node {node} says {closed:?}")),
-    }
+    advice::ask_gate(GateQuery { can_stop: Some(node.to_string()), ..GateQuery::default() }).await
 }
 
 async fn is_ready(machine: &Machine) -> Result<(), String> {
@@ -112,7 +107,7 @@ async fn retire(machine: &'static Machine, signal: Signal) {
 }
 
 /// The cluster may have removed the node by itself.
-async fn remove(node: u64) -> Result<(), String> {
+pub(super) async fn remove(node: u64) -> Result<(), String> {
     let mut topologies = world().nodes().into_iter().filter_map(|other| Topology::read_local(&other.groups));
     if topologies.any(|topology| topology.is_removed(node)) {
         return Ok(());

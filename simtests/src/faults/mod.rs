@@ -6,6 +6,7 @@ mod disasters;
 mod guide;
 mod hardware;
 mod operations;
+mod routines;
 mod volumes;
 
 use std::time::Duration;
@@ -22,16 +23,20 @@ use crate::report;
 use crate::world::{elapsed, world};
 
 macro_rules! kinds {
-    ($($name:ident),* $(,)?; $($special:ident),* $(,)?) => {
+    ($($name:ident),* $(,)?; $($special:ident),* $(,)?; $($last:ident),* $(,)?) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
             $($name,)*
             Outage(Service, Outage),
             $($special,)*
+            $($last,)*
         }
 
         /// The plan has a rule for each of these, and chooses freely from [`KINDS`].
-        pub const SPECIAL_KINDS: &[Kind] = &[$(Kind::$special,)*];
+        pub const SPECIAL_KINDS: &[Kind] = &[$(Kind::$special,)* $(Kind::$last,)*];
+
+        /// A seed without a disaster can end with one of these.
+        pub const LAST_KINDS: &[Kind] = &[$(Kind::$last,)*];
 
         pub const KINDS: &[Kind] = &[
             $(Kind::$name,)*
@@ -52,13 +57,14 @@ kinds! {
     DamagedBackup, RefusedBases,
     WipedVolume, OldVolume, ClonedVolume, CorruptDisk,
     Restore, Recover, RollBack;
-    Stalls, HeldMessages, CrashAfterAnswers, Crowd, NearlyFullDisks, WipeInTurn, ReplaceMachines,
+    Stalls, HeldMessages, CrashAfterAnswers, Crowd, NearlyFullDisks, WipeInTurn, ReplaceMachines;
+    Burst, CatchUp, DrainLeader, FillLeader, IsolateLeader, UnreadyNode, RecoverFromRemoved,
 }
 
 impl Kind {
-    /// These end the cluster, so they come after the checks.
-    pub fn is_disaster(self) -> bool {
-        matches!(self, Self::Restore | Self::Recover | Self::RollBack)
+    /// These end the cluster or need a healthy one, so they come after the checks.
+    pub fn comes_last(self) -> bool {
+        matches!(self, Self::Restore | Self::Recover | Self::RollBack) || LAST_KINDS.contains(&self)
     }
 
     /// With these, a node forgets or contradicts what it has promised. The cluster survives that only without a second fault.
@@ -84,6 +90,7 @@ impl Fault {
         } else {
             (None, Some(RUNNING.read().await))
         };
+        world().has_had_fault.set(true);
         let (kind, target) = (self.kind, self.target());
         report::note(format_args!("FAULT {kind:?} at m{} for {:?}", target.number, self.lasts));
         let happened = self.apply(target).await.is_some();
@@ -169,6 +176,13 @@ impl Fault {
             Kind::Restore => self.restore().await?,
             Kind::Recover => self.recover().await?,
             Kind::RollBack => self.roll_back().await?,
+            Kind::Burst => routines::burst().await?,
+            Kind::CatchUp => routines::catch_up().await?,
+            Kind::DrainLeader => self.drain_leader().await?,
+            Kind::FillLeader => routines::fill_leader().await?,
+            Kind::IsolateLeader => self.isolate_leader().await?,
+            Kind::UnreadyNode => routines::make_unready(target).await?,
+            Kind::RecoverFromRemoved => self.recover_from_removed().await?,
         }
         Some(())
     }

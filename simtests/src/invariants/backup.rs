@@ -9,11 +9,12 @@ use futures_util::TryStreamExt as _;
 use object_store::ObjectStore as _;
 use quorate_env::volume::Store;
 use quorate_proto::GroupId;
-use quorate_raft::raft::stored_state;
+use quorate_raft::raft::{ReplicaStats, stored_state};
 use quorate_service::backup::{RestoreOptions, RestoredNode, Storage};
 
 use super::{HEALING_LIMIT, acknowledged, indexes};
 use crate::dice::dice;
+use crate::machine::RunningNode;
 use crate::ports::disk::Disk;
 use crate::ports::services::Service;
 use crate::ports::store::seal;
@@ -22,6 +23,18 @@ use crate::world::{sleep_ms, within, world};
 /// Without faults, a backup must succeed.
 pub async fn check() -> (Storage, Timestamp) {
     back_up_and_check(HEALING_LIMIT).await.unwrap_or_else(|why| violated!("{why}"))
+}
+
+/// While the store works, it gets each log entry. A gap would need a new base, and leave times that cannot be restored.
+pub async fn check_log_continues(leader: &RunningNode, before: &ReplicaStats) {
+    let (group, last) = (before.group, leader.replica(before.group).applied);
+    sleep_ms(200).await;
+    let (storage, _) = back_up(HEALING_LIMIT).await.unwrap_or_else(|why| violated!("{why}"));
+    let segments = storage.segments(group, before.last).await.expect("a store in memory");
+    for index in before.last + 1..=last {
+        let is_stored = segments.iter().any(|segment| (segment.first..=segment.last).contains(&index));
+        require!(is_stored, "the backup lacks entry {index} of {group:?}: {segments:?}");
+    }
 }
 
 /// After a file was damaged. A report can be wrong at first: its node may not have received the request to check the files.

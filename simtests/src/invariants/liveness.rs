@@ -106,3 +106,7 @@ pub fn check_succeeded(result: Option<anyhow::Result<()>>) {
         violated!("the operator's command failed: {error:#}");
     }
 }
+
+pub fn check_exit(machine: &Machine, error: &anyhow::Error) {
+    require!(world().has_had_fault.get(), "m{} exits without any fault: {error:#}", machine.number);
+}

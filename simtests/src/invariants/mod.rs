@@ -32,6 +32,7 @@ mod figures;
 pub mod homes;
 pub mod immutability;
 mod indexes;
+pub mod leaders;
 mod linearizable;
 pub mod liveness;
 mod notices;

@@ -15,6 +15,16 @@ pub fn check(machine: &Machine) {
     }
 }
 
+/// A new cluster has all features of its release at once.
+pub fn check_first_level(machine: &Machine, level: u32) {
+    let is_founding = !world().has_had_fault.get() && machine.number <= world().setup.founders.max(1);
+    require!(
+        !is_founding || level >= world().release.get().newest,
+        "m{} founds a cluster at level {level}",
+        machine.number
+    );
+}
+
 /// For a machine with an unfinished restore.
 pub fn check_refuses_to_start(machine: &Machine) {
     require!(!machine.disk.has(Store::Current), "m{} starts empty beside its unfinished restore", machine.number);

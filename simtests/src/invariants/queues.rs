@@ -1,10 +1,11 @@
 //! Queues stay bounded during faults, and drain afterwards.
 
 use madsim::runtime::Handle;
-use quorate_proto::Command;
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::ReplicaStats;
 
+use crate::aging::write_entries;
 use crate::machine::RunningNode;
 use crate::world::{sleep_ms, world};
 
@@ -53,4 +54,13 @@ async fn has_short_logs(node: &RunningNode) -> Result<(), String> {
     let group = replica.group;
     node.ask(|node| async move { node.groups.propose(group, Command::ComputeDigest).await.is_ok() }).await?;
     Err(format!("m{} does not purge its log: {replica:?}", node.machine.number))
+}
+
+/// In a healthy cluster, no proposal has to be repeated. Background work can add a few entries.
+pub async fn check_burst(leader: &RunningNode, shard: GroupId) {
+    const WRITES: u64 = 80;
+    let before = leader.replica(shard).last;
+    write_entries(leader, shard, WRITES).await.unwrap_or_else(|why| violated!("{why}"));
+    let entries = leader.replica(shard).last - before;
+    require!((WRITES..2 * WRITES).contains(&entries), "{WRITES} writes to {shard:?} take {entries} entries");
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use madsim::runtime::{Handle, NodeHandle};
-use quorate_raft::raft::RaftGroups;
+use quorate_proto::GroupId;
+use quorate_raft::raft::{RaftGroups, ReplicaStats};
 use quorate_service::api::Api;
 use quorate_service::node::{Node, Readiness, prepare_to_rejoin};
 use quorate_service::operations::Operations;
@@ -14,7 +15,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use crate::dice::dice;
-use crate::invariants::{advice, one_cluster};
+use crate::invariants::{advice, liveness, one_cluster};
 use crate::ports::disk::Disk;
 use crate::ports::metrics::Metrics;
 use crate::ports::services::Orchestrator;
@@ -59,6 +60,11 @@ pub struct RunningNode {
 }
 
 impl RunningNode {
+    pub fn replica(&self, group: GroupId) -> ReplicaStats {
+        let found = self.groups.all_stats().into_iter().find(|replica| replica.group == group);
+        found.unwrap_or_else(|| ReplicaStats::empty(group))
+    }
+
     /// Runs a request in the process of the node, so that it pauses and dies with it. It goes on if the caller gives up.
     pub async fn ask<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         &self,
@@ -144,6 +150,7 @@ impl Machine {
                 && let Some(Err(error)) = self.execute(Box::pin(self.serve())).await
             {
                 report::note(format_args!("m{} exits: {error:#}", self.number));
+                liveness::check_exit(self, &error);
                 self.waiting_for.send_replace(format!("{error:#}"));
                 sleep_ms(1000).await;
             }
@@ -160,6 +167,7 @@ impl Machine {
             () = signal.notified() => return Ok(()),
         };
         report::note(format_args!("serving as node {}", node.groups.node()));
+        one_cluster::check_first_level(self, node.groups.feature_level());
         one_cluster::check(self);
         self.node.set(Some(RunningNode {
             machine: self,
