@@ -196,7 +196,9 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
     if catalog.leads && !dead.is_empty() {
         actions.push(Action::RemoveDeadNode(dead));
     }
+    // A removed node may vote until it has left the catalog group. With an older release, it would stop at the new level.
     if catalog.leads
+        && catalog.members().iter().all(|node| !topology.is_removed(*node))
         && let Some(NextLevel::From(level, at)) = topology.next_level(&observed.releases, observed.upgrade_after)
         && at <= observed.now
     {
@@ -279,6 +281,21 @@ mod tests {
         assert_eq!(decide(&observed), [Action::ChangeMembers(SHARD, MemberChange::Remove(3))]);
         observed.disconnected_for.insert(2, Duration::ZERO);
         assert_eq!(decide(&observed), []);
+    }
+
+    #[test]
+    fn the_level_waits_until_a_removed_node_has_left() {
+        let release = |newest| Release { levels: FeatureLevels { oldest: 1, newest }, since: Timestamp(0) };
+        let rises =
+            |observed: &Observed| decide(observed).iter().any(|action| matches!(action, Action::RaiseFeatureLevel(..)));
+        let mut observed = catalog(&[1, 2, 3, 4], &[1, 2, 3], &[]);
+        (observed.topology.feature_level, observed.topology.nodes[3].1.removed) = (1, true);
+        observed.releases = (1..).zip([2, 2, 2, 1].map(release)).collect();
+        assert_eq!(observed.topology.next_level(&observed.releases, Span(0)), Some(NextLevel::HeldBack(2, set(&[4]))));
+        observed.releases.remove(&4);
+        assert!(!rises(&observed), "it may only be restarting");
+        observed.groups[0].learners.clear();
+        assert!(rises(&observed));
     }
 
     /// A description, what node 1 observes, and its actions.

@@ -73,7 +73,9 @@ impl Topology {
         if self.feature_level == 0 {
             return None;
         }
-        let nodes = if self.nodes.is_empty() { [SINGLE_NODE].into() } else { self.zones().into_keys().collect() };
+        let is_needed = |node: &u64| !self.is_removed(*node) || self.is_placed(*node) || releases.contains_key(node);
+        let needed = self.nodes.iter().map(|(node, _)| *node).filter(is_needed);
+        let nodes = if self.nodes.is_empty() { [SINGLE_NODE].into() } else { needed.collect() };
         next_level(self.feature_level, &nodes, releases, upgrade_after)
     }
 
