@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::load_identity;
@@ -16,7 +17,10 @@ use crate::dice::dice;
 use crate::invariants::raft;
 use crate::shared::Shared;
 use crate::stored::Step;
-use crate::world::world;
+use crate::world::{elapsed, world};
+
+/// Like the real store, an idle one forgets how long its flushes took.
+const AVERAGE_TTL: Duration = Duration::from_secs(30);
 
 const SINGLE_NODE: u64 = 1;
 
@@ -126,6 +130,7 @@ struct OpenStore {
 #[derive(Default)]
 struct State {
     health: StoreHealth,
+    flushed_at: Duration,
     is_closed: bool,
     node: Option<u64>,
     /// Who waits for the next flush. `None`: no flush is running.
@@ -167,7 +172,7 @@ impl OpenStore {
                 (self.rows.with(|rows| rows.written), world().setup.flush_ms + self.disk.faults.get().slower_ms);
             let duration = dice().ms(longest - longest.min(10) + 1, longest);
             tokio::time::sleep(duration).await;
-            self.state.with(|state| state.health.flush_duration = duration);
+            self.state.with(|state| (state.health.flush_duration, state.flushed_at) = (duration, elapsed()));
             if self.check_writable().is_ok() && !(world().late_flush && dice().percent(97)) {
                 self.rows.with(|rows| rows.flushed = rows.flushed.max(batches));
             }
@@ -215,7 +220,9 @@ impl Engine for OpenStore {
 
     fn health(&self) -> StoreHealth {
         let damage = self.rows.with(|rows| rows.has_read_damage.get()).then(|| DAMAGE.to_owned());
-        StoreHealth { damage, ..self.state.with(|state| state.health.clone()) }
+        let (health, flushed_at) = self.state.with(|state| (state.health.clone(), state.flushed_at));
+        let flush_duration = if elapsed() < flushed_at + AVERAGE_TTL { health.flush_duration } else { Duration::ZERO };
+        StoreHealth { damage, flush_duration, ..health }
     }
 
     fn view(&self) -> Result<Arc<dyn EngineRead>> {
