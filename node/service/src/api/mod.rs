@@ -75,6 +75,7 @@ pub struct Api {
     has_members: HasMembers,
     subscriptions: Arc<Subscriptions>,
     offers: work::offers::Offers,
+    recent_agents: work::recent_agents::RecentAgents,
     claims: tool::RunningClaims,
     /// `None`: the profile `check-1` is not supported.
     evaluator: Option<Arc<dyn Evaluate>>,
@@ -107,6 +108,7 @@ impl Api {
             has_members: Box::new(|_, _| true),
             subscriptions: Arc::default(),
             offers: work::offers::Offers::default(),
+            recent_agents: work::recent_agents::RecentAgents::default(),
             claims: tool::RunningClaims::default(),
             evaluator: None,
             upload_store: None,

@@ -119,14 +119,29 @@ impl Api {
 
     /// The last changes of a run, or the last ones before a revision.
     pub async fn last_changes(&self, org: &str, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
+        self.journal_tail(org, run, before, CHANGES_MAX).await
+    }
+
+    async fn journal_tail(
+        &self,
+        org: &str,
+        run: RunId,
+        before: Option<u64>,
+        limit: u64,
+    ) -> Result<JournalPart, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let query = Query::LastChanges { org: org.to_owned(), run, before, limit: CHANGES_MAX };
+        let query = Query::LastChanges { org: org.to_owned(), run, before, limit };
         let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
         part.ok_or_else(run_not_found)
+    }
+
+    /// A number that grows with each change in the journal of a run.
+    pub async fn run_revision(&self, org: &str, run: RunId) -> Result<u64, Refusal> {
+        Ok(self.journal_tail(org, run, None, 1).await?.next.unwrap_or(0))
     }
 
     /// Steps that do not go on without help, by cause. Causes without steps are left out.

@@ -13,6 +13,7 @@ use crate::api::work::work_list::WorkList;
 impl Api {
     pub(crate) async fn get_work(&self, call: &Call) -> ToolResult {
         let list = WorkList { caller: call.caller.clone(), process: call.arguments.string("process") };
+        self.recent_agents.note(&call.caller, list.process.as_deref());
         let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {
             None if call.caller.kind == CallerKind::Agent => {
                 let page = self.first_agent_page(&list, call.arguments.page_size()).await?;

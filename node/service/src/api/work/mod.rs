@@ -1,4 +1,5 @@
 //! Spreads ready steps over the agents that compete for them.
 
 pub(crate) mod offers;
+pub(crate) mod recent_agents;
 pub(crate) mod work_list;

@@ -116,12 +116,12 @@ fn identity(caller: &Caller) -> (String, String) {
     (caller.org.clone(), caller.id.clone())
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Forgets a key some time after it was last inserted.
-struct ExpiringSet<K> {
+pub(super) struct ExpiringSet<K> {
     life: Duration,
     ends: BTreeMap<K, Instant>,
     /// Each key once, in the order of first insertion.
@@ -129,15 +129,15 @@ struct ExpiringSet<K> {
 }
 
 impl<K: Clone + Ord> ExpiringSet<K> {
-    fn new(life: Duration) -> Self {
+    pub(super) fn new(life: Duration) -> Self {
         Self { life, ends: BTreeMap::new(), order: VecDeque::new() }
     }
 
-    fn contains(&self, key: &K) -> bool {
+    pub(super) fn contains(&self, key: &K) -> bool {
         self.ends.get(key).is_some_and(|end| Instant::now() < *end)
     }
 
-    fn insert(&mut self, key: K) {
+    pub(super) fn insert(&mut self, key: K) {
         if self.ends.insert(key.clone(), Instant::now() + self.life).is_none() {
             self.order.push_back(key);
         }
