@@ -28,11 +28,12 @@ use quorate_service::jobs::retention::Rules;
 use quorate_service::operations::OperatedBy;
 
 use super::suggestion::quote;
-use super::{conformance, devcluster, devfile, examples, log, signal};
+use super::{conformance, devcluster, devfile, examples, log, sample, signal, tour_agent};
 use crate::config::{LogFormat, validate_service_url};
 use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server};
 
 pub(super) const DEFAULT_DATA: &str = "./.quorate-dev";
+const SAMPLE_DATA: &str = "./.quorate-dev-sample";
 const CONCURRENT_CHECKS_MAX: u32 = 64;
 /// The organization with the example processes.
 pub(super) const ORGANIZATION: &str = "demo";
@@ -42,14 +43,18 @@ pub(super) const ORGANIZATION: &str = "demo";
 /// Writes its URLs and tokens to DIR/dev.json. Restarting with the same folder keeps your data.
 ///
 ///   quorate dev
+///   quorate dev --sample
 ///   quorate process list
 ///   quorate token --agent my-agent
-#[derive(Args)]
+#[derive(Args, Clone)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Dev {
     /// Folder for the data and dev.json
-    #[arg(long, value_name = "DIR", default_value = DEFAULT_DATA)]
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_DATA, default_value_if("sample", "true", SAMPLE_DATA))]
     data: PathBuf,
+    /// First build a month of sample runs, and log only warnings. Needs a new data folder, by default ./.quorate-dev-sample
+    #[arg(long)]
+    sample: bool,
     /// Address for MCP. Administration uses the next port, each further node the next two. Port 0: any free ports
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8080")]
     listen: SocketAddr,
@@ -75,7 +80,7 @@ pub(super) struct Dev {
     #[arg(long, value_name = "URL")]
     notify_url: Option<String>,
     /// Filter for the log on standard error, such as warn or quorate=debug
-    #[arg(long, value_name = "FILTER", default_value = "info")]
+    #[arg(long, value_name = "FILTER", default_value = "info", default_value_if("sample", "true", "warn"))]
     log: String,
 }
 
@@ -85,9 +90,12 @@ impl Dev {
         let mut stop = signal::StopSignal::listen()?;
         private_folder(&self.data, devfile::LOCK)?;
         let _lock = devfile::lock(&self.data)?;
-        self.check_nodes()?;
+        self.check_folder()?;
         devfile::remove(&self.data)?;
         let issuer = DevIssuer::open(&self.data)?;
+        if self.sample {
+            Box::pin(self.build_sample(&issuer, &mut stop)).await?;
+        }
         let clock = Arc::new(if self.test_clock { Clock::test(Timestamp(0)) } else { Clock::system() });
         let is_prepared = Arc::new(AtomicBool::new(false));
         let mut nodes = Vec::new();
@@ -118,6 +126,32 @@ impl Dev {
         Ok(())
     }
 
+    /// Runs the nodes on a test clock, without the user's webhook and evaluator, and stops them again.
+    async fn build_sample(&self, issuer: &DevIssuer, stop: &mut signal::StopSignal) -> anyhow::Result<()> {
+        let offline = Self { notify_url: None, ..self.clone() };
+        let clock = Arc::new(Clock::test(sample::start_time()));
+        let mut nodes = Vec::new();
+        for (number, cluster) in (0..).zip(devcluster::options(self.nodes, self.shards.unwrap_or(1)).await?) {
+            let options = offline.options(number, cluster, &clock, issuer)?;
+            let options = Options { evaluator: Some(sample::evaluator()), ..options };
+            nodes.push(Box::pin(Server::start_unprepared(options, Arc::default())));
+        }
+        let incomplete = || format!("the sample is incomplete; delete {} and start again", self.data.display());
+        let nodes = tokio::select! {
+            nodes = try_join_all(nodes) => nodes?,
+            () = stop.wait() => bail!(incomplete()),
+        };
+        println!("Building a month of sample runs in {}.", self.data.display());
+        let built = tokio::select! {
+            built = Box::pin(sample::build(nodes.first().context("no node was started")?)) => built,
+            () = stop.wait() => Err(anyhow!("interrupted")),
+        };
+        for node in nodes {
+            node.stop().await;
+        }
+        built.with_context(incomplete)
+    }
+
     /// Publishes the examples, which can take a while if the catalog has no leader. Returns only after a failure.
     async fn serve(&self, nodes: &[Server], issuer: &DevIssuer, is_prepared: &AtomicBool) -> anyhow::Result<()> {
         let first = nodes.first().context("no node was started")?;
@@ -131,18 +165,27 @@ impl Dev {
         let dev_file = devfile::write(&self.data, issuer, nodes)?;
         is_prepared.store(true, Ordering::Release);
         self.print_urls(&dev_file, nodes);
-        let (error, ..) = select_all(nodes.iter().map(|node| Box::pin(node.failed()))).await;
-        bail!("the store failed; start quorate dev again: {error}")
+        let failed = select_all(nodes.iter().map(|node| Box::pin(node.failed())));
+        tokio::select! {
+            (error, ..) = failed => bail!("the store failed; start quorate dev again: {error}"),
+            never = Box::pin(tour_agent::run(first, issuer)) => match never {},
+        }
     }
 
     /// Refuses another number of nodes than in the data folder. Their stores are in other folders, so that the server would start
-    /// without the data.
-    fn check_nodes(&self) -> anyhow::Result<()> {
+    /// without the data. Also refuses to add the sample to existing data.
+    fn check_folder(&self) -> anyhow::Result<()> {
         let stored = if self.data.join(STORE).exists() {
             1
         } else {
             (0..u16::MAX).take_while(|number| self.node_folder(*number).exists()).count()
         };
+        ensure!(
+            stored == 0 || !self.sample,
+            "--sample needs a new data folder, but {0} has data; choose another folder with --data, or continue with this one: \
+             quorate dev --data {0}",
+            quote(&self.data.to_string_lossy())
+        );
         ensure!(
             stored == 0 || stored == usize::from(self.nodes),
             "the data folder {} was created with --nodes {stored}, not {}; start with --nodes {stored}, or choose another folder with \
@@ -171,6 +214,10 @@ impl Dev {
                 "  Checks          answered by a script, not a model: [fail] or [unsure] in the summary of the work decides"
             );
         }
+        if self.sample {
+            println!("  Sample          choose fin@example.com for a full inbox, or ops@example.com for the audit log");
+        }
+        println!("New here? Open the first address, and take the tour.");
         println!(
             "Next: connect an MCP client to the MCP URL, with one of the tokens as bearer token. To list the processes:"
         );

@@ -84,26 +84,34 @@ pub(super) async fn publish(groups: &dyn Groups, org: &str) -> anyhow::Result<()
             continue;
         }
         let file = EXAMPLES.get_file(format!("{name}/PROCESS.md")).with_context(|| format!("example {name}"))?;
-        let (document, workflows) = quorate_workflow::read_process(None, file.contents())
-            .map_err(|issues| anyhow!("example {name}: {issues:?}"))?;
-        // The folder of an earlier release gets this example at the next start.
-        if !workflows.is_empty() && groups.feature_level() < FeatureLevels::WORKFLOWS {
-            continue;
-        }
-        let draft = ImportDraft {
-            org: org.to_owned(),
-            source: String::from_utf8_lossy(file.contents()).into_owned(),
-            process: document.process,
-            body: document.body,
-            hash: document.hash,
-            by: OPERATOR.to_owned(),
-        };
-        change(groups, CatalogCommand::ImportDraft(Box::new(draft))).await?;
-        let (org, by) = (org.to_owned(), OPERATOR.to_owned());
-        let publish = CatalogCommand::Publish { org, process: name, roles, escalations: None, by, hash: None };
-        change(groups, publish).await?;
+        publish_file(groups, org, file.contents(), roles).await.with_context(|| format!("example {name}"))?;
     }
     Ok(())
+}
+
+pub(super) async fn publish_file(
+    groups: &dyn Groups,
+    org: &str,
+    file: &[u8],
+    roles: BTreeMap<String, String>,
+) -> anyhow::Result<()> {
+    let (document, workflows) = quorate_workflow::read_process(None, file).map_err(|issues| anyhow!("{issues:?}"))?;
+    // The folder of an earlier release gets this example at the next start.
+    if !workflows.is_empty() && groups.feature_level() < FeatureLevels::WORKFLOWS {
+        return Ok(());
+    }
+    let process = document.process.name.clone();
+    let draft = ImportDraft {
+        org: org.to_owned(),
+        source: String::from_utf8_lossy(file).into_owned(),
+        process: document.process,
+        body: document.body,
+        hash: document.hash,
+        by: OPERATOR.to_owned(),
+    };
+    change(groups, CatalogCommand::ImportDraft(Box::new(draft))).await?;
+    let (org, by) = (org.to_owned(), OPERATOR.to_owned());
+    change(groups, CatalogCommand::Publish { org, process, roles, escalations: None, by, hash: None }).await
 }
 
 async fn change(groups: &dyn Groups, command: CatalogCommand) -> anyhow::Result<()> {

@@ -2,14 +2,14 @@
 
 use super::*;
 
-struct Browser {
+pub(super) struct Browser {
     url: String,
     cookie: String,
     http: reqwest::Client,
 }
 
 impl Browser {
-    async fn sign_in(dev: &Value, person: &str) -> Self {
+    pub(super) async fn sign_in(dev: &Value, person: &str) -> Self {
         let (url, http) = (
             dev["web"][0].as_str().unwrap().trim_end_matches('/').to_owned(),
             quorate::http::client::client(TIMEOUT).unwrap(),
@@ -22,7 +22,7 @@ impl Browser {
         browser
     }
 
-    async fn send(&self, path: &str, form: Option<&str>) -> reqwest::Response {
+    pub(super) async fn send(&self, path: &str, form: Option<&str>) -> reqwest::Response {
         let url = format!("{}{path}", self.url);
         let request = match form {
             Some(form) => self.http.post(url).body(form.to_owned()),
@@ -32,12 +32,12 @@ impl Browser {
         request.header("cookie", &self.cookie).send().await.unwrap()
     }
 
-    async fn page(&self, path: &str) -> String {
+    pub(super) async fn page(&self, path: &str) -> String {
         self.send(path, None).await.text().await.unwrap()
     }
 
     /// Opens the page until it has the text.
-    async fn wait_for(&self, path: &str, text: &str) -> String {
+    pub(super) async fn wait_for(&self, path: &str, text: &str) -> String {
         let started = std::time::Instant::now();
         loop {
             let page = self.page(path).await;

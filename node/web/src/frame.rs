@@ -26,6 +26,8 @@ pub(super) struct Frame {
     pub(super) person: Option<String>,
     /// Operators see more sections.
     pub(super) is_operator: bool,
+    /// Whether the person has signed in at `quorate dev`.
+    pub(super) is_dev: bool,
     /// The number of items in the person's inbox, if known.
     pub(super) inbox: Option<String>,
     /// The person's most urgent items, for the palette.
@@ -47,6 +49,7 @@ impl Frame {
             section,
             person: None,
             is_operator: false,
+            is_dev: false,
             inbox: None,
             urgent: Vec::new(),
             assets: assets::folder(),

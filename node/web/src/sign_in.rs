@@ -13,7 +13,7 @@ use axum::routing::{get, post};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_http::auth::AuthError;
 use quorate_http::auth::sign_in::{Answer, PendingSignIn, SignedIn};
-use quorate_proto::codec;
+use quorate_proto::{Caller, codec};
 use serde::{Deserialize, Serialize};
 
 use super::backend::{DevPerson, Web};
@@ -197,11 +197,7 @@ struct Choice {
 }
 
 async fn choose(State(web): State<Arc<Web>>, Form(choice): Form<Choice>) -> Result<Response, PageError> {
-    let person = web.dev_people.iter().find(|person| person.name == choice.person);
-    let person = person.ok_or_else(|| PageError::not_found("There is no such person here."))?;
-    let caller = web.authenticator.get().authenticate(&person.token).await;
-    let caller = caller.map_err(|error| PageError::internal(&error.to_string()))?;
-    let cookies = web.start_session(caller, None).await?;
+    let cookies = web.start_session(web.dev_person(&choice.person).await?, None).await?;
     Ok(with_cookies(Redirect::to(choice.destination.path()).into_response(), cookies))
 }
 
@@ -234,6 +230,13 @@ async fn sign_out(State(web): State<Arc<Web>>, headers: HeaderMap) -> Result<Res
 }
 
 impl Web {
+    pub(super) async fn dev_person(&self, name: &str) -> Result<Caller, PageError> {
+        let person = self.dev_people.iter().find(|person| person.name == name);
+        let person = person.ok_or_else(|| PageError::not_found("There is no such person here."))?;
+        let caller = self.authenticator.get().authenticate(&person.token).await;
+        caller.map_err(|error| PageError::internal(&error.to_string()))
+    }
+
     /// The names of an attempt's own cookie, and of a copy of the latest attempt, which is all that nodes of 896ce22 read.
     fn attempt_cookies(&self, state: &str) -> [String; 2] {
         let shared = self.cookie_name(ATTEMPT_COOKIE);

@@ -26,6 +26,8 @@ pub(super) struct Visitor {
     pub(super) clock: Clock,
     /// The most urgent items, for the navigation. `None` if they are not known, and in the inbox, which reads them itself.
     inbox: Option<Inbox>,
+    /// Whether the server is `quorate dev`.
+    pub(super) is_dev: bool,
     _turn: Turn,
 }
 
@@ -51,7 +53,7 @@ impl FromRequestParts<Arc<Web>> for Visitor {
         let clock = Clock::new(cookie(&parts.headers, "zone"), web.now());
         let is_inbox = parts.uri.path() == "/" || parts.uri.path().starts_with("/inbox/");
         let inbox = if is_inbox { None } else { web.urgent_items(&caller).await };
-        Ok(Self { caller: Arc::new(caller), clock, inbox, _turn: turn })
+        Ok(Self { caller: Arc::new(caller), clock, inbox, is_dev: !web.dev_people.is_empty(), _turn: turn })
     }
 }
 
@@ -88,6 +90,7 @@ impl Visitor {
     pub(super) fn frame(&self, title: &str, section: Section) -> Frame {
         let mut frame = Frame::without_person(title, section);
         frame.person = Some(self.name().to_owned());
+        frame.is_dev = self.is_dev;
         frame.is_operator = self.caller.operator;
         if let Some(inbox) = &self.inbox {
             frame.set_inbox(inbox, &self.clock);

@@ -1,0 +1,74 @@
+//! The tour without JavaScript, and the sample month.
+
+use super::pages::Browser;
+use super::*;
+
+async fn call(dev: &Value, who: &str, name: &str, arguments: Value) -> Value {
+    let mut answer = tool(dev, token(dev, who), name, arguments).await;
+    assert_eq!(answer["ok"], true, "{answer}");
+    answer["data"].take()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart() {
+    let folder = Folder::new();
+    let data = folder.0.join("data");
+    let server = start(&data, &[]);
+    let dev = dev_json(&data);
+    assert_eq!(call(&dev, "agent-1", "list_runs", json!({})).await["items"], json!([]));
+    assert!(!call(&dev, "agent-1", "list_processes", json!({})).await.to_string().contains("claim-tour"));
+    let browser = Browser::sign_in(&dev, "fin@example.com").await;
+    assert!(browser.page("/").await.contains("Take the tour"));
+    // A double click.
+    let answers: [_; 2] = tokio::join!(browser.send("/tour", Some("")), browser.send("/tour", Some(""))).into();
+    for answer in answers {
+        assert_eq!(answer.status(), 303);
+        let form = browser.page(answer.headers()["location"].to_str().unwrap()).await;
+        assert!(form.contains("Tour, 1 of 6") && form.contains("Conference in Lisbon"), "{form}");
+    }
+    drop(server);
+
+    let _server = start(&data, &[]);
+    let dev = dev_json(&data);
+    let start_run = async |process: &str, inputs: Value| {
+        let arguments = json!({ "process": process, "inputs": inputs, "requestId": process });
+        call(&dev, "mira@example.com", "start_run", arguments).await["run"]["id"].as_str().unwrap().to_owned()
+    };
+    let other = start_run("supplier-onboarding", json!({ "vendorName": "Acme", "amount": 1 })).await;
+    let tour = start_run("expense-claim-tour", json!({ "purpose": "Fair", "hotel": 0.1, "minibar": 0.2 })).await;
+    Browser::sign_in(&dev, "fin@example.com").await.wait_for(&format!("/runs/{tour}"), "Tour, 3 of 6").await;
+    let view = call(&dev, "agent-1", "get_run", json!({ "runId": tour })).await;
+    let work = &view["data"]["steps"]["check_receipts"];
+    assert_eq!((&work["by"], &work["output"]), (&json!("scripted-agent"), &json!({ "payable": 0.3 })));
+    assert_eq!(call(&dev, "agent-1", "get_run", json!({ "runId": other })).await["steps"][0]["state"], "ready");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sample_is_a_month_of_runs_in_a_new_folder() {
+    let folder = Folder::new();
+    let data = folder.0.join("data");
+    let server = start(&data, &["--sample"]);
+    let dev = dev_json(&data);
+    let work = call(&dev, "fin@example.com", "get_work", json!({ "process": "travel-expenses", "limit": 100 })).await;
+    let waiting = work["items"].as_array().unwrap().len();
+    assert!((50..=70).contains(&waiting), "{waiting}");
+
+    let browser = Browser::sign_in(&dev, "ops@example.com").await;
+    let found = browser.page("/runs?q=trade+fair+lyon").await;
+    let id = found.split_once("href=\"/runs/r_").unwrap().1.split('"').next().unwrap();
+    let record = browser.page(&format!("/runs/r_{id}/record")).await;
+    for text in ["rejected", "Transfer 4711 is sent.", "reported", "lease_ended", "Transfer 4712 is sent."] {
+        assert!(record.contains(text), "no {text} in {record}");
+    }
+    let view = call(&dev, "agent-1", "get_run", json!({ "runId": format!("r_{id}") })).await;
+    let started: jiff::Timestamp = view["run"]["startedAt"].as_str().unwrap().parse().unwrap();
+    assert_eq!(jiff::Timestamp::now().duration_since(started).as_hours() / 24, 15);
+    let figures = browser.page("/processes/travel-expenses/figures").await;
+    let headline: String = figures.split_once("Most work waits at").unwrap().1.chars().take(200).collect();
+    assert!(headline.contains("Finance approval"), "{headline}");
+    assert!(browser.page("/stuck").await.contains("Overdue"));
+    drop(server);
+
+    let (status, _, err) = run(&["dev", "--sample", "--listen", "127.0.0.1:0", "--data", data.to_str().unwrap()]);
+    assert!(status == 1 && err.contains("--sample needs a new data folder"), "{err}");
+}
