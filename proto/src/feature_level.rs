@@ -48,6 +48,10 @@ impl FeatureLevels {
     /// The first level at which a claim can be given back or ended by an operator, its holder can report what it has used, steps
     /// can be paused, and the files of refused work are erased with their run.
     pub const GIVE_BACK: u32 = 3;
+    /// The first level at which figures cover several versions, and say how long open work has waited.
+    pub const OPEN_WORK: u32 = 3;
+    /// The first level at which shards tell the names and numbers of runs, and count the runs of a search.
+    pub const CASES: u32 = 3;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.
     pub fn check(self, level: u32, node: &str) -> Result<(), String> {

@@ -10,7 +10,7 @@ use crate::id::WorkItemId;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboxQuery {
     pub caller: Caller,
-    /// Each of these words must be in the inputs of the run, or in the name of the process or step. Empty: all items.
+    /// Each of these words must be in the inputs, the requester's address, or the name of the run, process or step. Empty: all items.
     pub search: String,
     /// Items that were opened after this time are new.
     pub seen: Timestamp,

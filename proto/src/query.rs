@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::assignment::WorkFilter;
 use crate::caller::Caller;
-use crate::figures::{Counter, FigureCounts, FigureScope};
+use crate::figures::{Counter, FigureCounts, FigureFilter, FigureScope, ProcessCounts};
 use crate::id::{FileId, RunId, WorkItemId};
 use crate::inbox::{Inbox, InboxQuery};
 use crate::retention::{ExpiredRuns, Rules};
@@ -75,6 +75,14 @@ pub enum Query {
     SearchVersion { org: String, search: RunSearch, version: u32, after: Option<RunsKey>, limit: usize },
     /// What agents have reported about the present results and escalations of a run. Since feature level 3.
     Reports { org: String, run: RunId },
+    /// What lists show of these runs. Since feature level 3.
+    Cases { org: String, runs: Vec<RunId> },
+    /// How many runs match a search. Since feature level 3.
+    RunCount { org: String, search: RunSearch, version: Option<u32> },
+    /// [`Query::Figures`] for the versions from `oldest` to that of the scope, with their open work. Since feature level 3.
+    ProcessFigures { scope: FigureScope, oldest: u32 },
+    /// [`Query::FigureRuns`] for the versions of the filter. Since feature level 3.
+    ProcessFigureRuns { scope: FigureScope, filter: FigureFilter, after: Option<RunsKey>, limit: usize },
 }
 
 /// The answer to the [`Query`] variant of the same name. `Search` and `Run` are answered with `Runs`, `Stuck` with `Work`,
@@ -109,6 +117,28 @@ pub enum QueryAnswer {
     Figures(FigureCounts),
     /// By step id.
     Reports(Object),
+    /// Only for the runs of this shard.
+    Cases(Vec<(RunId, Case)>),
+    RunCount(RunCount),
+    ProcessFigures(ProcessCounts),
+}
+
+/// What tells a run from others in a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Case {
+    /// Identity id.
+    pub started_by: String,
+    /// Name and value of the input that names the run.
+    pub subject: Option<(String, String)>,
+    /// The first fields with a number: of the inputs, then of the present outputs.
+    pub numbers: Object,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunCount {
+    pub runs: usize,
+    /// Whether more runs may match than were counted.
+    pub has_more: bool,
 }
 
 /// What people see of a file.

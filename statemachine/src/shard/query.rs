@@ -1,12 +1,13 @@
 //! Answers a query from a shard's state.
 
 use agentprocess::time::Timestamp;
+use quorate_proto::figures::FigureFilter;
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
 use super::deletion::retention;
-use super::lists::search;
+use super::lists::{cases, search};
 use super::people::inbox;
 use super::request_ids::homes;
 use super::steps::{reports, stuck};
@@ -78,9 +79,18 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         Query::ExpiredRuns { rules, at } => QueryAnswer::ExpiredRuns(retention::expired_runs(state, rules, *at)?),
         Query::Starters { org, runs } => QueryAnswer::Starters(read::starters(state, org, runs)?),
         Query::Reports { org, run } => QueryAnswer::Reports(reports::of_run(state, definitions, org, *run)?),
+        Query::Cases { org, runs } => QueryAnswer::Cases(cases::cases(state, definitions, org, runs)?),
+        Query::RunCount { org, search, version } => QueryAnswer::RunCount(search::count(state, org, search, *version)?),
         Query::Figures(scope) => QueryAnswer::Figures(figures::query::counts(state, definitions, scope)?),
         Query::FigureRuns { scope, counters, after, limit } => {
-            QueryAnswer::Runs(figures::query::runs_page(state, definitions, (scope, counters), (*after, *limit), at)?)
+            let filter = FigureFilter { counters: [(scope.version, counters.clone())].into(), is_overdue: false };
+            QueryAnswer::Runs(figures::query::runs_page(state, definitions, (scope, &filter), (*after, *limit), at)?)
+        }
+        Query::ProcessFigures { scope, oldest } => {
+            QueryAnswer::ProcessFigures(figures::query::process_counts(state, definitions, scope, *oldest, at)?)
+        }
+        Query::ProcessFigureRuns { scope, filter, after, limit } => {
+            QueryAnswer::Runs(figures::query::runs_page(state, definitions, (scope, filter), (*after, *limit), at)?)
         }
     })
 }

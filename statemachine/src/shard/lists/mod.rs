@@ -1,5 +1,6 @@
 //! Lists and searches runs.
 
+pub(crate) mod cases;
 pub mod list;
 pub mod reindex;
 pub(crate) mod run_lists;

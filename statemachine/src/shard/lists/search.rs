@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use quorate_proto::{Page, RunId, RunListItem, RunSearch, RunsKey, ShardedId, WorkItemId};
+use quorate_proto::{Page, RunCount, RunId, RunListItem, RunSearch, RunsKey, ShardedId, WorkItemId};
 
 use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
@@ -26,6 +26,8 @@ use crate::store::{Fatal, Read};
 /// If more words start with the last word of a search, the search reads the inputs of runs instead. Then many runs match, so it finds
 /// them soon.
 const ROWS_PER_PREFIX_MAX: usize = 5000;
+/// A shard counts no more runs for one search.
+const COUNT_MAX: usize = 1000;
 
 /// Comes after all runs that started at the same time.
 const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
@@ -49,9 +51,30 @@ pub fn version_page(
     definitions: &Definitions,
     org: &str,
     (search, version): (&RunSearch, Option<u32>),
-    (after, limit): (Option<&RunsKey>, usize),
+    page: (Option<&RunsKey>, usize),
     at: Timestamp,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    matching(store, org, search, page, |run| {
+        let head = list::listed_head(store, run)?;
+        version.is_none_or(|version| version == head.version).then(|| item(store, definitions, &head, at)).transpose()
+    })
+}
+
+pub(crate) fn count(store: &dyn Read, org: &str, search: &RunSearch, version: Option<u32>) -> Result<RunCount, Fatal> {
+    let page = matching(store, org, search, (None, COUNT_MAX), |run| {
+        Ok((version.is_none() || version == Some(list::listed_head(store, run)?.version)).then_some(()))
+    })?;
+    Ok(RunCount { runs: page.rows.len(), has_more: page.more.is_some() })
+}
+
+/// A row for each run that matches. `row` can leave a run out.
+fn matching<T>(
+    store: &dyn Read,
+    org: &str,
+    search: &RunSearch,
+    (after, limit): (Option<&RunsKey>, usize),
+    row: impl Fn(RunId) -> Result<Option<T>, Fatal>,
+) -> Result<Page<RunsKey, T>, Fatal> {
     let newest = search.before.map(|started| RunsKey { started, run: LAST_RUN });
     let after = after.copied().max(newest);
     let has_terms = reindex::is_complete(store)?;
@@ -74,8 +97,7 @@ pub fn version_page(
         if !has_all(store, place.run, &substrings)? {
             return Ok(None);
         }
-        let head = list::listed_head(store, place.run)?;
-        version.is_none_or(|version| version == head.version).then(|| item(store, definitions, &head, at)).transpose()
+        row(place.run)
     })
 }
 

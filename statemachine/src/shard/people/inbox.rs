@@ -15,7 +15,7 @@ use crate::shard::lists::search_terms::{fold, folded_inputs};
 use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
-use crate::shard::run::head::{Assigned, Pointer};
+use crate::shard::run::head::{Assigned, Head, Pointer};
 use crate::shard::run::journal::Journal;
 use crate::shard::steps::work;
 use crate::shard::storage::definitions::Definitions;
@@ -82,7 +82,7 @@ fn item(
     let open = state.item.as_ref().ok_or_else(no_item)?;
     let journal = Journal::new(store, place.run);
     let inputs = data::inputs(&journal)?;
-    if !words.is_empty() && !has_all(process, step, &inputs, words) {
+    if !words.is_empty() && !has_all(&head, process, step, &inputs, words) {
         return Ok(None);
     }
     Ok(Some(InboxItem {
@@ -101,8 +101,11 @@ fn item(
 }
 
 /// `words` must be folded.
-fn has_all(process: &Process, step: &Step, inputs: &Object, words: &[&str]) -> bool {
-    let text = format!("{}\n{}\n{}", fold(&process.name), fold(&step.id), folded_inputs(inputs));
+fn has_all(head: &Head, process: &Process, step: &Step, inputs: &Object, words: &[&str]) -> bool {
+    // A name such as “Invoice 17” begins with that of its field.
+    let field = subject(process, inputs).map(|(field, _)| field).unwrap_or_default();
+    let requester = if let Some(Assigned::Person(address)) = &head.initiator { address.as_str() } else { "" };
+    let text = fold(&format!("{}\n{}\n{field}\n{requester}\n", process.name, step.id)) + &folded_inputs(inputs);
     words.iter().all(|word| text.contains(word))
 }
 

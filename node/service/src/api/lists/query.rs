@@ -209,6 +209,8 @@ fn is_list(query: &Query) -> bool {
             | Query::SearchVersion { .. }
             | Query::Stuck { .. }
             | Query::Figures(_)
+            | Query::ProcessFigures { .. }
+            | Query::ProcessFigureRuns { .. }
             | Query::FigureRuns { .. }
     )
 }
@@ -231,7 +233,11 @@ fn is_heavy(query: &Query) -> bool {
         | Query::AuditBefore { .. }
         | Query::ClosedItem { .. }
         | Query::Figures(_)
+        | Query::ProcessFigures { .. }
         | Query::Reports { .. }
+        | Query::Cases { .. }
+        | Query::RunCount { .. }
+        | Query::ProcessFigureRuns { .. }
         | Query::FigureRuns { .. }
         | Query::ExpiredRuns { .. } => true,
         Query::Runs { .. }
@@ -258,6 +264,7 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         Query::Runs { limit, .. }
         | Query::Search { limit, .. }
         | Query::SearchVersion { limit, .. }
+        | Query::ProcessFigureRuns { limit, .. }
         | Query::FigureRuns { limit, .. } => {
             vec![QueryAnswer::Runs(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
         }
@@ -281,7 +288,10 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::ClosedItem { .. }
         | Query::FileInfo { .. }
         | Query::Figures(_)
+        | Query::ProcessFigures { .. }
         | Query::Reports { .. }
+        | Query::Cases { .. }
+        | Query::RunCount { .. }
         | Query::ExpiredRuns { .. } => answers,
     }
 }

@@ -1,5 +1,6 @@
 //! Queries and changes of runs that no tool offers.
 
+mod cases;
 pub mod counting;
 pub(crate) mod deletion;
 pub(crate) mod escalation;

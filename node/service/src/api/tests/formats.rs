@@ -2,13 +2,16 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::figures::{CheckVerdict, Counter, FigureCounts, FigureScope, StepCounter, Tally};
+use quorate_proto::figures::{
+    CheckVerdict, Counter, FigureCounts, FigureFilter, FigureScope, OpenAttempts, OpenWork, ProcessCounts, StepCounter,
+    Tally,
+};
 use quorate_proto::retention::{ExpiredRuns, OrganizationRules, Rules};
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{
-    Assigned, AuditKey, Code, FileId, FileInfo, FilePart, GroupId, Inbox, InboxEscalation, InboxItem, InboxQuery,
-    JournalPart, Page, PageSize, Query, QueryAnswer, RunFilter, RunId, RunListItem, RunSearch, RunState, RunsKey,
-    ShardedId, StuckCause, StuckList, Usage, WorkFilter, WorkItemId, WorkKey, WorkListItem, codec,
+    Assigned, AuditKey, Case, Code, FileId, FileInfo, FilePart, GroupId, Inbox, InboxEscalation, InboxItem, InboxQuery,
+    JournalPart, Page, PageSize, Query, QueryAnswer, RunCount, RunFilter, RunId, RunListItem, RunSearch, RunState,
+    RunsKey, ShardedId, StuckCause, StuckList, Usage, WorkFilter, WorkItemId, WorkKey, WorkListItem, codec,
 };
 use quorate_raft::groups::Changes;
 use quorate_statemachine::shard::topics::Topic;
@@ -51,6 +54,11 @@ fn counts() -> FigureCounts {
     FigureCounts { days: [(AT, total.clone())].into(), total, is_behind: true }
 }
 
+fn process_counts() -> ProcessCounts {
+    let steps = [("ok".to_owned(), OpenAttempts { ages: [(40, 3)].into(), overdue: 2 })].into();
+    ProcessCounts { versions: [(2, counts())].into(), open: OpenWork { steps, overdue_runs: 1, is_cut: true } }
+}
+
 fn queries() -> Vec<(&'static str, Query)> {
     let (org, process, request) = (|| "demo".to_owned(), || "p".to_owned(), "r1".to_owned());
     let size = PageSize { items: 10, bytes: 1000 };
@@ -68,6 +76,7 @@ fn queries() -> Vec<(&'static str, Query)> {
         since: Some(AT),
         before: Some(AT),
     };
+    let overdue = FigureFilter { counters: [(2, vec![(Counter::Open, Counter::Open)])].into(), is_overdue: true };
     vec![
         ("Work", Query::Work { caller: caller("fin"), process: Some(process()), after, size }),
         ("Runs", Query::Runs { org: org(), filter, after: runs_after, limit: 9 }),
@@ -110,6 +119,13 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("StuckUndecided", Query::Stuck { org: org(), list: StuckList::Undecided { since: AT }, after, limit: 9 }),
         ("StuckGivenBack", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::GivenBack), after, limit: 9 }),
         ("Reports", Query::Reports { org: org(), run: RUN }),
+        ("Cases", Query::Cases { org: org(), runs: vec![RUN] }),
+        ("RunCount", Query::RunCount { org: org(), search: RunSearch::default(), version: Some(2) }),
+        ("ProcessFigures", Query::ProcessFigures { scope: scope(), oldest: 1 }),
+        (
+            "ProcessFigureRuns",
+            Query::ProcessFigureRuns { scope: scope(), filter: overdue, after: runs_after, limit: 9 },
+        ),
     ]
 }
 
@@ -140,6 +156,7 @@ fn answers() -> Vec<(&'static str, QueryAnswer)> {
         is_again: true,
         is_test: false,
     };
+    let case = Case { started_by: "mira".to_owned(), subject: inbox_item.subject.clone(), numbers: object() };
     let expired = ExpiredRuns { org: "demo".to_owned(), process: "p".to_owned(), runs: 3, has_more: true };
     let facts = [FileCheck::NotAFile, FileCheck::Missing, FileCheck::Mismatch, FileCheck::Verified([7; 32])];
     vec![
@@ -166,6 +183,9 @@ fn answers() -> Vec<(&'static str, QueryAnswer)> {
         ("Starters", QueryAnswer::Starters(vec![(RUN, "mira".to_owned())])),
         ("Figures", QueryAnswer::Figures(counts())),
         ("Reports", QueryAnswer::Reports(object())),
+        ("Cases", QueryAnswer::Cases(vec![(RUN, case)])),
+        ("RunCount", QueryAnswer::RunCount(RunCount { runs: 3, has_more: true })),
+        ("ProcessFigures", QueryAnswer::ProcessFigures(process_counts())),
     ]
 }
 

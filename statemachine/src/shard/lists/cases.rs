@@ -1,0 +1,67 @@
+//! What lists show of a run: its name, its requester and its first numbers.
+
+use agentprocess::json::Object;
+use agentprocess::{DataPath, FieldType, Fields, Process};
+use quorate_proto::{Case, RunId};
+
+use crate::shard::people::subject::subject;
+use crate::shard::read;
+use crate::shard::run::data;
+use crate::shard::run::head::Head;
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::definitions::Definitions;
+use crate::store::{Fatal, Read};
+
+/// More than a list shows, since it omits numbers such as `invoiceNumber`.
+const NUMBERS_MAX: usize = 6;
+/// After runs with this many bytes of data, the remaining ones get only their requester.
+const BYTES_MAX: u64 = 32 << 20;
+
+/// Omits the runs that the organization does not have in this shard.
+pub(crate) fn cases(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    runs: &[RunId],
+) -> Result<Vec<(RunId, Case)>, Fatal> {
+    let (mut cases, mut bytes) = (Vec::new(), 0);
+    for run in runs {
+        let Some(head) = read::head(store, org, *run)? else { continue };
+        let mut case = Case { started_by: head.started_by.clone(), ..Case::default() };
+        if bytes < BYTES_MAX {
+            let definition = definitions.of(store, &head)?;
+            let journal = Journal::new(store, *run);
+            bytes += data::bytes(&head, &definition.process);
+            case.subject = subject(&definition.process, &data::inputs(&journal)?);
+            case.numbers = numbers(&head, &definition.process, &journal)?;
+        }
+        cases.push((*run, case));
+    }
+    Ok(cases)
+}
+
+/// An output replaces an earlier field of the same name.
+fn numbers(head: &Head, process: &Process, journal: &Journal) -> Result<Object, Fatal> {
+    let inputs = number_fields(&process.inputs).map(DataPath::Input);
+    let outputs = process.steps.iter().enumerate().flat_map(|(step, definition)| {
+        let fields = definition.work().into_iter().flat_map(|work| number_fields(&work.output));
+        fields.map(move |field| DataPath::Output { step, field })
+    });
+    let mut numbers = Object::new();
+    for path in inputs.chain(outputs) {
+        if let Some(value) = data::at_path(head, journal, &path)?.filter(|value| value.as_number().is_some()) {
+            let (DataPath::Input(field) | DataPath::Output { field, .. }) = path;
+            numbers.set(field, value);
+        }
+        if numbers.len() == NUMBERS_MAX {
+            break;
+        }
+    }
+    Ok(numbers)
+}
+
+/// Omits choices, such as a cost centre.
+fn number_fields(fields: &Fields) -> impl Iterator<Item = String> {
+    let numbers = fields.declared.iter().filter(|field| field.schema.kind == FieldType::Number);
+    numbers.filter(|field| field.schema.one_of.is_none()).map(|field| field.name.clone())
+}
