@@ -7,6 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
 use quorate_service::operations::OperationError;
+use quorate_statemachine::store::Fatal;
 
 use super::frame::{Frame, Section, html};
 
@@ -43,6 +44,12 @@ impl PageError {
 impl From<Refusal> for PageError {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal.into())
+    }
+}
+
+impl From<Fatal> for PageError {
+    fn from(error: Fatal) -> Self {
+        Self::internal(&error.0)
     }
 }
 

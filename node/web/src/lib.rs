@@ -14,8 +14,10 @@ mod error;
 mod form;
 mod frame;
 mod inbox;
+mod lists;
 mod me;
 mod next_item;
+mod palette;
 mod path_prefix;
 mod processes;
 mod prose;
@@ -23,12 +25,14 @@ mod runs;
 mod same_origin;
 mod session;
 mod sign_in;
+mod story;
 mod table;
 #[cfg(test)]
 mod test_support;
 #[cfg(test)]
 mod tests;
 mod time;
+mod tour;
 mod visitor;
 
 use std::sync::Arc;
@@ -42,6 +46,7 @@ use quorate_http::http::transfer::require_pace;
 
 pub use backend::{DevPerson, Web};
 pub use processes::EXAMPLES;
+pub use tour::TOUR_PROCESS;
 
 /// Only what this server sends may run or show.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -55,12 +60,14 @@ pub fn pages(web: Web) -> Router {
     Router::new()
         .merge(inbox::routes())
         .merge(me::routes())
+        .merge(palette::routes())
         .merge(processes::routes())
         .merge(runs::routes())
         .merge(cluster::routes())
         .merge(audit::routes())
         .merge(decide::routes())
         .merge(sign_in::routes())
+        .merge(tour::routes())
         .fallback(error::no_page)
         .with_state(Arc::new(web))
         .layer(map_request(slow))

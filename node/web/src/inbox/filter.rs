@@ -2,14 +2,16 @@
 
 use axum::http::{HeaderMap, HeaderValue};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use quorate_model::sentence::title;
 use quorate_proto::{Caller, InboxItem};
 use quorate_statemachine::shard::data::hex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use super::Processes;
+use super::order::Order;
 use super::row::Kind;
 use crate::Web;
+use crate::lists::{Versions, with_query};
 use crate::session::cookie;
 
 /// Saved filters have the keys 6 to 9.
@@ -54,13 +56,13 @@ impl Show {
         }
     }
 
-    pub(super) fn has(self, item: &InboxItem, processes: &Processes) -> bool {
+    fn has(self, item: &InboxItem, versions: &Versions) -> bool {
         match self {
             Self::All => true,
             Self::Mine => item.group.is_none(),
-            Self::Approvals => Kind::of(item, processes) == Kind::Approval,
-            Self::Tasks => Kind::of(item, processes) == Kind::Task,
-            Self::FromAgents => Kind::of(item, processes) == Kind::Escalation,
+            Self::Approvals => Kind::of(item, versions) == Kind::Approval,
+            Self::Tasks => Kind::of(item, versions) == Kind::Task,
+            Self::FromAgents => Kind::of(item, versions) == Kind::Escalation,
         }
     }
 }
@@ -71,18 +73,30 @@ impl Show {
 pub(super) struct Address {
     show: String,
     q: String,
+    process: String,
+    sort: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Filter {
     pub(super) show: Show,
     pub(super) search: String,
+    /// Empty: all processes.
+    pub(super) process: String,
+    pub(super) order: Order,
 }
 
 impl From<Address> for Filter {
     fn from(address: Address) -> Self {
         let show = Show::ALL.into_iter().find(|show| show.word() == address.show);
-        Self { show: show.unwrap_or_default(), search: address.q.trim().chars().take(SEARCH_MAX).collect() }
+        let order = Order::ALL.into_iter().find(|order| order.word() == address.sort);
+        let text = |text: &str| -> String { text.trim().chars().take(SEARCH_MAX).collect() };
+        Self {
+            show: show.unwrap_or_default(),
+            search: text(&address.q),
+            process: text(&address.process),
+            order: order.unwrap_or_default(),
+        }
     }
 }
 
@@ -106,33 +120,37 @@ impl Filter {
         *self == Self::default()
     }
 
-    pub(super) fn address(&self) -> String {
-        let search = utf8_percent_encode(&self.search, NON_ALPHANUMERIC);
-        match (self.show, self.search.is_empty()) {
-            (Show::All, true) => "/".to_owned(),
-            (show, true) => format!("/?show={}", show.word()),
-            (Show::All, false) => format!("/?q={search}"),
-            (show, false) => format!("/?show={}&q={search}", show.word()),
-        }
+    /// The names and values of an [`Address`].
+    pub(super) fn fields(&self) -> [(&str, &str); 4] {
+        [("show", self.show.word()), ("q", &self.search), ("process", &self.process), ("sort", self.order.word())]
     }
 
-    /// The link to `show`, with the present search. `items` are all that the search found, if the page has them all.
-    pub(super) fn view(&self, show: Show, items: Option<&[InboxItem]>, processes: &Processes) -> View {
+    pub(super) fn address(&self) -> String {
+        with_query("/", self.fields())
+    }
+
+    /// The shards have applied the search.
+    pub(super) fn has(&self, item: &InboxItem, versions: &Versions) -> bool {
+        (self.process.is_empty() || self.process == item.process) && self.show.has(item, versions)
+    }
+
+    /// The link to `show`, with the rest of this filter. `items` are all that the search found, if the page has them all.
+    pub(super) fn view(&self, show: Show, items: Option<&[InboxItem]>, versions: &Versions) -> View {
+        let filter = Self { show, ..self.clone() };
         View {
             name: show.name().to_owned(),
-            address: Self { show, ..self.clone() }.address(),
+            address: filter.address(),
             is_chosen: show == self.show,
-            count: items.map(|items| items.iter().filter(|item| show.has(item, processes)).count()),
+            count: items.map(|items| items.iter().filter(|item| filter.has(item, versions)).count()),
             key: Show::ALL.iter().position(|one| *one == show).unwrap_or_default() + 1,
         }
     }
 
     fn name(&self) -> String {
-        match (self.show, self.search.is_empty()) {
-            (show, true) => show.name().to_owned(),
-            (Show::All, false) => self.search.clone(),
-            (show, false) => format!("{}: {}", show.name(), self.search),
-        }
+        let process = title(&self.process);
+        let names = [self.show.name(), &self.search, &process, self.order.name()];
+        let given = names.into_iter().zip(self.fields()).filter(|(_, (_, value))| !value.is_empty());
+        given.map(|(name, _)| name).collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -149,9 +167,10 @@ impl SavedFilters {
         let person = Sha256::digest(format!("{}\n{}", caller.org, caller.id));
         let name = format!("filters-{}", hex(&person[..4]));
         let filters = cookie(headers, &name).unwrap_or_default().split('.').filter_map(|filter| {
-            let (show, search) = filter.split_once('~')?;
-            let q = percent_decode_str(search).decode_utf8().ok()?.into_owned();
-            Some(Filter::from(Address { show: show.to_owned(), q })).filter(|filter| !filter.is_everything())
+            let mut values = filter.split('~').map(|value| percent_decode_str(value).decode_utf8_lossy().into_owned());
+            let mut next = || values.next().unwrap_or_default();
+            let address = Address { show: next(), q: next(), process: next(), sort: next() };
+            Some(Filter::from(address)).filter(|filter| !filter.is_everything())
         });
         Self { filters: filters.take(SAVED_MAX).collect(), cookie: name }
     }
@@ -172,7 +191,8 @@ impl SavedFilters {
     }
 
     fn text(&self) -> String {
-        let filter = |f: &Filter| format!("{}~{}", f.show.word(), utf8_percent_encode(&f.search, NON_ALPHANUMERIC));
+        let encode = |(_, value): (&str, &str)| utf8_percent_encode(value, NON_ALPHANUMERIC).to_string();
+        let filter = |filter: &Filter| filter.fields().map(encode).join("~");
         self.filters.iter().map(filter).collect::<Vec<_>>().join(".")
     }
 

@@ -1,15 +1,15 @@
 //! The work that waits for a person, by urgency.
 
 mod filter;
+mod order;
 mod row;
 mod sample;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use agentprocess::Process;
 use agentprocess::time::Timestamp;
 use askama::Template;
 use axum::extract::{Form, Query, State};
@@ -17,10 +17,8 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use quorate_model::sentence::quantity;
-use quorate_proto::{Inbox, InboxItem, InboxQuery, Refusal, RunId};
-use quorate_raft::groups::GroupState;
-use quorate_statemachine::catalog::read;
+use quorate_model::sentence::{quantity, title};
+use quorate_proto::{Case, Inbox, InboxItem, InboxQuery, Refusal, RunId};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -28,15 +26,21 @@ use super::Web;
 use super::decide::{AfterDecision, Done};
 use super::error::PageError;
 use super::frame::{Frame, Section, html};
+use super::lists::{Versions, person_named};
 use super::next_item::count;
 use super::time::Clock;
 use super::visitor::Visitor;
 
 use filter::{Address, Filter, SavedFilters, Show, View};
-use row::{Part, Phrase, Urgency, parts};
+use order::Order;
+use row::{Context, Kind, Part, Urgency};
 
-/// The page shows the most urgent items. Search finds the others.
-const ITEMS_MAX: usize = 200;
+/// Filters and orders apply to so many of the most urgent items.
+const ITEMS_MAX: usize = 5000;
+/// The page then shows the first ones.
+const ROWS_MAX: usize = 200;
+/// With fewer open items, no shard has stopped counting.
+const COUNTED_MAX: u64 = 1000;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
@@ -55,19 +59,28 @@ struct InboxPage {
     filter: Filter,
     views: Vec<View>,
     saved: Vec<View>,
-    /// Whether the present filter is one of them.
-    is_saved: bool,
     parts: Vec<Part>,
     /// All open items, with or without the filter.
     open: String,
     has_items: bool,
-    /// If there are more items than the page shows: how many it shows.
-    cut_at: Option<usize>,
+    /// The titles of the processes to choose from, by name.
+    processes: BTreeMap<String, String>,
+    /// How many items match the filter, but have no row.
+    omitted: usize,
+    /// Whether the filter has seen all open items.
+    is_complete: bool,
     is_partial: bool,
     /// When the latest item was opened that the page knows of.
     seen: i64,
     /// The request id of the first sample run, if the page offers one.
     sample: Option<String>,
+}
+
+impl InboxPage {
+    /// Whether the present filter is a saved one.
+    fn is_saved(&self) -> bool {
+        self.saved.iter().any(|view| view.is_chosen)
+    }
 }
 
 async fn show(
@@ -84,14 +97,22 @@ async fn show(
         seen: Timestamp(0),
         limit: ITEMS_MAX,
     };
-    let inbox = web.api.inbox(query).await?;
+    let mut inbox = web.api.inbox(query.clone()).await?;
+    if inbox.items.is_empty()
+        && let Some(search) = person_named(&web, &visitor, &filter.search).await
+    {
+        inbox = web.api.inbox(InboxQuery { search, ..query }).await?;
+    }
     let catalog = web.catalog().await.map_err(Refusal::from)?;
-    let processes = processes(&catalog, &visitor.caller.org, &inbox.items)?;
+    let org = &visitor.caller.org;
+    let versions =
+        Versions::read(&catalog, org, inbox.items.iter().map(|item| (&*item.process, item.version)).collect())?;
     let clock = &visitor.clock;
-    let is_cut = inbox.items.len() == ITEMS_MAX;
+    let is_complete = inbox.open < COUNTED_MAX && (!filter.search.is_empty() || inbox.items.len() as u64 == inbox.open);
     let saved = SavedFilters::of(&headers, &visitor.caller).views(&filter);
-    let shown: Vec<_> = inbox.items.iter().filter(|item| filter.show.has(item, &processes)).collect();
-    let requesters = requesters(&web, &visitor.caller.org, &shown).await;
+    let mut shown: Vec<_> = inbox.items.iter().filter(|item| filter.has(item, &versions)).collect();
+    let omitted = shown.len().saturating_sub(ROWS_MAX);
+    let (cases, names) = tokio::join!(sort_and_cut(&web, org, &mut shown, filter.order), web.names(org));
     let mut frame = visitor.frame(&format!("Inbox ({})", count(inbox.open)), Section::Inbox);
     frame.set_inbox(&inbox, clock);
     let sample = if inbox.open == 0 && !inbox.is_partial { sample::offer(&web, &catalog, &visitor)? } else { None };
@@ -99,48 +120,38 @@ async fn show(
         frame,
         summary: summary(&inbox, clock),
         done: web.done(&visitor.caller, &after).await,
-        views: Show::ALL.map(|show| filter.view(show, (!is_cut).then_some(inbox.items.as_slice()), &processes)).into(),
-        is_saved: saved.iter().any(|view| view.is_chosen),
+        views: Show::ALL.map(|show| filter.view(show, is_complete.then_some(inbox.items.as_slice()), &versions)).into(),
         saved,
-        parts: parts(&shown, (&processes, &requesters), clock),
+        parts: Context { versions: &versions, cases: &cases, names: &names, clock }.parts(&shown, filter.order),
+        processes: processes(&inbox.items, &filter),
         filter,
         open: count(inbox.open),
         has_items: inbox.open > 0,
-        cut_at: is_cut.then_some(ITEMS_MAX),
+        omitted,
+        is_complete,
         is_partial: inbox.is_partial,
         seen: inbox.latest.0,
         sample,
     }))
 }
 
-/// The names of those who started the items' runs, as far as they are known.
-type Requesters = BTreeMap<RunId, String>;
-
-async fn requesters(web: &Web, org: &str, items: &[&InboxItem]) -> Requesters {
-    if items.is_empty() {
-        return Requesters::new();
+/// Keeps the items that get a row, and returns their cases. Reads the cases of the others only if the order needs them.
+async fn sort_and_cut(web: &Web, org: &str, items: &mut Vec<&InboxItem>, order: Order) -> BTreeMap<RunId, Case> {
+    if order != Order::Largest {
+        order.sort(items, &BTreeMap::new());
+        items.truncate(ROWS_MAX);
     }
-    let runs: Vec<_> = items.iter().map(|item| item.id.run).collect();
-    let (starters, names) = tokio::join!(web.api.starters(org, runs), web.names(org));
-    starters.into_iter().map(|(run, id)| (run, names.of(&id))).collect()
+    let runs = items.iter().map(|item| item.id.run).collect();
+    let cases = web.api.cases(org, runs).await;
+    order.sort(items, &cases);
+    items.truncate(ROWS_MAX);
+    cases
 }
 
-/// The definitions of the items' processes, by name and version.
-type Processes = BTreeMap<(String, u32), Process>;
-
-fn processes(catalog: &GroupState, org: &str, items: &[InboxItem]) -> Result<Processes, PageError> {
-    let mut processes = Processes::new();
-    for InboxItem { process, version, .. } in items {
-        let key = (process.clone(), *version);
-        if processes.contains_key(&key) {
-            continue;
-        }
-        let row = read::version(catalog, org, process, *version);
-        if let Some(row) = row.map_err(|error| PageError::internal(&error.to_string()))? {
-            processes.insert(key, row.process);
-        }
-    }
-    Ok(processes)
+/// The chosen process stays a choice after its last item has gone.
+fn processes(items: &[InboxItem], filter: &Filter) -> BTreeMap<String, String> {
+    let names: BTreeSet<_> = items.iter().map(|item| &item.process).chain([&filter.process]).collect();
+    names.into_iter().filter(|name| !name.is_empty()).map(|name| (name.clone(), title(name))).collect()
 }
 
 /// Such as “9 items wait for you. 2 are overdue, 3 are due today.”
@@ -149,7 +160,7 @@ fn summary(inbox: &Inbox, clock: &Clock) -> String {
         return "Nothing waits for you.".to_owned();
     }
     let waits = if inbox.open == 1 { "waits" } else { "wait" };
-    let items = if inbox.open < 1000 { quantity(inbox.open, "item") } else { "More than 999 items".to_owned() };
+    let items = if inbox.open < COUNTED_MAX { quantity(inbox.open, "item") } else { "More than 999 items".to_owned() };
     let number = |urgency| inbox.items.iter().filter(|item| Urgency::of(item, clock) == urgency).count();
     let are = |count: usize, what: &str| match count {
         0 => None,

@@ -1,10 +1,14 @@
 //! The rows of the inbox: what each item asks, and how soon.
 
-use agentprocess::{Assignee, Process, Step, StepIndex, StepKind};
-use quorate_model::sentence::{after, title};
-use quorate_proto::{InboxEscalation, InboxItem};
+use std::collections::BTreeMap;
 
-use super::{Processes, Requesters};
+use agentprocess::{Step, StepKind};
+use quorate_model::sentence::title;
+use quorate_proto::{Case, InboxItem, RunId};
+use quorate_service::api::Names;
+
+use super::order::Order;
+use crate::lists::{Number, Versions, first_numbers};
 use crate::next_item::{address, name};
 use crate::time::{Clock, Moment};
 
@@ -60,27 +64,29 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn of(item: &InboxItem, processes: &Processes) -> Self {
-        match (&item.escalation, definition(item, processes)) {
+    pub(super) fn of(item: &InboxItem, versions: &Versions) -> Self {
+        match (&item.escalation, versions.step((&item.process, item.version), &item.step)) {
             (Some(_), _) => Self::Escalation,
-            (None, Some((_, _, Step { kind: StepKind::Approve { .. }, .. }))) => Self::Approval,
+            (None, Some(Step { kind: StepKind::Approve { .. }, .. })) => Self::Approval,
             (None, _) => Self::Task,
         }
     }
 
-    fn icon(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Approval => "i-approve",
+            Self::Approval => "Approval",
+            Self::Task => "Task",
+            Self::Escalation => "From an agent",
+        }
+    }
+
+    pub(super) fn icon(self) -> &'static str {
+        match self {
+            Self::Approval => "i-undecided",
             Self::Task => "i-task",
             Self::Escalation => "i-escalation",
         }
     }
-}
-
-fn definition<'a>(item: &InboxItem, processes: &'a Processes) -> Option<(&'a Process, StepIndex, &'a Step)> {
-    let process = processes.get(&(item.process.clone(), item.version))?;
-    let step = process.step_index(&item.step)?;
-    Some((process, step, &process.steps[step]))
 }
 
 /// A section of the page.
@@ -92,23 +98,18 @@ pub(super) struct Part {
 
 pub(super) struct Row {
     pub(super) address: String,
-    pub(super) icon: &'static str,
-    pub(super) is_from_agent: bool,
+    pub(super) kind: Kind,
     pub(super) is_test: bool,
     pub(super) name: String,
-    pub(super) sentence: Vec<Phrase>,
-    pub(super) process: String,
+    /// With its process.
+    pub(super) step: String,
+    /// Why an agent or a check gave the step to people.
+    pub(super) reason: Option<String>,
+    pub(super) numbers: Vec<Number>,
     pub(super) requester: Option<String>,
     /// Who may decide. `None`: only the person.
     pub(super) group: Option<String>,
     pub(super) due: Option<Due>,
-}
-
-/// A part of a sentence. Names are emphasized.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Phrase {
-    Text(String),
-    Name(String),
 }
 
 pub(super) struct Due {
@@ -117,67 +118,51 @@ pub(super) struct Due {
     pub(super) is_past: bool,
 }
 
-/// `items` must be sorted by urgency.
-pub(super) fn parts(
-    items: &[&InboxItem],
-    (processes, requesters): (&Processes, &Requesters),
-    clock: &Clock,
-) -> Vec<Part> {
-    let sections = items.chunk_by(|a, b| Urgency::of(a, clock) == Urgency::of(b, clock));
-    let part = |items: &[&InboxItem]| {
-        let urgency = Urgency::of(items.first()?, clock);
-        let rows = items.iter().map(|item| row(item, (processes, requesters), clock)).collect();
-        Some(Part { title: urgency.title(), note: urgency.note(clock), rows })
-    };
-    sections.filter_map(part).collect()
+/// What rows need besides their items.
+pub(super) struct Context<'a> {
+    pub(super) versions: &'a Versions,
+    pub(super) cases: &'a BTreeMap<RunId, Case>,
+    pub(super) names: &'a Names,
+    pub(super) clock: &'a Clock,
 }
 
-fn row(item: &InboxItem, (processes, requesters): (&Processes, &Requesters), clock: &Clock) -> Row {
-    let kind = Kind::of(item, processes);
-    Row {
-        address: address(item),
-        icon: kind.icon(),
-        is_from_agent: kind == Kind::Escalation,
-        is_test: item.is_test,
-        name: name(item),
-        sentence: sentence(item, processes),
-        process: title(&item.process),
-        requester: requesters.get(&item.id.run).cloned(),
-        group: item.group.as_ref().map(|group| role(item, processes).unwrap_or_else(|| group.clone())),
-        due: item.due.map(|due| Due {
-            moment: clock.moment(due),
-            distance: clock.distance(due),
-            is_past: clock.is_past(due),
-        }),
+impl Context<'_> {
+    /// `items` must be in this order.
+    pub(super) fn parts(&self, items: &[&InboxItem], order: Order) -> Vec<Part> {
+        let urgency = |item: &InboxItem| (order == Order::Due).then(|| Urgency::of(item, self.clock));
+        let part = |items: &[&InboxItem]| {
+            let urgency = urgency(items.first()?);
+            Some(Part {
+                title: urgency.map_or(order.name(), Urgency::title),
+                note: urgency.map(|urgency| urgency.note(self.clock)).unwrap_or_default(),
+                rows: items.iter().map(|item| self.row(item)).collect(),
+            })
+        };
+        items.chunk_by(|a, b| urgency(a) == urgency(b)).filter_map(part).collect()
     }
-}
 
-/// The role says more than the id of its group.
-fn role(item: &InboxItem, processes: &Processes) -> Option<String> {
-    let (_, _, step) = definition(item, processes).filter(|_| item.escalation.is_none())?;
-    if let Some(Assignee::Role(role)) = step.person() { Some(title(role)) } else { None }
-}
-
-pub(super) fn sentence(item: &InboxItem, processes: &Processes) -> Vec<Phrase> {
-    let (text, step) = (|text: &str| Phrase::Text(text.to_owned()), Phrase::Name(title(&item.step)));
-    if let Some(InboxEscalation { note, by_check }) = &item.escalation {
-        let why = if *by_check { "A check was unsure of " } else { "An agent cannot go on with " };
-        let note = if note.is_empty() { String::new() } else { format!(": “{note}”") };
-        return vec![text(why), step, Phrase::Text(note)];
+    fn row(&self, item: &InboxItem) -> Row {
+        let case = self.cases.get(&item.id.run);
+        let again = if item.is_again { " (again)" } else { "" };
+        let group_name = |group| self.versions.group_name((&item.process, item.version), &item.step, group);
+        Row {
+            address: address(item),
+            kind: Kind::of(item, self.versions),
+            is_test: item.is_test,
+            name: name(item),
+            step: format!("{}{again} · {}", title(&item.step), title(&item.process)),
+            reason: item.escalation.as_ref().map(|escalation| {
+                let why = if escalation.by_check { "A check was unsure" } else { "An agent cannot go on" };
+                if escalation.note.is_empty() { why.to_owned() } else { format!("{why}: “{}”", escalation.note) }
+            }),
+            numbers: case.map(first_numbers).unwrap_or_default(),
+            requester: case.map(|case| self.names.of(&case.started_by)),
+            group: item.group.as_deref().map(group_name),
+            due: item.due.map(|due| Due {
+                moment: self.clock.moment(due),
+                distance: self.clock.distance(due),
+                is_past: self.clock.is_past(due),
+            }),
+        }
     }
-    let Some((process, index, definition)) = definition(item, processes) else { return vec![step] };
-    let again = if item.is_again { " again" } else { "" };
-    let is_approval = matches!(definition.kind, StepKind::Approve { .. });
-    let next = after(process, index, if is_approval { "approved" } else { "completed" });
-    let mut phrases = if is_approval {
-        vec![Phrase::Text(format!("Approve{again}, and "))]
-    } else {
-        vec![text("Do "), step, Phrase::Text(format!("{again}, then "))]
-    };
-    match next {
-        Some(next) if next.name.is_empty() => phrases.push(Phrase::Text(next.text)),
-        Some(next) => phrases.extend([Phrase::Text(format!("{} ", next.text)), Phrase::Name(next.name)]),
-        None => phrases.push(text("choose what comes next")),
-    }
-    phrases
 }

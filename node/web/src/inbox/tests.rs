@@ -132,7 +132,7 @@ fn items_are_grouped_by_urgency_for_their_organization_alone() {
     for text in [
         "<title>Inbox (5) · Quorate</title>",
         "5 items wait for you. 1 is overdue, 2 are due today.",
-        "Approve, and an agent does <strong>Pay it</strong>",
+        "Sign · One hour",
         "1 hour over",
         "Finance approver",
         "Inbox <span class=\"count\">5<",
@@ -161,13 +161,59 @@ fn filters_stay_in_the_address_and_saved_ones_on_any_node() {
     assert_eq!(outline(&send(&first, &session, "/?show=nonsense", None)).len(), 5);
 
     let saved = send(&first, &session, "/inbox/filters", Some("show=approvals&q=b-"));
-    assert_eq!(saved.location, "/?show=approvals&q=b%2D");
+    assert_eq!(saved.location, "/?show=approvals&q=b-");
     let both = format!("{session}; {}", saved.cookie);
     let page = send(&first, &both, "/", None);
-    assert!(page.text.contains(r#"<a href="/?show=approvals&#38;q=b%2D" data-key="6""#), "{}", page.text);
+    assert!(page.text.contains(r#"<a href="/?show=approvals&#38;q=b-" data-key="6""#), "{}", page.text);
     // The same form again removes it.
     let forgotten = send(&first, &both, "/inbox/filters", Some("show=approvals&q=b-"));
     assert!(forgotten.cookie.ends_with('='), "{}", forgotten.cookie);
+}
+
+#[test]
+fn the_inbox_filters_and_sorts_before_it_cuts() {
+    let server = server();
+    server.publish(&approval("late-task", "").replace("approve: ok", "task: Do."));
+    start(&server, &[("three-days", "B"); 200]);
+    start(&server, &[("late-task", "A-7")]);
+    let node = node(&server);
+    let session = sign_in(&node, "fin");
+    let all = send(&node, &session, "/", None).text;
+    assert!(!all.contains("A-7") && all.contains("Not shown: 1 more."), "{all}");
+    assert!(all.contains("Tasks <span class=\"count\">1<") && all.contains(">Late task</option>"), "{all}");
+    for query in
+        ["show=tasks", "process=late-task", "q=Late+task", "q=Invoice+A-7", "q=mira+A-7", "show=tasks&sort=oldest"]
+    {
+        assert_eq!(outline(&send(&node, &session, &format!("/?{query}"), None))[1..], ["Invoice A-7"], "{query}");
+    }
+    for order in ["newest", "name"] {
+        assert_eq!(outline(&send(&node, &session, &format!("/?sort={order}"), None))[1], "Invoice A-7", "{order}");
+    }
+    assert_eq!(outline(&send(&node, &session, "/?show=tasks&process=three-days", None)), ["No item fits this filter"]);
+}
+
+#[test]
+fn rows_have_the_first_numbers_of_their_cases_and_sort_by_them() {
+    let server = server();
+    let inputs = "title: string, orderId: number, centre: { type: number, one_of: [73000] }, amount: number";
+    server.publish(&approval("claim", "").replace("invoiceNumber: string", inputs));
+    start(&server, &[("one-hour", "X")]);
+    for (name, amount) in [("a", "39.2"), ("b", "-5"), ("c", "1e3"), ("d", "335.41")] {
+        let inputs = format!(r#"{{"title":"{name}","orderId":7,"centre":73000,"amount":{amount}}}"#);
+        server.ok("mira", "start_run", &format!(r#"{{"process":"claim","inputs":{inputs},"requestId":"{name}"}}"#));
+    }
+    let node = node(&server);
+    let session = sign_in(&node, "fin");
+    let page = send(&node, &session, "/?sort=largest", None);
+    assert_eq!(outline(&page), ["Largest first", "c", "d", "a", "b", "Invoice X"]);
+    let numbers: Vec<_> = page.text.lines().filter_map(|line| line.split_once("</b>")?.0.rsplit('>').next()).collect();
+    assert_eq!(numbers, ["1000", "335.41", "39.20", "-5"]);
+    assert!(!page.text.contains("#i-approve"), "a tick looks like a decision");
+
+    let saved = send(&node, &session, "/inbox/filters", Some("process=claim&sort=largest"));
+    // Earlier releases saved only two values.
+    let page = send(&node, &format!("{session}; {}.tasks~x", saved.cookie), "/", None).text;
+    assert!(page.contains(">Claim, Largest first</a>") && page.contains(">Tasks, x</a>"), "{page}");
 }
 
 #[test]
@@ -222,5 +268,4 @@ fn a_newcomer_gets_a_first_item() {
     let page = send(&node, &session, "/", None);
     assert_eq!(outline(&page), ["This week", "Six plants for the office"]);
     assert!(page.text.contains(&started.location) && page.text.contains("Test run"), "{}", page.text);
-    assert!(page.text.contains("Approve, and the run ends as <strong>ordered</strong>"), "{}", page.text);
 }

@@ -1,0 +1,104 @@
+//! What the lists of work items, runs and audit entries share.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::{Assignee, Step};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_model::sentence::{is_label, title};
+use quorate_model::view::shown;
+use quorate_proto::Case;
+use quorate_statemachine::catalog::read::{self, VersionRow};
+use quorate_statemachine::shard::search_terms::fold;
+use quorate_statemachine::store::{Fatal, Read};
+
+use crate::Web;
+use crate::visitor::Visitor;
+
+/// Ids and names stay readable in addresses.
+pub(crate) const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+/// In a row.
+const NUMBERS_MAX: usize = 2;
+/// Filters and the palette offer no more processes.
+pub(crate) const PROCESSES_MAX: usize = 1000;
+
+/// An address without the empty values.
+pub(crate) fn with_query<'a>(path: &str, fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
+    let fields: Vec<_> =
+        fields.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ENCODED))).collect();
+    if fields.is_empty() { path.to_owned() } else { format!("{path}?{}", fields.join("&")) }
+}
+
+/// The address, or else the id, of the only colleague who has it or whose name has these words. Shards do not know names.
+pub(crate) async fn person_named(web: &Web, visitor: &Visitor, text: &str) -> Option<String> {
+    let wanted = Some(fold(text.trim())).filter(|text| !text.is_empty())?;
+    let human = visitor.human().ok()?;
+    let mut found = BTreeSet::new();
+    for colleague in web.operations.colleagues(&human).await.ok()? {
+        let person = colleague.address.unwrap_or(colleague.id);
+        if person == text {
+            return Some(person);
+        }
+        let name = fold(&colleague.name.unwrap_or_default());
+        if wanted.split_whitespace().all(|word| name.split_whitespace().any(|part| part == word)) {
+            found.insert(person);
+        }
+    }
+    found.pop_first().filter(|_| found.is_empty())
+}
+
+/// A number of a case, such as its amount.
+pub(crate) struct Number {
+    pub(crate) label: String,
+    pub(crate) text: String,
+    /// Only for sorting.
+    pub(crate) value: f64,
+}
+
+pub(crate) fn first_numbers(case: &Case) -> Vec<Number> {
+    let numbers = case.numbers.iter().filter(|(field, _)| !is_label(field)).filter_map(|(field, value)| {
+        let digits = value.as_number()?.as_str();
+        let mut text = shown::number(digits);
+        // So that 39.2 aligns with 335.41.
+        if text.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 1) {
+            text.push('0');
+        }
+        Some(Number { label: title(field), text, value: digits.parse().ok()? })
+    });
+    numbers.take(NUMBERS_MAX).collect()
+}
+
+/// The name of a process, and the number of a version.
+pub(crate) type VersionId<'a> = (&'a str, u32);
+
+/// The versions that the rows of a list belong to.
+pub(crate) struct Versions(BTreeMap<(String, u32), VersionRow>);
+
+impl Versions {
+    pub(crate) fn read(catalog: &dyn Read, org: &str, wanted: BTreeSet<VersionId<'_>>) -> Result<Self, Fatal> {
+        let mut versions = BTreeMap::new();
+        for (process, number) in wanted {
+            if let Some(row) = read::version(catalog, org, process, number)? {
+                versions.insert((process.to_owned(), number), row);
+            }
+        }
+        Ok(Self(versions))
+    }
+
+    pub(crate) fn get(&self, (process, number): VersionId<'_>) -> Option<&VersionRow> {
+        self.0.get(&(process.to_owned(), number))
+    }
+
+    pub(crate) fn step(&self, version: VersionId<'_>, id: &str) -> Option<&Step> {
+        self.get(version)?.process.steps.iter().find(|step| step.id == id)
+    }
+
+    /// Groups have only ids, so a group is named after its role. After a reassignment, that is not the role of the step.
+    pub(crate) fn group_name(&self, version: VersionId<'_>, step: &str, group: &str) -> String {
+        let person = self.step(version, step).and_then(Step::person);
+        let is_of_step = |role: &str| matches!(person, Some(Assignee::Role(own)) if own == role);
+        let roles = self.get(version).into_iter().flat_map(|row| &row.roles);
+        let role = roles.filter(|(_, bound)| *bound == group).min_by_key(|(role, _)| !is_of_step(role));
+        role.map_or_else(|| group.to_owned(), |(role, _)| title(role))
+    }
+}
