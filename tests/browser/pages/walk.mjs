@@ -147,7 +147,7 @@ async function parallelSteps(device) {
     await device.choose(fin.getByRole("button", { name: "Complete this task" }));
     await fin.getByText(/^You completed/).waitFor();
   }
-  await approve(device, fin, "opened");
+  await approve(device, fin, `${device.name} office`);
   assert.equal((await stateOf(run)).outcome, "opened");
   say(`a process with two parallel branches, with the ${device.name}`);
   for (const page of [ops, fin]) await page.context().close();
@@ -197,6 +197,10 @@ async function shortcuts() {
   await press(fin, "a Control+Enter");
   await fin.getByText(/^You approved/).waitFor();
   assert.equal((await stateOf(run)).outcome, "onboarded");
+  await press(mira, "Control+k");
+  await mira.keyboard.type("mouse-suppliers");
+  await mira.getByRole("link", { name: "Process: Mouse suppliers" }).click();
+  await mira.waitForURL(/\/processes\/mouse-suppliers$/);
   say("the supplier process with shortcuts");
   for (const page of [mira, fin]) await page.context().close();
 }
@@ -260,7 +264,7 @@ async function whatPeopleSee() {
   await fin.getByRole("button", { name: /^Approve/ }).click();
   await fin.getByText(/^You approved/).first().waitFor();
   await openItem(mouse, fin, "Trade fair in Zürich");
-  await check(fin, "second-approval", ["You approved Lead ok earlier.", "Only 60 EUR for the taxi.", approver]);
+  await check(fin, "second-approval", ["Lead ok: approved by you.", "Only 60 EUR for the taxi.", approver]);
   await open(mira, `/runs/${run}`);
   await check(mira, "run", [requester, approver]);
   await mira.emulateMedia({ media: "print" });

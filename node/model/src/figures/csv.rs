@@ -11,6 +11,8 @@ pub fn csv(figures: &ProcessFigures) -> String {
     let mut lines = Lines { figures, period: (&figures.from, &figures.to), step: "", text: HEADER.to_owned() };
     lines.runs("", &figures.runs);
     lines.percentiles("duration", figures.duration);
+    lines.add("overdue_runs", "", figures.open_work.map(|open| open.overdue_runs));
+    lines.add("open_work_truncated", "", figures.open_work.map(|open| open.truncated));
     for step in &figures.steps {
         lines.step = &step.id;
         let counts = [
@@ -31,6 +33,10 @@ pub fn csv(figures: &ProcessFigures) -> String {
         lines.add("time_share", "", step.time_share);
         lines.percentiles("waiting", step.waiting);
         lines.percentiles("working", step.working);
+        lines.add("overdue", "", step.open.map(|open| open.overdue));
+        lines.add("open_measured", "", step.open.map(|open| open.measured));
+        lines.percentiles("open_age", step.open.map(|open| open.age));
+        lines.add("open_oldest_ms", "", step.open.map(|open| open.oldest_ms));
     }
     for check in &figures.checks {
         lines.step = &check.step;
@@ -49,6 +55,7 @@ pub fn csv(figures: &ProcessFigures) -> String {
     for (day, runs) in &figures.days {
         lines.period = (day, day);
         lines.runs("day_", runs);
+        lines.percentiles("day_duration", figures.day_durations.get(day).copied());
     }
     // Without a byte order mark, Excel does not read the file as UTF-8.
     if lines.text.is_ascii() { lines.text } else { format!("\u{feff}{}", lines.text) }
@@ -65,7 +72,7 @@ impl Lines<'_> {
     fn add(&mut self, figure: &str, detail: &str, value: Option<impl Display>) {
         let Some(value) = value else { return };
         let (process, step, detail) = (cell(&self.figures.process), cell(self.step), cell(detail));
-        let (version, complete, (from, to)) = (self.figures.version, self.figures.complete, self.period);
+        let (version, complete, (from, to)) = (self.figures.version_range(), self.figures.complete, self.period);
         // Writing to a String cannot fail.
         let _ = write!(self.text, "{process},{version},{from},{to},{complete},{step},{figure},{detail},{value}\r\n");
     }
@@ -94,8 +101,8 @@ impl Lines<'_> {
     }
 }
 
-/// A text of an author. It gets an apostrophe in front if a spreadsheet could read it as a formula, a number, a date or a truth value.
-pub(super) fn cell(text: &str) -> String {
+/// A text as a cell of a CSV file. It gets an apostrophe in front if a spreadsheet could read it as a formula, a number, a date or a truth value.
+pub fn cell(text: &str) -> String {
     if text.is_empty() {
         return String::new();
     }

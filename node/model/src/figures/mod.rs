@@ -3,9 +3,11 @@
 mod csv;
 mod report;
 mod selection;
+pub mod summary;
 pub mod tables;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::figures::{DAY_MS, day_of};
@@ -13,9 +15,10 @@ use quorate_proto::{Code, Refusal};
 
 use crate::admin::FiguresQuery;
 
-pub use csv::csv;
+pub use csv::{cell as csv_cell, csv};
 pub use report::report;
 pub use selection::Selection;
+pub use versions::{VERSIONS_MAX, Versions};
 
 const DAYS_DEFAULT: i64 = 30;
 const DAYS_MAX: i64 = 366;

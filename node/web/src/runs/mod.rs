@@ -1,8 +1,12 @@
 //! The pages of runs: the search, one run, and the runs that are stuck.
 
+mod assignee;
 mod bulk;
 mod deputies;
 mod escalations;
+mod export;
+mod filter;
+mod live;
 pub(crate) mod marks;
 mod moves;
 mod reassign;
@@ -13,7 +17,6 @@ mod stuck;
 #[cfg(test)]
 mod tests;
 mod timeline;
-mod values;
 pub(crate) mod work;
 
 use std::sync::Arc;
@@ -30,10 +33,12 @@ use super::error::PageError;
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
         .merge(search::routes())
+        .merge(export::routes())
         .merge(stuck::routes())
         .merge(escalations::routes())
         .merge(bulk::routes())
         .merge(run::routes())
+        .merge(live::routes())
         .merge(work::routes())
         .merge(reassign::routes())
         .merge(deputies::routes())

@@ -10,17 +10,21 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{FoundRun, RunQuery};
-use quorate_model::sentence::title;
-use quorate_proto::{FeatureLevels, Refusal, RunId};
+use quorate_model::sentence::{quantity, title};
+use quorate_proto::{Case, FeatureLevels, Refusal, RunCount, RunId};
+use quorate_service::api::Names;
 use quorate_service::api::envelope::invalid;
 use quorate_service::operations::typed;
 use quorate_statemachine::shard::search_terms::TERMS_PER_RUN_MAX;
 
 use super::super::Web;
 use super::super::error::PageError;
+use super::super::form::people_list;
 use super::super::frame::{Frame, Section, html};
+use super::super::lists::{Number, Versions, first_numbers};
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
+use super::filter::{Vocabulary, address, as_person};
 use super::moves::{Tag, Who};
 use super::name;
 
@@ -34,7 +38,19 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[template(path = "runs.html")]
 struct RunsPage {
     frame: Frame,
+    /// As it was typed.
     query: RunQuery,
+    /// The titles that the form suggests.
+    processes: Vec<String>,
+    outcomes: Vec<String>,
+    /// HTML.
+    people: String,
+    /// The time zone of the form's days.
+    zone: String,
+    /// Such as “61 runs”, on all pages.
+    total: Option<String>,
+    /// The address of the CSV file.
+    export: String,
     /// The address of the runs on which this person has acted.
     mine: String,
     runs: Vec<Row>,
@@ -58,6 +74,8 @@ struct Row {
     name: String,
     process: String,
     is_test: bool,
+    numbers: Vec<Number>,
+    requester: String,
     tag: Tag,
     outcome: Option<String>,
     steps: String,
@@ -67,7 +85,14 @@ struct Row {
 }
 
 impl Row {
-    fn new(run: FoundRun, clock: &Clock) -> Self {
+    fn new(run: FoundRun, case: Option<&Case>, versions: &Versions, names: &Names, clock: &Clock) -> Self {
+        let who = run.open.iter().map(|step| {
+            let mut who = Who::of(step).named(names);
+            if let Some(group) = step.assigned_to.as_ref().and_then(|to| to.group.as_deref()) {
+                who.name = versions.group_name((&run.process, run.version), &step.id, group);
+            }
+            who
+        });
         let moment = |text: &str| clock.moment(Timestamp::parse(text).unwrap_or(Timestamp(0)));
         let due = run.open.iter().filter_map(|step| step.due.as_deref()).min();
         Self {
@@ -76,7 +101,9 @@ impl Row {
             is_test: run.mode == "test",
             tag: Tag::of_run(&run),
             steps: run.open.iter().map(|step| title(&step.id)).collect::<Vec<_>>().join(", "),
-            who: run.open.iter().map(Who::of).collect(),
+            who: who.collect(),
+            numbers: case.map(first_numbers).unwrap_or_default(),
+            requester: names.of(&run.started_by),
             due: due.map(moment),
             started: moment(&run.started_at),
             outcome: run.outcome,
@@ -98,20 +125,47 @@ async fn show(
     if text.is_none_or(|text| text.is_empty()) {
         query.state = Some("open".to_owned());
     }
-    let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT);
-    let found = web.api.search_runs(&visitor.caller.org, &query, limit).await?;
-    let runs = found.items.iter().map(|item| Ok(Row::new(typed(item)?, &visitor.clock)));
-    let mut runs = runs.collect::<Result<Vec<_>, Refusal>>()?;
-    let names = web.names(&visitor.caller.org).await;
-    for who in runs.iter_mut().flat_map(|run| &mut run.who) {
-        who.use_name(&names);
+    // The form starts with “Open”, but only ended runs have an outcome.
+    if query.outcome.as_deref().is_some_and(|outcome| !outcome.trim().is_empty())
+        && query.state.as_deref() == Some("open")
+    {
+        query.state = Some("ended".to_owned());
     }
+    let org = &visitor.caller.org;
+    let catalog = web.catalog().await.map_err(Refusal::from)?;
+    let vocabulary = Vocabulary::read(&catalog, org, &query)?;
+    let meant = vocabulary.query(&query, &visitor.clock);
+    let found = web.api.search_runs(org, &meant, query.limit.unwrap_or(LIMIT).clamp(1, LIMIT)).await?;
+    let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
+    let is_only_page = query.cursor.is_none() && found.next.is_none();
+    if is_only_page
+        && runs.is_empty()
+        && let Some(other) = vocabulary.second_reading(&query).or(as_person(&web, &visitor, &query).await)
+    {
+        return Ok(Redirect::to(&address("/runs", &other, None)).into_response());
+    }
+    let versions = Versions::read(&catalog, org, runs.iter().map(|run| (&*run.process, run.version)).collect())?;
+    let ids = runs.iter().filter_map(|run| run.id.parse().ok()).collect();
+    let on_page = RunCount { runs: runs.len(), has_more: false };
+    let count = async { if is_only_page { Some(on_page) } else { web.api.count_found_runs(org, &meant).await } };
+    let (cases, count, names) = tokio::join!(web.api.cases(org, ids), count, web.names(org));
+    let people = people_list(&web, &visitor).await;
+    let row = |run: FoundRun| {
+        let case = run.id.parse::<RunId>().ok().and_then(|id| cases.get(&id));
+        Row::new(run, case, &versions, &names, &visitor.clock)
+    };
     Ok(html(&RunsPage {
         frame: visitor.frame("Runs", Section::Runs),
-        runs,
+        runs: runs.into_iter().map(row).collect(),
+        processes: vocabulary.processes.iter().map(|name| title(name)).collect(),
+        outcomes: vocabulary.outcomes.into_iter().collect(),
+        people,
+        zone: visitor.clock.zone_name().to_owned(),
+        total: count.map(total),
+        export: address("/runs.csv", &query, None),
         limit: text_limit(web.api.groups().feature_level()),
-        next: found.next.map(|cursor| address(&query, &cursor)),
-        cancel: cancel_address(&query).filter(|_| visitor.caller.operator),
+        next: found.next.map(|cursor| address("/runs", &query, Some(&cursor))),
+        cancel: cancel_address(&meant).filter(|_| visitor.caller.operator),
         mine: format!("/runs?person={}", utf8_percent_encode(visitor.name(), NON_ALPHANUMERIC)),
         query,
     }))
@@ -131,23 +185,7 @@ fn cancel_address(query: &RunQuery) -> Option<String> {
     Some(format!("/stuck/cancel?process={}&version={version}", utf8_percent_encode(process, NON_ALPHANUMERIC)))
 }
 
-/// The address of the page after a cursor.
-fn address(query: &RunQuery, cursor: &str) -> String {
-    let limit = query.limit.map(|limit| limit.to_string());
-    let given = [
-        ("q", &query.q),
-        ("process", &query.process),
-        ("version", &query.version),
-        ("state", &query.state),
-        ("outcome", &query.outcome),
-        ("person", &query.person),
-        ("after", &query.after),
-        ("before", &query.before),
-        ("limit", &limit),
-    ];
-    let given = given.into_iter().filter_map(|(name, text)| Some((name, text.as_deref()?)));
-    let parts = given
-        .chain([("cursor", cursor)])
-        .map(|(name, text)| format!("{name}={}", utf8_percent_encode(text, NON_ALPHANUMERIC)));
-    format!("/runs?{}", parts.collect::<Vec<_>>().join("&"))
+fn total(count: RunCount) -> String {
+    let runs = quantity(count.runs as u64, "run");
+    if count.has_more { format!("At least {runs}") } else { runs }
 }

@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod escalations;
+mod lists;
+mod live;
 mod repairs;
 
 use std::sync::Arc;
@@ -166,7 +168,7 @@ async fn a_run_shows_who_is_to_act_and_what_happened() {
     let page = browser.show(Person, &format!("/runs/{run}")).await;
     assert_in_order(
         &page,
-        &["<h1>Northwind Paper</h1>", "Who is to act", "In work", "Check vendor", "agent-1", "<svg", "Timeline"],
+        &["<h1>Northwind Paper</h1>", "Who is to act", "Active", "Check vendor", "agent-1", "<svg", "Timeline"],
     );
     let link = "https://example.com/<i>";
     let report =
@@ -183,10 +185,9 @@ async fn a_run_shows_who_is_to_act_and_what_happened() {
         "Sign",
         "g_seen",
         "/items/",
+        "<strong>Check vendor</strong>: done",
         "agent-1",
-        "did <strong>Check vendor</strong>",
-        "A try was not accepted",
-        "Files and links",
+        "Not accepted",
         ">report.txt</a>",
     ];
     assert_in_order(&page, &texts);
@@ -199,7 +200,7 @@ async fn a_run_shows_who_is_to_act_and_what_happened() {
         assert_eq!((cancelled.status, cancelled.location), (StatusCode::SEE_OTHER, format!("/runs/{run}")));
     }
     let page = browser.show(Person, &format!("/runs/{run}")).await;
-    assert_in_order(&page, &["Cancelled", "Not needed", "ops@example.com", "cancelled the run"]);
+    assert_in_order(&page, &["Cancelled", "Not needed", "<strong>Cancelled</strong> by", "ops@example.com"]);
     browser.server.ok("POST", &format!("/runs/{run}/hold"), r#"{"reason":"Case 7"}"#).await;
     assert_in_order(&browser.show(Person, &format!("/runs/{run}")).await, &["Legal hold", "Case 7"]);
     assert_eq!(

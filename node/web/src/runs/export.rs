@@ -1,0 +1,219 @@
+//! The runs of a search as CSV (RFC 4180). The file has all of them, or is refused: sums over a cut file would be wrong.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use agentprocess::{FieldType, Fields, Step};
+use axum::Router;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use futures_util::future::try_join_all;
+use jiff::ZonedDateTime;
+use quorate_model::admin::{FoundRun, RunQuery};
+use quorate_model::figures::csv_cell;
+use quorate_model::sentence::is_label;
+use quorate_model::view::RunView;
+use quorate_proto::Refusal;
+use quorate_service::api::envelope::invalid;
+use quorate_service::operations::typed;
+
+use super::filter::Vocabulary;
+use super::name;
+use crate::Web;
+use crate::error::PageError;
+use crate::lists::Versions;
+use crate::time::Clock;
+use crate::visitor::Visitor;
+
+const RUNS_MAX: usize = 10_000;
+const COLUMNS_MAX: usize = 500;
+const BYTES_MAX: usize = 16 << 20;
+const TIME_LIMIT: Duration = Duration::from_secs(50);
+const RUNS_PER_SEARCH: usize = 100;
+const READS_AT_ONCE: usize = 8;
+/// Spreadsheets round longer numbers.
+const DIGITS_MAX: usize = 15;
+const FIRST_COLUMNS: [&str; 11] =
+    ["run", "name", "process", "version", "mode", "state", "outcome", "requester", "started", "updated", "time_zone"];
+
+pub(super) fn routes() -> Router<Arc<Web>> {
+    Router::new().route("/runs.csv", get(export))
+}
+
+async fn export(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    form: Result<Query<RunQuery>, QueryRejection>,
+) -> Result<Response, PageError> {
+    let Query(form) = form.map_err(|error| invalid(vec![error.body_text()]))?;
+    let sheet = tokio::time::timeout(TIME_LIMIT, Box::pin(read_all(&web, &visitor, &form))).await;
+    let sheet = sheet.map_err(|_| too_large(&format!("take more than {} seconds", TIME_LIMIT.as_secs())))??;
+    let headers = [
+        (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
+        (header::CONTENT_DISPOSITION, "attachment; filename=\"runs.csv\""),
+    ];
+    Ok((headers, sheet.text()).into_response())
+}
+
+fn too_large(excess: &str) -> PageError {
+    PageError::refused("invalid", format!("This export would {excess}. Go back, and choose one process or fewer days."))
+}
+
+async fn read_all(web: &Web, visitor: &Visitor, form: &RunQuery) -> Result<Sheet, PageError> {
+    let org = &visitor.caller.org;
+    let vocabulary = Vocabulary::read(&web.catalog().await.map_err(Refusal::from)?, org, form)?;
+    let mut query = RunQuery { cursor: None, ..vocabulary.query(form, &visitor.clock) };
+    let mut sheet = Sheet::default();
+    loop {
+        let found = web.api.search_runs(org, &query, RUNS_PER_SEARCH).await?;
+        let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
+        let catalog = web.catalog().await.map_err(Refusal::from)?;
+        let versions = Versions::read(&catalog, org, runs.iter().map(|run| (&*run.process, run.version)).collect())?;
+        let names = web.names(org).await;
+        for runs in runs.chunks(READS_AT_ONCE) {
+            let views = try_join_all(runs.iter().map(|run| unless_deleted(web, visitor, &run.id))).await?;
+            for (run, view) in runs.iter().zip(views) {
+                let Some(view) = view else { continue };
+                let first = first_cells(&view, &name(run), &names.of(&run.started_by), &visitor.clock);
+                sheet.add(&first, data_cells(&view, &versions))?;
+            }
+        }
+        query.cursor = found.next;
+        if query.cursor.is_none() {
+            return Ok(sheet);
+        }
+    }
+}
+
+async fn unless_deleted(web: &Web, visitor: &Visitor, run: &str) -> Result<Option<RunView>, PageError> {
+    match web.get_run(&visitor.caller, run).await {
+        Err(PageError::Refused(error)) if error.code == "not_found" => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn first_cells(view: &RunView, name: &str, requester: &str, clock: &Clock) -> [String; FIRST_COLUMNS.len()] {
+    let run = &view.run;
+    [
+        run.id.clone(),
+        csv_cell(name),
+        csv_cell(&run.process),
+        run.version.to_string(),
+        run.mode.clone(),
+        run.state.clone(),
+        csv_cell(run.outcome.as_deref().unwrap_or_default()),
+        csv_cell(requester),
+        local_time(&run.started_at, clock).unwrap_or_default(),
+        local_time(&run.updated_at, clock).unwrap_or_default(),
+        clock.zone_name().to_owned(),
+    ]
+}
+
+/// Spreadsheets read no time with an offset.
+fn local_time(at: &str, clock: &Clock) -> Option<String> {
+    let at = jiff::Timestamp::from_millisecond(Timestamp::parse(at)?.0).ok()?;
+    Some(ZonedDateTime::new(at, clock.zone().clone()).strftime("%Y-%m-%d %H:%M:%S").to_string())
+}
+
+/// The inputs and the present result of each step, with the names of their columns.
+fn data_cells(view: &RunView, versions: &Versions) -> Vec<(String, String)> {
+    let version = (&*view.run.process, view.run.version);
+    let mut cells = field_cells("inputs", &view.data.inputs, versions.get(version).map(|row| &row.process.inputs));
+    for (step, record) in view.data.records() {
+        let declared = versions.step(version, step).and_then(Step::work).map(|work| &work.output);
+        cells.extend(field_cells(&format!("steps.{step}.output"), &record.output, declared));
+        cells.extend(record.decision.as_deref().map(|decision| (format!("steps.{step}.decision"), csv_cell(decision))));
+    }
+    cells
+}
+
+fn field_cells(prefix: &str, values: &Object, declared: Option<&Fields>) -> Vec<(String, String)> {
+    let is_date = |name: &str| {
+        declared.is_some_and(|all| {
+            all.declared.iter().any(|field| field.name == name && field.schema.kind == FieldType::Date)
+        })
+    };
+    let cell = |name: &str, value: &Value| match value {
+        Value::Null => String::new(),
+        Value::Bool(truth) => truth.to_string(),
+        Value::Number(number)
+            if !is_label(name) && number.as_str().bytes().filter(u8::is_ascii_digit).count() <= DIGITS_MAX =>
+        {
+            number.as_str().to_owned()
+        }
+        Value::String(day) if is_date(name) && FieldType::Date.matches(value) => day.clone(),
+        Value::String(text) => csv_cell(text),
+        Value::Number(_) | Value::Array(_) | Value::Object(_) => csv_cell(&value.to_string()),
+    };
+    values.iter().map(|(name, value)| (format!("{prefix}.{name}"), cell(name, value))).collect()
+}
+
+/// A table that gets a column for each new field.
+#[derive(Default)]
+struct Sheet {
+    /// Those after the first ones, in the order in which they came.
+    columns: Vec<String>,
+    /// Each line, with the number of `columns` at its time.
+    lines: Vec<(String, usize)>,
+    bytes: usize,
+}
+
+impl Sheet {
+    fn add(&mut self, first: &[String], cells: Vec<(String, String)>) -> Result<(), PageError> {
+        for (column, _) in &cells {
+            if !self.columns.contains(column) {
+                self.columns.push(column.clone());
+                self.bytes += column.len();
+            }
+            if self.columns.len() > COLUMNS_MAX {
+                return Err(too_large(&format!("have more than {COLUMNS_MAX} fields")));
+            }
+        }
+        let cells: BTreeMap<_, _> = cells.into_iter().collect();
+        let data = self.columns.iter().map(|column| cells.get(column).map_or("", String::as_str));
+        let line = first.iter().map(String::as_str).chain(data).collect::<Vec<_>>().join(",");
+        self.bytes += line.len();
+        self.lines.push((line, self.columns.len()));
+        if self.lines.len() > RUNS_MAX {
+            return Err(too_large(&format!("have more than {RUNS_MAX} runs")));
+        }
+        if self.bytes > BYTES_MAX {
+            return Err(too_large(&format!("have more than {} MiB", BYTES_MAX >> 20)));
+        }
+        Ok(())
+    }
+
+    fn text(self) -> String {
+        let header = FIRST_COLUMNS.into_iter().map(str::to_owned).chain(self.columns.iter().map(|name| csv_cell(name)));
+        // Without a byte order mark, Excel does not read the file as UTF-8.
+        let mut text = format!("\u{feff}{}\r\n", header.collect::<Vec<_>>().join(","));
+        for (line, columns) in self.lines {
+            text.push_str(&line);
+            text.push_str(&",".repeat(self.columns.len() - columns));
+            text.push_str("\r\n");
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_export_beyond_a_limit_is_refused() {
+        let accepted = |cell: &dyn Fn(usize) -> (String, String)| {
+            let mut sheet = Sheet::default();
+            (0..2 * RUNS_MAX).take_while(|n| sheet.add(&[], vec![cell(*n)]).is_ok()).count()
+        };
+        assert_eq!(accepted(&|_| (String::new(), String::new())), RUNS_MAX);
+        assert_eq!(accepted(&|n| (n.to_string(), String::new())), COLUMNS_MAX);
+        assert_eq!(accepted(&|_| (String::new(), "x".repeat(BYTES_MAX / 4))), 4);
+    }
+}
