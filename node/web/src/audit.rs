@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
@@ -12,20 +13,20 @@ use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::utf8_percent_encode;
 use quorate_http::admin::json_lines;
 use quorate_model::admin::{Absence, AuditItem, AuditPageQuery, AuditQuery};
+use quorate_model::sentence::{subject_name, title};
+use quorate_proto::{Case, RunId};
 use quorate_service::api::Names;
 use serde::Deserialize;
 
 use super::Web;
 use super::error::PageError;
 use super::frame::{Frame, Section, html};
+use super::lists::{ENCODED, with_query};
 use super::time::{Clock, Moment};
 use super::visitor::Visitor;
-
-/// Ids and names stay readable in addresses.
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/audit", get(show)).route("/audit/export", get(export))
@@ -55,6 +56,8 @@ struct Page {
     older: Option<String>,
     searched_to: Option<Moment>,
     export: String,
+    /// The time zone of the form's days.
+    zone: String,
 }
 
 struct Row {
@@ -83,14 +86,6 @@ impl Filter {
     }
 }
 
-/// Without empty values.
-fn with_query<'a>(path: &str, fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-    let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
-    let fields: Vec<_> =
-        fields.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ENCODED))).collect();
-    format!("{path}?{}", fields.join("&"))
-}
-
 async fn show(
     State(web): State<Arc<Web>>,
     visitor: Visitor,
@@ -108,12 +103,15 @@ async fn show(
     };
     let page = web.operations.audit_entries(&visitor.operator()?, query).await?;
     let (names, clock) = (web.names(&visitor.caller.org).await, &visitor.clock);
+    let runs = page.items.iter().filter_map(|item| item.run.as_deref()?.parse().ok()).collect();
+    let cases = web.api.cases(&visitor.caller.org, runs).await;
     Ok(html(&Page {
+        zone: clock.zone_name().to_owned(),
         frame: visitor.frame("Audit", Section::Audit),
         older: page.next.as_deref().map(|next| filter.address("/audit", next)),
         export: filter.address("/audit/export", ""),
         searched_to: page.searched_to.as_deref().map(|time| moment(time, clock)),
-        rows: page.items.into_iter().map(|item| row(item, clock, &names)).collect(),
+        rows: page.items.into_iter().map(|item| row(item, clock, &names, &cases)).collect(),
         filter,
     }))
 }
@@ -128,18 +126,22 @@ fn absence_text(Absence { deputy, since, until }: &Absence, clock: &Clock, names
     format!("deputy {} from {} {end}", names.of(deputy.name()), moment(since, clock).text)
 }
 
-fn row(item: AuditItem, clock: &Clock, names: &Names) -> Row {
+fn row(item: AuditItem, clock: &Clock, names: &Names, cases: &BTreeMap<RunId, Case>) -> Row {
     let process = item.process.clone().unwrap_or_default();
     let link = |folder, id: &str| format!("/{folder}/{}", utf8_percent_encode(id, ENCODED));
+    // A deleted run has only its id.
+    let case = item.run.as_deref().and_then(|run| cases.get(&run.parse::<RunId>().ok()?)?.subject.as_ref());
+    let case = case.map(|(field, value)| subject_name(field, value));
     let subject = match (item.run, item.node) {
-        (Some(run), _) => Some((link("runs", &run), run)),
+        (Some(run), _) => Some((link("runs", &run), case.unwrap_or(run))),
         (None, Some(node)) => Some(("/cluster".to_owned(), format!("node {node}"))),
-        (None, None) => (!process.is_empty()).then(|| (link("processes", &process), process.clone())),
+        (None, None) => (!process.is_empty()).then(|| (link("processes", &process), title(&process))),
     };
+    let process = title(&process);
     let number = |name: &str, number: Option<u64>| number.map(|number| format!("{name} {number}"));
     let details = [
         subject.as_ref().filter(|(_, text)| *text != process).and((!process.is_empty()).then_some(process)),
-        item.step,
+        item.step.as_deref().map(title),
         item.assigned_before.map(|before| format!("from {}", names.of(before.name()))),
         item.assigned_to.map(|to| format!("to {}", names.of(to.name()))),
         item.person.map(|person| format!("for {}", names.of(&person))),

@@ -146,7 +146,7 @@ async fn the_log_is_searched_from_the_newest_entry() {
     let log = browser.show("/audit").await;
     assert_eq!(entries(&log), 5, "{log}");
     assert!(log.contains(&format!("started <a href=\"/runs/{last}\">{last}</a>")), "{log}");
-    assert!(log.contains("published <a href=\"/processes/p\">p</a>") && log.contains("version 1"), "{log}");
+    assert!(log.contains("published <a href=\"/processes/p\">P</a>") && log.contains("version 1"), "{log}");
     for (query, found) in [
         ("q=OLGA", 1),
         ("q=192.0.2", 3),

@@ -5,7 +5,8 @@ use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
-use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
+use quorate_model::sentence::subject_name;
+use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, RunId, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::search_terms::fold;
@@ -23,7 +24,7 @@ pub struct AuditSearch {
     pub since: Option<Timestamp>,
     pub until: Option<Timestamp>,
     pub about: Option<AuditSubject>,
-    /// A part of any text in the entry, or of its person's name or address. Case and accents do not count.
+    /// A part of any text in the entry, of its run's name, or of its person's name or address. Case and accents do not count.
     pub text: String,
 }
 
@@ -52,12 +53,12 @@ impl Api {
         (limit, show): (usize, ShowCatalogEntry),
     ) -> Result<AuditPage, Refusal> {
         let mut sources = self.sources(search, next)?;
-        let text = fold(&search.text);
+        let text = plain(&search.text);
         let names = Names::read(&*self.groups, org).await;
         let (mut page, mut read) = (AuditPage { entries: Vec::new(), next: None, read_to: None }, 0);
         while page.entries.len() < limit && read < ENTRIES_READ_MAX {
             let empty = sources.iter_mut().filter(|source| source.entries.is_empty() && source.has_more);
-            try_join_all(empty.map(|source| self.read_before(org, source, show))).await?;
+            try_join_all(empty.map(|source| self.read_before(org, source, show, !text.is_empty()))).await?;
             let newest = sources.iter_mut().max_by_key(|source| source.entries.front().map(|(key, _)| key.at));
             let Some((source, (key, mut entry))) = newest.and_then(|source| {
                 let entry = source.entries.pop_front()?;
@@ -98,7 +99,13 @@ impl Api {
         Ok(sources.collect())
     }
 
-    async fn read_before(&self, org: &str, source: &mut Source, show: ShowCatalogEntry) -> Result<(), Refusal> {
+    async fn read_before(
+        &self,
+        org: &str,
+        source: &mut Source,
+        show: ShowCatalogEntry,
+        with_cases: bool,
+    ) -> Result<(), Refusal> {
         if source.group == GroupId::Catalog {
             let before = source.after;
             let read = |state: &GroupState| catalog::audit_rows_before(state, org, before, PAGE_ENTRIES);
@@ -117,14 +124,37 @@ impl Api {
             source.after = page.more.filter(|_| page.rows.is_empty()).unwrap_or(source.after);
             source.entries.extend(page.rows);
         }
+        if with_cases {
+            self.name_cases(org, source).await;
+        }
         Ok(())
+    }
+
+    /// Adds the names of the runs. The log does not store them, so that they go when a run is erased.
+    async fn name_cases(&self, org: &str, source: &mut Source) {
+        let runs = source.entries.iter().filter_map(|(_, entry)| run_of(entry)).collect();
+        let cases = self.cases(org, runs).await;
+        for (_, entry) in &mut source.entries {
+            if let Some((field, value)) = run_of(entry).and_then(|run| cases.get(&run)?.subject.as_ref()) {
+                entry.set("case", subject_name(field, value));
+            }
+        }
     }
 }
 
-/// `text` is folded.
+fn run_of(entry: &Object) -> Option<RunId> {
+    entry.get("run")?.as_str()?.parse().ok()
+}
+
+/// The same for `check_vendor` and “Check vendor”.
+fn plain(text: &str) -> String {
+    fold(text).replace(['-', '_'], " ")
+}
+
+/// `text` is [`plain`].
 fn contains(entry: &Object, text: &str) -> bool {
     entry.iter().any(|(name, value)| match value {
-        Value::String(found) => fold(found).contains(text),
+        Value::String(found) => plain(found).contains(text),
         Value::Number(number) => format!("{name} {}", number.as_str()) == *text,
         Value::Object(object) => contains(object, text),
         Value::Null | Value::Bool(_) | Value::Array(_) => false,
