@@ -68,6 +68,10 @@ fn start_hint(text: &str) -> &'static str {
         "; replace the dash by three hyphens"
     } else if start.starts_with("---") && start.len() < text.len() {
         "; remove the blank lines and spaces before it"
+    } else if ["<!DOCTYPE", "<!doctype", "<html"].iter().any(|tag| start.starts_with(tag)) {
+        "; this is a web page, so download the raw file"
+    } else if text.lines().zip(text.lines().skip(1)).any(|(line, next)| line.starts_with("```") && is_delimiter(next)) {
+        "; keep only the text inside the code fence"
     } else {
         ""
     }

@@ -2,7 +2,7 @@
 
 use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
-use anyhow::anyhow;
+use anyhow::{anyhow, bail};
 use clap::{ArgGroup, Args, Subcommand};
 use jiff::ZonedDateTime;
 use jiff::civil::Date;
@@ -82,7 +82,15 @@ impl Deputy {
 fn read_time(option: &str, typed: &str, zone: &TimeZone) -> anyhow::Result<String> {
     let has_time = typed.contains(':');
     let declared = Declared::parse(&Value::from(if has_time { "datetime" } else { "date" }));
-    let value = input::read(&declared, typed, zone).map_err(|unclear| anyhow!("{option}: {unclear}"))?;
+    let value = match input::read(&declared, typed, zone) {
+        Ok(value) => value,
+        // Scripts can pass any year.
+        Err(unclear) if declared.kind.matches(&typed.into()) => {
+            eprintln!("warning: {option}: {}", unclear.message);
+            typed.into()
+        }
+        Err(unclear) => bail!("{option}: {unclear}"),
+    };
     let text = value.as_str().unwrap_or_default();
     if has_time {
         return Ok(text.to_owned());

@@ -54,6 +54,14 @@ fn values_or_ask(declared: &Object, given: &[Given], can_ask: bool) -> anyhow::R
                 eprintln!("warning: the point in {}={number} is read as a decimal point", line(name));
                 number
             }
+            // The same for a date with an unusual year.
+            Err(unclear)
+                if matches!(field.kind, FieldType::Date | FieldType::Datetime)
+                    && field.kind.matches(&text.as_str().into()) =>
+            {
+                eprintln!("warning: {}: {}", line(name), unclear.message);
+                text.as_str().into()
+            }
             Err(unclear) => bail!("{}", line(&format!("{name}: {unclear}"))),
         };
         values.set(name, value);
@@ -231,6 +239,13 @@ mod tests {
         let read = |text| values_or_ask(&declared, &[parse_value(text).unwrap()], false);
         assert_eq!(read("rate=1.125").unwrap().to_string(), r#"{"rate":1.125}"#);
         assert!(read("rate=1,125").is_err());
+    }
+
+    #[test]
+    fn a_script_can_pass_any_date_of_the_protocol() {
+        let declared = agentprocess::json::parse(br#"{"day":"date"}"#, 9).unwrap().as_object().unwrap().clone();
+        let read = values_or_ask(&declared, &[parse_value("day=0001-01-01").unwrap()], false);
+        assert_eq!(read.unwrap().to_string(), r#"{"day":"0001-01-01"}"#);
     }
 
     #[test]

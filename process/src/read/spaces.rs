@@ -21,8 +21,9 @@ pub(super) fn as_cause(
     Some(Issue { path: "frontmatter".to_owned(), message, line: Some(first + FRONTMATTER_LINE) })
 }
 
+/// The space of East Asian keyboards is as wide as two others.
 fn with_plain_spaces(text: &str) -> String {
-    text.replace(is_invisible, "").replace(is_wide, " ")
+    text.replace(is_invisible, "").replace('\u{3000}', "  ").replace(is_wide, " ")
 }
 
 fn is_wide(c: char) -> bool {

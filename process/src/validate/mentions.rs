@@ -22,7 +22,9 @@ pub(super) fn warn_about_names(process: &Process, warnings: &mut Issues) {
         if let Some(Assignee::Role(role)) = step.person() {
             let initiator =
                 || most_similar(role, ["initiator"]).filter(|_| role.starts_with("init")).map(str::to_owned);
-            if let Some(meant) = people.get(role.as_str()).cloned().or_else(initiator) {
+            // A step can choose one member of a role, as in the output `onCall` beside the role `on-call`.
+            let is_meant = |path: &&String| path.starts_with("inputs.") || path.ends_with(role.as_str());
+            if let Some(meant) = people.get(&letters(role)).filter(is_meant).cloned().or_else(initiator) {
                 let message = format!("{role} is a role, which is bound to a group; did you mean {meant}?");
                 warnings.add(format!("steps[{index}].person"), message);
             }
@@ -32,9 +34,8 @@ pub(super) fn warn_about_names(process: &Process, warnings: &mut Issues) {
         texts.extend(routes.filter_map(|(i, route)| Some((format!("next[{i}].when"), route.when.as_deref()?))));
         for (key, text) in texts {
             let words: BTreeSet<&str> = text.split(|c: char| !is_in_name(c) && !matches!(c, '.' | '/')).collect();
-            for message in
-                words.into_iter().filter_map(|word| unknown_path(word, &inputs, &outputs)).take(PATHS_MAX - reported)
-            {
+            let unknown = words.into_iter().filter_map(|word| unknown_path(word, &inputs, &outputs));
+            for message in unknown.chain(placeholder(text, &inputs)).take(PATHS_MAX - reported) {
                 warnings.add(format!("steps[{index}].{key}"), message);
                 reported += 1;
             }
@@ -55,22 +56,38 @@ fn names(fields: &Fields) -> Names<'_> {
     fields.declared.iter().map(|field| first_word(&field.name)).collect()
 }
 
-/// The path of each `person` field, by its name.
-fn person_fields(process: &Process) -> BTreeMap<&str, String> {
+/// The same for `team-lead` and `teamLead`.
+fn letters(name: &str) -> String {
+    name.replace(['-', '_', ' '], "").to_ascii_lowercase()
+}
+
+/// The path of each `person` field, by the [`letters`] of its name.
+fn person_fields(process: &Process) -> BTreeMap<String, String> {
     let outputs =
         process.steps.iter().filter_map(|step| Some((format!("steps.{}.output", step.id), &step.work()?.output)));
     let mut paths = BTreeMap::new();
     for (prefix, fields) in outputs.chain([("inputs".to_owned(), &process.inputs)]) {
         for field in fields.declared.iter().filter(|field| field.schema.kind == FieldType::Person) {
-            paths.insert(field.name.as_str(), format!("{prefix}.{}", field.name));
+            paths.insert(letters(&field.name), format!("{prefix}.{}", field.name));
         }
     }
     paths
 }
 
+/// The first input that is written as in a template, such as `{{cost}}`.
+fn placeholder(text: &str, inputs: &Names<'_>) -> Option<String> {
+    let mut names = text.split("{{").skip(1).filter_map(|rest| Some(rest.split_once("}}")?.0.trim()));
+    let name = names.find(|name| inputs.contains(name))?;
+    Some(format!("{name} in braces is not replaced by its value; did you mean inputs.{name}?"))
+}
+
 fn unknown_path(word: &str, inputs: &Names<'_>, outputs: &BTreeMap<&str, Option<Names<'_>>>) -> Option<String> {
     if let Some(rest) = word.strip_prefix("inputs.") {
         return unknown_name("inputs", first_word(rest), inputs);
+    }
+    let (start, name) = word.split_once('.').map(|(start, rest)| (start, first_word(rest)))?;
+    if matches!(start.to_ascii_lowercase().as_str(), "input" | "inputs") && inputs.contains(name) {
+        return Some(format!("{start}.{name} does not exist; did you mean inputs.{name}?"));
     }
     let rest = word.strip_prefix("steps.")?;
     let id = rest.split(['.', '/']).next()?;

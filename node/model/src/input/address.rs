@@ -24,11 +24,12 @@ pub(super) fn read(typed: &str) -> Result<String, Unclear> {
 /// The addresses in a text, each once. `None` if other words in it could be a part of one, as in `fin lee@example.com`.
 pub(super) fn all(typed: &str) -> Option<Vec<String>> {
     let text: String = typed.chars().filter(|c| !is_invisible(*c)).map(narrow).collect();
+    let text = text.replace('。', ".");
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     // Such as `Lee` in `Lee, Fin <fin@example.com>`.
     let mut has_open_name = false;
-    for part in text.split([',', ';', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
-        let words = part.split(|c: char| c.is_whitespace() || "<>()[]\"“”„«»".contains(c));
+    for part in text.split([',', ';', '\n', '、', '،', '؛']).map(str::trim).filter(|part| !part.is_empty()) {
+        let words = part.split(|c: char| c.is_whitespace() || "<>()[]\"“”„«»‹›「」【】•".contains(c));
         let (addresses, names): (Vec<&str>, Vec<&str>) =
             words.filter(|word| !matches!(*word, "" | ".")).partition(|word| word.contains('@'));
         let Some(last) = addresses.last() else {
@@ -56,12 +57,18 @@ pub(super) fn all(typed: &str) -> Option<Vec<String>> {
 fn clean(word: &str) -> Option<&str> {
     let word = word.trim_matches(['\'', '‘', '’', '`']).trim_end_matches(['.', ':']);
     let address = match word.split_once(':') {
-        Some((scheme, link)) if scheme.eq_ignore_ascii_case("mailto") => link.split('?').next()?,
+        Some((scheme, link)) if scheme.eq_ignore_ascii_case("mailto") => {
+            link.split('?').next().filter(|to| !to.contains('%'))?
+        }
+        Some((scheme, address)) if scheme.eq_ignore_ascii_case("smtp") => address,
         Some(_) => return None,
         None => word,
     };
     let (_, domain) = address.split_once('@')?;
     let is_label =
         |label: &str| !label.is_empty() && !label.contains(|c: char| c.is_ascii_punctuation() && !"-_".contains(c));
-    (is_valid_person(address) && domain.split('.').all(is_label)).then_some(address)
+    // Such as the dots after an address that a mail program has cut, or the apostrophe of a word processor.
+    let has_symbol =
+        address.contains(|c| matches!(c, '\u{a1}'..='\u{bf}' | '\u{2010}'..='\u{2bff}' | '\u{1f000}'..='\u{1faff}'));
+    (is_valid_person(address) && !has_symbol && domain.split('.').all(is_label)).then_some(address)
 }

@@ -49,7 +49,7 @@ impl Declared {
     }
 
     /// A value without further limits.
-    pub(super) fn of(kind: FieldType) -> Self {
+    pub fn of(kind: FieldType) -> Self {
         Self { kind, help: String::new(), is_optional: true, choices: Vec::new(), items: None, columns: Vec::new() }
     }
 

@@ -12,6 +12,7 @@ mod saved;
 #[cfg(test)]
 mod tests;
 mod time;
+mod year;
 
 use std::fmt;
 
@@ -79,10 +80,10 @@ pub fn read(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, 
         FieldType::String => typed.into(),
         FieldType::Number => number::read(&plain(typed))?,
         FieldType::Boolean => boolean(&plain(typed)).ok_or_else(|| Unclear::new("choose yes or no"))?.into(),
-        FieldType::Date => time::read_date(&plain(typed))?.into(),
-        FieldType::Datetime => time::read_datetime(&plain(typed), zone)?.into(),
+        FieldType::Date => year::checked(&plain(typed), &time::read_date)?.into(),
+        FieldType::Datetime => year::checked(&plain(typed), &|text| time::read_datetime(text, zone))?.into(),
         FieldType::Person => address::read(typed)?.into(),
-        FieldType::Object => object::read(typed.trim())?.into(),
+        FieldType::Object => object::read(typed.trim().trim_start_matches(is_invisible))?.into(),
         FieldType::List => object::read_any(typed.trim()),
     };
     if choices.is_empty() || choices.iter().any(|choice| value(*kind, choice) == found) {
@@ -94,6 +95,11 @@ pub fn read(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, 
         [choice] => Ok(value(*kind, choice)),
         _ => Err(Unclear::new(format!("choose one of {}", choices.join(", ")))),
     }
+}
+
+/// For a field that also takes identity ids: the address in a text such as `Mira Lee <mira@example.com>;`, or else the text.
+pub fn person(typed: &str) -> String {
+    address::read(typed).unwrap_or_else(|_| typed.trim().to_owned())
 }
 
 /// What to send for a text without a value: the tool refuses it, together with all other issues of the call.
@@ -125,6 +131,7 @@ pub fn text(declared: &Declared, value: &Value, zone: &TimeZone) -> String {
     match (declared.kind, value) {
         (FieldType::List, _) => object::write_any(value),
         (FieldType::Object, Value::Object(members)) => object::write(members),
+        (FieldType::Date | FieldType::Datetime, Value::String(text)) if year::is_unusual(text) => year::confirmed(text),
         (FieldType::Datetime, Value::String(text)) => time::local(text, zone).unwrap_or_else(|| text.clone()),
         (_, Value::String(text)) => text.clone(),
         (_, Value::Number(value)) => number::write(value),

@@ -8,6 +8,9 @@ const DECIMAL_MARKS: [char; 3] = [',', '.', '\u{66b}'];
 const GROUP_MARKS: [char; 4] = [',', '.', ' ', '\''];
 
 pub(super) fn read(text: &str) -> Result<Value, Unclear> {
+    // Prices without cents, such as `12,-`.
+    let price = text.strip_suffix('-').filter(|whole| whole.len() > 1 && whole.ends_with([',', '.']));
+    let text = &price.map_or_else(|| text.to_owned(), |whole| format!("{whole}00"));
     match readings(text).as_slice() {
         [] => Err(Unclear::new("a number is needed, such as 4250.00, without a unit")),
         [number] => Ok(number.clone().into()),

@@ -2,15 +2,18 @@
 
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
 
-use super::{Unclear, number};
+use super::{Unclear, is_digits, is_invisible, number};
 
 /// Arguments may not be deeper, with what is around a field.
 const TEXT_DEPTH_MAX: usize = 98;
+const LINES_NEEDED: &str = "lines such as “town: Leipzig” are needed, each name once";
 
 /// JSON, or lines such as `town: Leipzig`.
 pub(super) fn read(text: &str) -> Result<Object, Unclear> {
-    let found = if text.starts_with(['{', '[']) { read_json(text)?.as_object().cloned() } else { read_lines(text) };
-    found.ok_or_else(|| Unclear::new("lines such as “town: Leipzig” are needed, each name once"))
+    if text.starts_with(['{', '[']) {
+        return read_json(text)?.as_object().cloned().ok_or_else(|| Unclear::new(LINES_NEEDED));
+    }
+    read_lines(text)
 }
 
 pub(super) fn read_json(text: &str) -> Result<Value, Unclear> {
@@ -27,40 +30,73 @@ pub(super) fn read_json(text: &str) -> Result<Value, Unclear> {
     })
 }
 
-/// JSON, or a text without quotes. A number with two meanings stays the text that was typed.
+/// JSON, or a text without quotes. A number with two meanings stays the text that was typed, such as `1.250` or `12E3`.
 pub(super) fn read_any(text: &str) -> Value {
     let value = json::parse(text.as_bytes(), TEXT_DEPTH_MAX).ok();
-    value.filter(|_| !number::is_ambiguous(text)).unwrap_or_else(|| text.into())
+    let is_clear = |value: &Value| value.as_number().is_none() || !(number::is_ambiguous(text) || code(text).is_some());
+    value.filter(is_clear).unwrap_or_else(|| text.into())
+}
+
+/// The digits and the exponent of a number that can also be a part number or a hash. `1.2E4` is none.
+fn code(number: &str) -> Option<(&str, &str)> {
+    number.split_once(['e', 'E']).filter(|(digits, _)| !digits.contains('.'))
 }
 
 pub(super) fn write_any(value: &Value) -> String {
     if let Some(value) = value.as_number() {
-        return number::write(value);
+        return code(value.as_str())
+            .map_or_else(|| number::write(value), |(digits, exponent)| format!("{digits}.0e{exponent}"));
     }
     let plain = value.as_str().filter(|text| is_line(text) && json::parse(text.as_bytes(), TEXT_DEPTH_MAX).is_err());
     plain.map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// `None` for other text, such as a URL or a piece of JSON, or if a name occurs twice.
-fn read_lines(text: &str) -> Option<Object> {
-    let lines = text.lines().filter(|line| !line.trim().is_empty());
-    let members = lines.map(|line| {
-        let (name, value) = line.split_once(':')?;
-        (is_name(name.trim()) && !value.starts_with("//")).then(|| (name.trim().to_owned(), read_any(value.trim())))
-    });
-    object(members.collect::<Option<Vec<_>>>()?).filter(|object| !object.is_empty())
-}
-
-pub(super) fn write(object: &Object) -> String {
-    if object.is_empty() || !object.iter().all(|(name, _)| is_name(name)) {
-        return Value::from(object.clone()).to_string();
+/// Refuses other text with colons, such as a URL, a sentence with a time, or a piece of JSON or YAML.
+fn read_lines(text: &str) -> Result<Object, Unclear> {
+    let (mut members, mut follows_heading) = (Vec::new(), false);
+    for line in text.lines().filter(|line| !line.trim().is_empty()) {
+        if follows_heading && line.starts_with([' ', '\t']) {
+            return Err(Unclear::new("lines cannot be nested; remove the indentation, or write JSON"));
+        }
+        let (name, value) = split_line(line).ok_or_else(|| Unclear::new(LINES_NEEDED))?;
+        follows_heading = value.is_empty();
+        members.push((name.to_owned(), read_part(value)?));
     }
-    let lines: Vec<_> = object.iter().map(|(name, value)| format!("{name}: {}", write_any(value))).collect();
-    lines.join("\n")
+    object(members).filter(|object| !object.is_empty()).ok_or_else(|| Unclear::new(LINES_NEEDED))
 }
 
-fn is_name(name: &str) -> bool {
-    is_line(name) && !name.contains(':') && !name.starts_with(['{', '[', '"'])
+fn split_line(line: &str) -> Option<(&str, &str)> {
+    let line = line.trim();
+    let line = ["- ", "* ", "• "].iter().find_map(|bullet| line.strip_prefix(bullet)).unwrap_or(line);
+    let (name, value) = line.split_once([':', '：'])?;
+    let is_time = name.rsplit(' ').next().is_some_and(is_digits) && value.get(..2).is_some_and(is_digits);
+    let name = name.trim();
+    let is_name = is_line(name) && !name.contains('{') && !name.starts_with(['[', '"', '\'', '“', '„', '‘']);
+    (is_name && !is_time && !value.starts_with("//")).then(|| (name, value.trim()))
+}
+
+fn read_part(text: &str) -> Result<Value, Unclear> {
+    if text.starts_with('{') {
+        return read_json(text);
+    }
+    let value = read_any(text);
+    let is_unquoted = value.as_str() == Some(text);
+    if is_unquoted && text.starts_with('"') && text.ends_with("\",") {
+        return Err(Unclear::new("remove the comma at the end of each line"));
+    }
+    let starts_part = |rest: &str| rest.trim().split_once(": ").is_some_and(|(name, _)| !name.contains(' '));
+    if is_unquoted && text.split([',', ';']).skip(1).any(starts_part) {
+        return Err(Unclear::new("a line has several parts; give each its own line, or put the text in double quotes"));
+    }
+    Ok(value)
+}
+
+/// Lines if they have the same value, or else JSON.
+pub(super) fn write(object: &Object) -> String {
+    let lines: Vec<_> = object.iter().map(|(name, value)| format!("{name}: {}", write_any(value))).collect();
+    let lines = lines.join("\n");
+    let is_same = |read: Object| read.iter().eq(object.iter());
+    if !lines.starts_with(is_invisible) && read_lines(&lines).is_ok_and(is_same) { lines } else { object.to_string() }
 }
 
 fn is_line(text: &str) -> bool {

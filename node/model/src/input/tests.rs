@@ -56,6 +56,8 @@ fn a_number_with_one_reading_is_accepted() {
         ("12,50,000", "1250000"),
         ("0,125", "0.125"),
         ("+.5", "0.5"),
+        ("1.250,-", "1250.00"),
+        ("12.–", "12.00"),
         ("１２．５", "12.5"),
         ("1,5E+03", "1.5E+03"),
         (" 9007199254740993.10 ", "9007199254740993.10"),
@@ -78,10 +80,25 @@ fn pasted_addresses_are_cleaned() {
         "[ana@example.com](mailto:ana@example.com)",
         "\u{200b}“ana＠example.com”.",
         "'ana@example.com',",
+        "ana@example.com。",
+        "「ana@example.com」、",
+        "• ana@example.com",
+        "‹ana@example.com›",
+        "SMTP:ana@example.com",
     ] {
         assert_read(FieldType::Person, &[(typed, "ana@example.com")]);
     }
-    for typed in ["ana roy@example.com", "ana,roy@example.com", "ana@example,com", "ana@example..com", "a@b/c", "Ana"] {
+    for typed in [
+        "ana roy@example.com",
+        "ana,roy@example.com",
+        "ana@example,com",
+        "ana@example..com",
+        "a@b/c",
+        "Ana",
+        "ana@exam…",
+        "ana@example.com’s",
+        "mailto:ana%2Bx@example.com",
+    ] {
         assert_read(FieldType::Person, &[(typed, "! an e-mail address is needed")]);
     }
     let cases = [(" O'Neil+x@Example.com ", "O'Neil+x@Example.com"), ("a@x.org; B <b@x.org>", "? a@x.org | b@x.org")];
@@ -98,12 +115,15 @@ fn dates_are_read_in_any_order() {
         "2026/12/24",
         "2026年12月24日",
         "Dec. 24th, 2026",
+        "24. Dezember 2026",
+        "24 déc. 2026",
+        "24 de diciembre de 2026",
         "24-Dec-2026 0:00",
     ] {
         assert_read(FieldType::Date, &[(typed, "2026-12-24")]);
     }
     assert_read(FieldType::Date, &[("1.2.2027", "2027-02-01"), ("01/02/2027", "? 2027-02-01 | 2027-01-02")]);
-    for typed in ["24.12.26", "30.02.2027", "24/12/2569", "46380", "2026-12-24 10:00", "tomorrow"] {
+    for typed in ["24.12.26", "30.02.2027", "24/12/2569", "46380", "1 jui 2027", "2026-12-24 10:00", "tomorrow"] {
         assert_read(FieldType::Date, &[(typed, "! a date is needed")]);
     }
 }
@@ -153,6 +173,58 @@ fn json_with_an_error_is_refused() {
         ("town: Halle\nseats: 1.0\nrent: 1.200", r#"{"town":"Halle","seats":1.0,"rent":"1.200"}"#),
     ];
     assert_read(FieldType::Object, &cases);
+}
+
+#[test]
+fn lines_of_an_object_are_stored_as_meant_or_refused() {
+    for code in ["1.250", "12E3", "12e3", "7E-10", "0e5", "04109", "+49", "1,5", "2027-03-01", "10:30", "[draft] a"] {
+        assert_read(FieldType::Object, &[(&format!("part: {code}"), &format!(r#"{{"part":"{code}"}}"#))]);
+    }
+    let cases = [
+        ("a: 1.10\nb: 1.2E4", r#"{"a":1.10,"b":1.2E4}"#),
+        ("- a: 1\n• b：2", r#"{"a":1,"b":2}"#),
+        ("\u{feff}{\"a\": 1}", r#"{"a":1}"#),
+        (r#"a: "x, b: y""#, r#"{"a":"x, b: y"}"#),
+        ("town: Halle, zip: 06108", "! a line has several parts"),
+        ("town: \"Halle\",\nfloor: 2", "! remove the comma"),
+        ("home:\n  town: Halle", "! lines cannot be nested"),
+        ("home: {town: Halle}", "! this JSON has an error"),
+        ("'town': 'Halle'", "! lines such as"),
+        (r#"home = {"town": "Halle"}"#, "! lines such as"),
+        ("Meet at 10:30", "! lines such as"),
+    ];
+    assert_read(FieldType::Object, &cases);
+    let field = Declared::of(FieldType::Object);
+    for source in [r#"{"a":12E3,"b":"12E3"}"#, r#"{"a":"x, b: y"}"#, r#"{"- a":1}"#, r#"{"a":"{"}"#] {
+        let value = json::parse(source.as_bytes(), 9).unwrap();
+        assert_eq!(read(&field, &text(&field, &value, &berlin()), &berlin()), Ok(value));
+    }
+}
+
+#[test]
+fn an_unusual_year_is_asked_about() {
+    let dates = [
+        ("0027-03-01", "? 2027-03-01 | 1927-03-01 | +000027-03-01"),
+        ("0000-02-29", "? 2000-02-29 | +000000-02-29"),
+        ("0202-03-01", "? +000202-03-01"),
+        ("2570-03-01", "? +002570-03-01"),
+        ("20271-03-01", "! a date is needed"),
+        ("+000027-03-01", "0027-03-01"),
+        ("1961-03-01", "1961-03-01"),
+        ("31.12.9999", "9999-12-31"),
+    ];
+    assert_read(FieldType::Date, &dates);
+    let times = [
+        ("0027-03-01T10:00", "? 2027-03-01T10:00:00+01:00 | 1927-03-01T10:00:00+01:00"),
+        ("0202-03-01T10:00", "! the year 0202 is unusual; correct it"),
+        ("3027-03-01T10:00:00Z", "? +003027-03-01T10:00:00Z"),
+        ("9999-12-31T23:59", "9999-12-31T23:59:00Z"),
+    ];
+    assert_read(FieldType::Datetime, &times);
+    for (kind, stored) in [(FieldType::Date, "0001-01-01"), (FieldType::Datetime, "0001-01-01T00:00:00Z")] {
+        let (field, value) = (Declared::of(kind), Value::from(stored));
+        assert_eq!(read(&field, &text(&field, &value, &berlin()), &berlin()), Ok(value));
+    }
 }
 
 #[test]

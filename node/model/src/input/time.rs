@@ -9,19 +9,20 @@ use super::{Reading, Unclear, is_digits};
 
 const DATE_NEEDED: &str = "a date is needed, such as 2027-03-18";
 const DATETIME_NEEDED: &str = "a date and a time are needed, such as 2027-03-18 08:30";
+/// In English, German, French and Spanish.
 const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
+    "january januar jänner janvier enero",
+    "february februar février febrero",
+    "march märz mars marzo",
+    "april avril abril",
+    "may mai mayo",
+    "june juni juin junio",
+    "july juli juillet julio",
+    "august août agosto",
+    "september septembre septiembre",
+    "october oktober octobre octubre",
+    "november novembre noviembre",
+    "december dezember décembre diciembre",
 ];
 
 pub(super) fn read_date(text: &str) -> Result<String, Unclear> {
@@ -52,6 +53,10 @@ pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, U
         return Err(Unclear::new(if is_day { "the time is missing; add it, such as 08:30" } else { DATETIME_NEEDED }));
     };
     let days = dates(day);
+    // It means “no end”. jiff has no zones for that day.
+    if days == [Date::MAX] && zone_name.is_empty() {
+        return Ok(format!("{}T{}Z", Date::MAX, time.strftime("%H:%M:%S%.f")));
+    }
     if days.is_empty() {
         return Err(Unclear::new(DATETIME_NEEDED));
     }
@@ -106,8 +111,10 @@ pub(super) fn local(text: &str, zone: &TimeZone) -> Option<String> {
 
 /// The days that a text can mean. The year has four digits: `01/02/03` has too many meanings.
 fn dates(text: &str) -> Vec<Date> {
-    let parts: Vec<&str> =
-        text.split(|c: char| " ./-,年月日년월일".contains(c)).filter(|part| !part.is_empty()).collect();
+    let parts: Vec<&str> = text
+        .split(|c: char| " ./-,年月日년월일".contains(c))
+        .filter(|part| !matches!(*part, "" | "de" | "of"))
+        .collect();
     let [first, second, third] = parts[..] else { return Vec::new() };
     let orders = if first.len() == 4 && is_digits(first) {
         vec![(first, second, third)]
@@ -124,11 +131,11 @@ fn dates(text: &str) -> Vec<Date> {
 
 fn date(year: &str, month: &str, day: &str) -> Option<Date> {
     let name = month.to_lowercase();
-    let named = (1..=12_i8).zip(MONTHS).find(|(_, full)| name.len() >= 3 && full.starts_with(name.as_str()));
-    let month = named.map(|(number, _)| number).or_else(|| two_digits(month))?;
+    let is_named = |names: &str| name.len() >= 3 && names.split(' ').any(|full| full.starts_with(name.as_str()));
+    let named: Vec<_> = (1..=12_i8).zip(MONTHS).filter(|(_, names)| is_named(names)).collect();
+    let month = if let [(number, _)] = named[..] { number } else { two_digits(month)? };
     let day = ["st", "nd", "rd", "th"].iter().find_map(|end| day.strip_suffix(*end)).unwrap_or(day);
-    // Other years belong to other calendars, such as 1405 in Iran and 2570 in Thailand.
-    let year = year.parse::<i16>().ok().filter(|year| (1600..2400).contains(year))?;
+    let year = year.parse::<i16>().ok().filter(|year| super::year::is_usual(*year))?;
     Date::new(year, month, two_digits(day)?).ok()
 }
 
