@@ -16,6 +16,7 @@ use super::Web;
 use super::error::PageError;
 use super::frame::{Frame, Section, html};
 use super::session::cookie;
+use super::time::read_zone;
 use super::visitor::Visitor;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -90,8 +91,7 @@ async fn save(
         Mail::Nothing => MailChoice::Nothing,
     };
     // The time zone of the browser, which the script of the pages keeps in a cookie.
-    let zone = cookie(&headers, "zone").map(|zone| zone.replace("%2F", "/"));
-    let zone = zone.filter(|zone| jiff::tz::TimeZone::get(zone).is_ok());
+    let zone = cookie(&headers, "zone").and_then(read_zone).and_then(|zone| zone.iana_name().map(str::to_owned));
     web.api.remember_person(&visitor.caller, Some(NoticeChoices { mail, zone })).await?;
     Ok(Redirect::to("/me?saved=yes").into_response())
 }

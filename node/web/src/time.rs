@@ -2,13 +2,16 @@
 
 use agentprocess::time::Timestamp;
 use jiff::civil::Date;
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{Span, Timestamp as Instant, ZonedDateTime};
+use percent_encoding::percent_decode_str;
 use quorate_model::sentence::quantity;
+use quorate_model::view::shown::strftime;
 
 /// The present time at the person's place.
 pub(super) struct Clock {
     now: ZonedDateTime,
+    zone_name: String,
 }
 
 /// For a `<time>` element.
@@ -22,11 +25,15 @@ pub(super) struct Moment {
 impl Clock {
     /// `zone` is a name such as `Europe/Berlin`. The script of the pages keeps it in a cookie. Without it, times are in UTC.
     pub(super) fn new(zone: Option<&str>, now: Timestamp) -> Self {
-        let zone = zone.and_then(|name| TimeZone::get(&name.replace("%2F", "/")).ok()).unwrap_or(TimeZone::UTC);
-        Self { now: zoned(now, zone) }
+        let zone = zone.and_then(read_zone).unwrap_or(TimeZone::UTC);
+        let zone_name = zone.iana_name().map_or_else(|| strftime(now, &zone, "UTC%:z"), str::to_owned);
+        Self { now: zoned(now, zone), zone_name }
     }
 
     pub(super) fn moment(&self, at: Timestamp) -> Moment {
+        if Instant::from_millisecond(at.0).is_err() {
+            return self.exact(at);
+        }
         let local = zoned(at, self.now.time_zone().clone());
         let zone = if *self.now.time_zone() == TimeZone::UTC { " UTC" } else { "" };
         let text = format!("{}, {}{zone}", self.day(local.date()), local.strftime("%H:%M"));
@@ -35,10 +42,12 @@ impl Clock {
 
     /// For what has happened, which is also read on paper and years later: “1 March 2027, 10:00 UTC+1”.
     pub(super) fn exact(&self, at: Timestamp) -> Moment {
-        let local = zoned(at, self.now.time_zone().clone());
-        let offset = local.strftime("%:z").to_string();
+        let offset = strftime(at, self.zone(), "%:z");
         let offset = offset.trim_end_matches(":00").replace("+00", "").replace("+0", "+").replace("-0", "-");
-        Moment { datetime: at.to_string(), text: format!("{} UTC{offset}", local.strftime("%-d %B %Y, %H:%M")) }
+        Moment {
+            datetime: at.to_string(),
+            text: format!("{} UTC{offset}", strftime(at, self.zone(), "%-d %B %Y, %H:%M")),
+        }
     }
 
     /// Writes the times in run data.
@@ -48,7 +57,7 @@ impl Clock {
 
     /// Such as `Europe/Berlin`.
     pub(super) fn zone_name(&self) -> &str {
-        self.now.time_zone().iana_name().unwrap_or("UTC")
+        &self.zone_name
     }
 
     pub(super) fn zone(&self) -> &TimeZone {
@@ -113,8 +122,18 @@ impl Clock {
     }
 }
 
+/// The zone in the cookie, such as `Etc%2FGMT%2B5`. Browsers without a named zone send an offset.
+pub(super) fn read_zone(cookie: &str) -> Option<TimeZone> {
+    let name = percent_decode_str(cookie).decode_utf8().ok()?;
+    TimeZone::get(&name).ok().or_else(|| {
+        let midnight = Timestamp::parse(&format!("1970-01-01T00:00:00{name}"))?;
+        Offset::from_seconds(i32::try_from(-midnight.0 / 1000).ok()?).ok().map(TimeZone::fixed)
+    })
+}
+
+/// The last day of the year 9999 counts as the day before it.
 fn zoned(at: Timestamp, zone: TimeZone) -> ZonedDateTime {
-    ZonedDateTime::new(Instant::from_millisecond(at.0).unwrap_or_default(), zone)
+    ZonedDateTime::new(Instant::from_millisecond(at.0).unwrap_or(Instant::MAX), zone)
 }
 
 #[cfg(test)]
@@ -150,10 +169,38 @@ mod tests {
             ("UTC", "12:00 UTC"),
             ("Europe/Berlin", "13:00 UTC+1"),
             ("Asia/Kolkata", "17:30 UTC+5:30"),
+            ("Etc%2FGMT%2B5", "07:00 UTC-5"),
+            ("Etc%2fGMT-10", "22:00 UTC+10"),
+            ("America%2FArgentina%2FBuenos_Aires", "09:00 UTC-3"),
+            ("Asia%2FCalcutta", "17:30 UTC+5:30"),
+            ("%2B05%3A45", "17:45 UTC+5:45"),
+            ("-03%3A00", "09:00 UTC-3"),
+            ("Etc%2FUnknown", "12:00 UTC"),
+            ("undefined", "12:00 UTC"),
+            ("%FF", "12:00 UTC"),
             ("Pacific/Honolulu", "02:00 UTC-10"),
         ] {
             assert_eq!(Clock::new(Some(zone), at).exact(at).text, format!("23 December 2026, {time}"));
         }
+    }
+
+    #[test]
+    fn the_first_and_the_last_times_have_their_real_date() {
+        let clock = Clock::new(Some("Europe/Berlin"), Timestamp(0));
+        for (time, text) in [
+            ("9999-12-31T00:00:00Z", "31 December 9999, 00:00 UTC"),
+            ("9999-12-31T23:59:59Z", "31 December 9999, 23:59 UTC"),
+            ("9999-12-31T23:00:00-05:00", "1 January 10000, 04:00 UTC"),
+            ("9999-01-01T00:00:00Z", "1 January 9999, 01:00 UTC+1"),
+            ("1969-12-31T12:00:00Z", "31 December 1969, 13:00 UTC+1"),
+            ("1753-01-01T00:00:00Z", "1 January 1753, 00:00 UTC"),
+            ("0001-01-01T00:00:00Z", "1 January 0001, 00:00 UTC"),
+        ] {
+            assert_eq!(clock.exact(Timestamp::parse(time).unwrap()).text, text);
+        }
+        assert_eq!(clock.moment(Timestamp::MAX), clock.exact(Timestamp::MAX));
+        assert!(clock.days_until(Timestamp::MAX) > 2_000_000);
+        assert_eq!(Clock::new(None, Timestamp(0)).zone_name(), "UTC");
     }
 
     #[test]

@@ -2,6 +2,9 @@
 
 use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
+use agentprocess::{Fields, Process, ValueSchema};
+use jiff::ZonedDateTime;
+use jiff::tz::TimeZone;
 
 use crate::sentence::{is_label, title};
 
@@ -14,6 +17,8 @@ const GROUP_SPACE: char = '\u{202f}';
 const COLUMNS_MAX: usize = 12;
 /// A number with a larger exponent keeps it.
 const EXPONENT_MAX: usize = 30;
+/// A number with more decimals does not lengthen the others in its column.
+const ALIGNED_DECIMALS_MAX: usize = 6;
 
 /// A list of objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +32,40 @@ pub struct Cell {
     pub text: String,
     /// Whether its column has only numbers.
     pub is_number: bool,
+}
+
+/// Like [`text`], but the choices of a `one_of` stay as the author wrote them: cost centre 73000 is no amount.
+pub fn field(declared: &Fields, name: &str, value: &Value, time: TimeText<'_>) -> String {
+    let field = declared.declared.iter().find(|field| field.name == name);
+    text(name, field.and_then(|field| choice(&field.schema, value)).as_ref().unwrap_or(value), time)
+}
+
+/// The same for all data of a run, whose values are put into instructions.
+pub fn with_choices(process: &Process, mut data: Value) -> Value {
+    let outputs =
+        process.steps.iter().filter_map(|step| Some((vec!["steps", &step.id, "output"], &step.work()?.output)));
+    for (path, fields) in outputs.chain([(vec!["inputs"], &process.inputs)]) {
+        for field in fields.declared.iter().filter(|field| field.schema.one_of.is_some()) {
+            let found = path.iter().copied().chain([field.name.as_str()]).try_fold(&mut data, |value, name| {
+                if let Value::Object(members) = value { members.get_mut(name) } else { None }
+            });
+            if let Some(value) = found
+                && let Some(text) = choice(&field.schema, value)
+            {
+                *value = text;
+            }
+        }
+    }
+    data
+}
+
+/// The value with texts for its chosen numbers. `None` if it has none.
+fn choice(schema: &ValueSchema, value: &Value) -> Option<Value> {
+    if let Some(items) = value.as_array() {
+        let schema = schema.items.as_ref()?;
+        return items.iter().map(|item| choice(schema, item)).collect::<Option<Vec<_>>>().map(Value::from);
+    }
+    Some(schema.one_of.as_ref()?.iter().find(|choice| *choice == value)?.as_number()?.as_str().into())
 }
 
 /// The value of the field `name`. Each element of a list and each field of an object has a line.
@@ -78,8 +117,46 @@ pub fn table(value: &Value, time: TimeText<'_>) -> Option<Table> {
         });
         cells.collect::<Vec<_>>()
     });
-    let rows: Vec<_> = rows.collect();
+    let mut rows: Vec<_> = rows.collect();
+    for index in (0..names.len()).filter(|index| columns[*index].is_number && !is_label(names[*index])) {
+        align(rows.iter_mut().map(|row| &mut row[index].text));
+    }
     (!columns.is_empty()).then_some(Table { columns, rows })
+}
+
+/// Adds zeros to the results of [`number`] in a column, so that all have the same decimals. Other texts stay as they are.
+pub fn align<'a>(column: impl IntoIterator<Item = &'a mut String>) {
+    let is_number =
+        |text: &str| !text.is_empty() && text.chars().all(|c| matches!(c, '0'..='9' | '-' | '.' | GROUP_SPACE));
+    let decimals = |text: &str| text.split_once('.').map_or(0, |(_, fraction)| fraction.len());
+    let numbers: Vec<_> =
+        column.into_iter().filter(|text| is_number(text) && decimals(text) <= ALIGNED_DECIMALS_MAX).collect();
+    let wanted = match numbers.iter().map(|text| decimals(text)).max() {
+        None | Some(0) => return,
+        Some(3) => 4,
+        Some(most) => most,
+    };
+    for text in numbers {
+        let (whole, fraction) = text.split_once('.').unwrap_or((text.as_str(), ""));
+        *text = format!("{whole}.{fraction:0<wanted$}");
+    }
+}
+
+/// Writes any time of the protocol by a `strftime` format. Those that programs use for “always” and “never”, such as the years 1
+/// and 9999, are in UTC.
+pub fn strftime(at: Timestamp, zone: &TimeZone, format: &str) -> String {
+    /// After 400 years, the calendar repeats with its weekdays.
+    const CYCLE_MS: i64 = 146_097 * 86_400_000;
+    let Ok(instant) = jiff::Timestamp::from_millisecond(at.0) else {
+        // jiff ends a day before the year 9999 does.
+        let instant = jiff::Timestamp::from_millisecond(at.0.rem_euclid(CYCLE_MS)).unwrap_or_default();
+        let similar = ZonedDateTime::new(instant, TimeZone::UTC);
+        let year = i64::from(similar.date().year()) + at.0.div_euclid(CYCLE_MS) * 400;
+        return similar.strftime(&format.replace("%Y", &year.to_string())).to_string();
+    };
+    // Before standard time, offsets had seconds.
+    let zone = if zone.to_offset(instant).seconds() % 60 == 0 { zone.clone() } else { TimeZone::UTC };
+    ZonedDateTime::new(instant, zone).strftime(format).to_string()
 }
 
 /// A JSON number with one reading in all languages: `1250000` is “1 250 000”. No number looks like `48.000`, which is 48 thousand
@@ -166,6 +243,46 @@ mod tests {
         assert!(shown.columns[1].is_number && !shown.columns[0].is_number);
         for other in ["[]", "[{}]", r#"[{"a":1},2]"#, r#"{"a":1}"#] {
             assert_eq!(table(&value(other), &in_utc), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn the_decimals_of_a_column_are_aligned() {
+        for (name, values, expected) in [
+            ("sum", "335.41 39.2 7", "335.41|39.20|7.00"),
+            ("sum", "1 20", "1|20"),
+            ("sum", "-0.5 25000", "-0.5|25 000.0"),
+            ("sum", "0.125 48", "0.1250|48.0000"),
+            ("sum", "1.5 null 1e400 2e1", "1.5|Nothing|1e400|20.0"),
+            ("sum", "0.30000000000000004 1.25 2", "0.30000000000000004|1.25|2.00"),
+            ("sum", r#"1.5 "2""#, "1.5|2"),
+            ("costCentre", "73000 1.5", "73000|1.5"),
+        ] {
+            let rows: Vec<_> = values.split(' ').map(|it| value(&format!(r#"{{"{name}":{it}}}"#))).collect();
+            let rows = table(&rows.into(), &in_utc).unwrap().rows;
+            let cells: Vec<_> = rows.iter().map(|row| row[0].text.replace(GROUP_SPACE, " ")).collect();
+            assert_eq!(cells.join("|"), expected);
+        }
+    }
+
+    #[test]
+    fn choices_are_shown_as_written() {
+        let file = "---\nname: p\ndescription: d\nsteps: [{ id: a, agent: Do. }, { id: z, finish: ok }]\ninputs:
+  unit: { type: number, one_of: [73000, 1.125] }
+  units: { type: list, items: { type: number, one_of: [73000, 81000] } }
+  sum: number\n---\n";
+        let process = agentprocess::Document::read(file.as_bytes()).unwrap().process;
+        let data = with_choices(&process, value(r#"{"inputs":{"unit":73000,"sum":73000}}"#));
+        assert_eq!(data, value(r#"{"inputs":{"unit":"73000","sum":73000}}"#));
+        for (name, json, shown) in [
+            ("unit", "73000", "73000"),
+            ("unit", "7.3e4", "73000"),
+            ("unit", "1.125", "1.125"),
+            ("units", "[73000,81000]", "73000\n81000"),
+            ("units", "[]", "None"),
+            ("sum", "73000", "73\u{202f}000"),
+        ] {
+            assert_eq!(field(&process.inputs, name, &value(json), &in_utc), shown);
         }
     }
 

@@ -6,7 +6,8 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use futures_util::StreamExt as _;
 use quorate_http::http::files::{preview_type, show};
-use quorate_service::api::{FileError, FileInfos};
+use quorate_model::input::decode;
+use quorate_service::api::{FileBody, FileError, FileInfos};
 
 use super::run::Run;
 use super::send::Bodies;
@@ -31,7 +32,7 @@ pub(super) async fn get(
     let (id, url) = run.files().into_iter().find(|(id, _)| *id == file).ok_or_else(not_found)?;
     let query = url.split_once('?').map(|(_, query)| query.to_owned()).unwrap_or_default();
     match web.api.file(&id, &query).await {
-        Ok(file) => Ok(show(file, bodies.stall_timeout)),
+        Ok(file) => Ok(show(download_unless_readable(file).await, bodies.stall_timeout)),
         Err(FileError::Unavailable(reason)) => Err(quorate_service::api::envelope::retry(&reason).into()),
         Err(FileError::Damaged) => Err(PageError::internal("a stored file does not match its recorded hash")),
         Err(FileError::NotSigned | FileError::Expired | FileError::Missing) => Err(not_found()),
@@ -51,8 +52,32 @@ pub(super) async fn texts(web: &Web, run: &Run, files: &[String], infos: &FileIn
         // The page has a link to the file in any case.
         let Ok(mut body) = web.api.file(file, query).await else { continue };
         if let Some(Ok(bytes)) = body.parts.next().await {
-            texts.push((file.clone(), String::from_utf8_lossy(&bytes).into_owned()));
+            texts.extend(readable(&bytes).map(|text| (file.clone(), text)));
         }
     }
     texts
+}
+
+/// `None` unless the bytes are UTF-8, or UTF-16 with a byte order mark. Other encodings could only be guessed, and evidence must not
+/// show other characters than it has.
+fn readable(bytes: &[u8]) -> Option<String> {
+    decode(bytes).filter(|text| !text.contains('\0'))
+}
+
+/// Judges a text by its first part. For browsers, a byte order mark overrides the `charset` of the response.
+async fn download_unless_readable(mut file: FileBody) -> FileBody {
+    if !preview_type(&file.content_type).is_some_and(|kind| kind.starts_with("text/")) {
+        return file;
+    }
+    let mut parts = file.parts.fuse();
+    let first = parts.next().await;
+    if let Some(Ok(bytes)) = &first {
+        // A part can end within a character.
+        let cut_max = if (bytes.len() as u64) < file.length { 3 } else { 0 };
+        if !(0..=cut_max).any(|cut| readable(&bytes[..bytes.len().saturating_sub(cut)]).is_some()) {
+            "application/octet-stream".clone_into(&mut file.content_type);
+        }
+    }
+    file.parts = futures_util::stream::iter(first).chain(parts).boxed();
+    file
 }

@@ -1,20 +1,50 @@
 //! The input that tells people which run this is.
 
 use agentprocess::json::{Object, Value};
-use agentprocess::{FieldType, Process};
+use agentprocess::{Assignee, DataPath, Field, FieldType, Process};
 
 /// In characters. Longer texts are cut.
 const LENGTH_MAX: usize = 120;
+/// How many other inputs follow a choice.
+const DETAILS_MAX: usize = 2;
 
 /// The name and value of the first input with a text: a `string` or a `person`. `None` if there is none.
+///
+/// Many runs have the same choice. So if that input has a `one_of`, the next free text is taken, except for a person who gets a step.
+/// If there is none, dates and numbers follow the choice: “maternity, 2027-03-01, weeks 14”.
 pub fn subject(process: &Process, inputs: &Object) -> Option<(String, String)> {
-    let texts =
-        process.inputs.declared.iter().filter(|f| matches!(f.schema.kind, FieldType::String | FieldType::Person));
-    texts.into_iter().find_map(|field| {
-        let text = inputs.get(&field.name).and_then(Value::as_str)?.split_whitespace();
-        let text = shorten(&text.collect::<Vec<_>>().join(" "), LENGTH_MAX);
-        (!text.is_empty()).then(|| (field.name.clone(), text))
-    })
+    let fields = &process.inputs.declared;
+    let mut texts = fields.iter().filter_map(|field| Some((field, text(field, inputs)?)));
+    let (mut field, mut name) = texts.next()?;
+    if field.schema.one_of.is_some() {
+        if let Some(free) = texts.find(|(field, _)| field.schema.one_of.is_none() && !is_assignee(process, field)) {
+            (field, name) = free;
+        } else {
+            let details = fields.iter().filter_map(|field| detail(field, inputs)).take(DETAILS_MAX);
+            name = [name].into_iter().chain(details).collect::<Vec<_>>().join(", ");
+        }
+    }
+    Some((field.name.clone(), shorten(&name, LENGTH_MAX)))
+}
+
+fn text(field: &Field, inputs: &Object) -> Option<String> {
+    let value = inputs.get(&field.name).filter(|_| matches!(field.schema.kind, FieldType::String | FieldType::Person));
+    let words: Vec<_> = value.and_then(Value::as_str)?.split_whitespace().collect();
+    (!words.is_empty()).then(|| words.join(" "))
+}
+
+fn is_assignee(process: &Process, field: &Field) -> bool {
+    let path = Assignee::Path(DataPath::Input(field.name.clone()));
+    field.schema.kind == FieldType::Person && process.steps.iter().any(|step| step.person() == Some(&path))
+}
+
+fn detail(field: &Field, inputs: &Object) -> Option<String> {
+    let value = inputs.get(&field.name)?;
+    match field.schema.kind {
+        FieldType::Date | FieldType::Datetime => value.as_str()?.split(['T', 't']).next().map(str::to_owned),
+        FieldType::Number => Some(format!("{} {}", field.name, value.as_number()?.as_str())),
+        FieldType::String | FieldType::Person | FieldType::Boolean | FieldType::List | FieldType::Object => None,
+    }
 }
 
 /// At most this many characters of a text.
