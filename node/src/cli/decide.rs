@@ -8,12 +8,13 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::{Args, ValueEnum};
 use quorate_model::sentence::after_without_process;
-use quorate_model::view::{RunView, WorkItem};
+use quorate_model::view::{Record, RunView, WorkItem};
 use serde::Deserialize;
 
 use super::fields::{Given, ask_for_missing, parse_value, values};
 use super::mcp::{Mcp, read};
 use super::run_view::{context, item_text, state_text};
+use super::story::journal;
 use super::terminal::{ask, confirm, is_interactive, line};
 use super::work::find;
 
@@ -87,18 +88,23 @@ impl Decide {
         let (view, position) = find(mcp, &self.item).await?;
         let item = &view.work_items[position];
         let is_asked = !self.yes && is_interactive();
-        if is_asked {
+        if is_asked || (item.candidate().is_some() && self.decision == Some(Decision::Completed)) {
             let context = context(mcp, &view.run.id).await;
-            eprintln!("{}\n", item_text(&view, item, &context));
+            let journal = journal(mcp, &view.run.id).await;
+            eprintln!("{}\n", item_text(&view, item, &context, &journal));
         }
         let decision = self.choose(item, is_asked)?;
         self.refuse_unused_options(decision)?;
         let mut output = values(&item.output, &self.outputs)?;
+        let candidate = item.candidate().filter(|_| decision == Decision::Completed);
+        if let Some(candidate) = candidate {
+            output = self.accept(candidate, &output);
+        }
         if is_asked {
             self.ask_for_rest(decision, item, &mut output)?;
         }
         let effect = after_without_process(&item.step_id, &item.kind, &decision.name(), self.next.as_deref());
-        confirm(&line(&format!("Then {effect}. Send it?")), self.yes)?;
+        confirm(&line(&format!("{effect}. Send it?")), self.yes)?;
 
         let mut arguments = Object::new();
         arguments.set("runId", view.run.id.as_str()).set("workItemId", item.id.as_str());
@@ -106,7 +112,7 @@ impl Decide {
         arguments.set("decision", decision.name());
         if decision == Decision::Completed {
             arguments.set("output", output);
-            arguments.set("evidence", self.evidence(mcp, &view.run.id).await?);
+            arguments.set("evidence", self.evidence(mcp, &view.run.id, candidate).await?);
         }
         for (name, text) in
             [("note", &self.note), ("summary", &self.summary), ("next", &self.next), ("reason", &self.reason)]
@@ -120,6 +126,21 @@ impl Decide {
         mcp.print(&decided, |view: &RunView| {
             println!("Sent. Run {} is {}.", view.run.id, state_text(&view.run, &context));
         })
+    }
+
+    /// Takes all that the options do not correct from the work that a check was unsure about. Returns the output.
+    fn accept(&mut self, candidate: &Record, corrections: &Object) -> Object {
+        self.summary = self.summary.take().or_else(|| candidate.summary.clone());
+        self.next = self.next.take().or_else(|| candidate.next.clone());
+        // The agent's reason is none for another route.
+        if self.next == candidate.next {
+            self.reason = self.reason.take().or_else(|| candidate.reason.clone());
+        }
+        let mut output = candidate.output.clone();
+        for (name, value) in corrections.iter() {
+            output.set(name, value.clone());
+        }
+        output
     }
 
     /// The tool never sees these without `completed`, so it could not refuse them.
@@ -154,7 +175,7 @@ impl Decide {
         match decision {
             Decision::Completed => {
                 ask_for_missing(&item.output, output)?;
-                let asked = item.evidence.iter().flatten();
+                let asked = item.evidence.iter().flatten().filter(|_| item.candidate().is_none());
                 for kind in asked {
                     if kind == "file" && self.files.is_empty() {
                         self.files.extend(answer(ask("File as evidence:")?).map(PathBuf::from));
@@ -167,6 +188,8 @@ impl Decide {
                         eprintln!("  {}: {}", line(&route.to), line(route.when.as_deref().unwrap_or_default()));
                     }
                     self.next = answer(ask("Next step:")?);
+                }
+                if item.next.is_some() && self.reason.is_none() {
                     self.reason = answer(ask("Why:")?);
                 }
             }
@@ -178,13 +201,15 @@ impl Decide {
         Ok(())
     }
 
-    async fn evidence(&self, mcp: &Mcp, run: &str) -> anyhow::Result<Vec<Value>> {
+    async fn evidence(&self, mcp: &Mcp, run: &str, candidate: Option<&Record>) -> anyhow::Result<Vec<Value>> {
         let item = |kind: &str, reference: &str| {
             let mut item = Object::new();
             item.set("kind", kind).set("ref", reference);
             Value::from(item)
         };
-        let mut evidence: Vec<_> = self.links.iter().map(|link| item("link", link)).collect();
+        let kept = candidate.into_iter().flat_map(|candidate| &candidate.evidence);
+        let mut evidence: Vec<_> = kept.map(|kept| item(&kept.kind, &kept.reference)).collect();
+        evidence.extend(self.links.iter().map(|link| item("link", link)));
         for file in &self.files {
             evidence.push(item("file", &upload(mcp, run, file).await?));
         }

@@ -124,7 +124,7 @@ fn a_person_works_from_the_command_line() {
     let item = dev.item(FIN);
     let (id, snapshot) = (item["id"].as_str().unwrap(), item["snapshot"].as_str().unwrap());
     let shown = dev.ok(FIN, &["work", "show", id]);
-    assert!(shown.contains("count.counted    12.50") && shown.contains("count: evidence  http://"), "{shown}");
+    assert!(shown.contains("counted  12.50") && shown.contains("File: list.txt\n    http://"), "{shown}");
     dev.fails(FIN, &["work", "decide", id, "rejected", "--yes"], "note");
     let other = "0".repeat(64);
     dev.fails(FIN, &["work", "decide", id, "approved", "--snapshot", &other, "--yes"], "stale");
@@ -260,6 +260,22 @@ fn work_list_has_the_case_and_versions_keep_their_types() {
 }
 
 #[test]
+fn import_names_line_ends_and_work_list_has_values() {
+    let dev = Dev::start();
+    let text = PROCESS.replace("Count the items.", "Find **inputs.expected**.").replace('\n', "\r\n");
+    let file = dev.folder.file("stock-count/PROCESS.md", &text);
+    let draft = dev.ok(OPS, &["process", "import", file.to_str().unwrap()]);
+    assert!(
+        draft.contains("from LF to CRLF") && draft.contains("+    task: Find") && !draft.contains("+name"),
+        "{draft}"
+    );
+    dev.ok(OPS, &["process", "publish", "stock-count"]);
+    dev.ok(MIRA, &["runs", "start", "stock-count", "item=Chairs", "expected=12"]);
+    let list = dev.ok(FIN, &["work", "list"]);
+    assert!(list.contains("Find “12”."), "{list}");
+}
+
+#[test]
 fn options_without_an_effect_are_named() {
     let folder = Folder::new();
     let (file, data) = (folder.file("stock-count/PROCESS.md", PROCESS), folder.0.join("data"));
@@ -272,5 +288,52 @@ fn options_without_an_effect_are_named() {
     ] {
         let (status, _, err) = run(&command);
         assert!(status == 0 && err.contains(&format!("warning: {option} is ignored")), "{command:?}: {err}");
+    }
+}
+
+#[tokio::test]
+async fn completed_accepts_the_work_that_a_check_was_unsure_about() {
+    const CHECKED: &str = "---\nname: checked\ndescription: d\nsteps:
+  - id: audit
+    agent: Audit it.
+    output: { sum: number, remark: { type: string, optional: true } }
+    check: [{ ask: It is right., pass: 0.9, fail: 0.5 }]
+    next: [{ to: paid, when: Right }, { to: refused, when: Wrong }]
+  - { id: paid, finish: paid }
+  - { id: refused, finish: refused }\n---\n";
+    let dev = Dev::start();
+    let file = dev.folder.file("checked/PROCESS.md", CHECKED);
+    dev.ok(OPS, &["process", "import", file.parent().unwrap().to_str().unwrap()]);
+    dev.ok(OPS, &["process", "publish", "checked"]);
+    let site = dev_json(dev.data.as_ref());
+    let call = async |name: &str, mut arguments: Value| {
+        arguments["requestId"] = uuid::Uuid::new_v4().to_string().into();
+        tool(&site, token(&site, "agent-1"), name, arguments).await["data"].clone()
+    };
+    let link = |name| json!({ "kind": "link", "ref": name });
+    let work = json!({ "output": { "sum": 605.72, "remark": "Hotel" }, "evidence": [link("A-1")], "summary": "[unsure]", "next": "paid", "reason": "Fits" });
+    for (options, changed) in [
+        ("", json!({})),
+        (
+            "--output sum=600 --link A-2",
+            json!({ "output": { "sum": 600, "remark": "Hotel" }, "evidence": [link("A-1"), link("A-2")] }),
+        ),
+        (
+            "--next refused --reason Late --summary Seen",
+            json!({ "next": "refused", "reason": "Late", "summary": "Seen" }),
+        ),
+    ] {
+        let run = call("start_run", json!({ "process": "checked", "inputs": {} })).await["run"]["id"].clone();
+        let mut submit = work.clone();
+        submit["token"] = call("claim", json!({ "runId": run, "stepId": "audit" })).await["token"].clone();
+        call("submit", submit).await;
+        let item = format!("{}_1", run.as_str().unwrap().replacen('r', "w", 1));
+        let command = format!("work decide {item} completed --yes --json {options}");
+        let (status, out, err) = dev.run(OPS, &command.split_whitespace().collect::<Vec<_>>());
+        assert!(status == 0 && err.contains("605.72"), "{out}{err}");
+        let view: Value = serde_json::from_str(&out).unwrap();
+        for (name, submitted) in work.as_object().unwrap() {
+            assert_eq!(&view["data"]["steps"]["audit"][name], changed.get(name).unwrap_or(submitted), "{options}");
+        }
     }
 }
