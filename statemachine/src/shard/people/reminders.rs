@@ -109,6 +109,16 @@ pub(crate) fn notification(
     }
 }
 
+/// Whether the open work item of a notice has got another assignee since the notice was written.
+pub fn is_reassigned(store: &dyn Read, notice: &Notification, item: WorkItemId) -> Result<bool, Fatal> {
+    let head = read::head(store, &notice.org, item.run)?;
+    let Some((_, open)) = head.as_ref().and_then(|head| head.open_item(item.number)) else { return Ok(false) };
+    let now = Receivers::of(&open.assigned);
+    // In later notices, the operators can follow the assignee.
+    let groups_max = now.groups.len() + usize::from(notice.kind != "work_opened");
+    Ok(notice.people != now.people || !notice.groups.starts_with(&now.groups) || notice.groups.len() > groups_max)
+}
+
 /// Names the open work item of a step, if there is one.
 pub(crate) fn item_details(head: &Head, step: StepIndex) -> Object {
     let mut details = Object::new();

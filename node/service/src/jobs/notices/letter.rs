@@ -7,7 +7,6 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, Step, StepIndex, StepKind};
 use askama::Template;
-use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 use quorate_env::delivery::{Item, Letter};
 use quorate_model::sentence::{after, quantity, subject_name, title};
@@ -16,7 +15,7 @@ use quorate_model::view::shown::{self, TimeText, one_line as cut};
 use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem};
 use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
-use quorate_statemachine::shard::{Definitions, read, repeated_leases};
+use quorate_statemachine::shard::{Definitions, read, reminders, repeated_leases};
 use quorate_statemachine::store::Fatal;
 
 use crate::api::Names;
@@ -57,23 +56,49 @@ pub(super) fn write_letter(
 ) -> Result<Option<Letter>, Fatal> {
     let zone = zone.and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC);
     let (mut items, mut more, mut seen, mut is_reminder) = (Vec::new(), 0, BTreeSet::new(), true);
+    let mut all = Vec::new();
     for notice in notices {
         let details: NoticeDetails = view::read(&notice.details).map_err(|error| unreadable(notice, &error))?;
+        let id = details.item.as_ref().and_then(|id| id.parse().ok()).filter(|_| notice.kind != repeated_leases::KIND);
+        let is_reassigned = id.map_or(Ok(false), |id| reminders::is_reassigned(state, notice, id))?;
+        all.push((is_reassigned, notice, details));
+    }
+    // Somebody in the former group and in the new one is still asked.
+    all.sort_by_key(|(is_reassigned, ..)| *is_reassigned);
+    let mut asked = 0;
+    for (is_reassigned, notice, details) in all {
         if !seen.insert((notice.run, details.item.as_ref().unwrap_or(&notice.step).clone())) {
             continue;
         }
         let Some(item) = item(state, definitions, notice, &details, (public_url, &zone, names))? else { continue };
-        is_reminder &= notice.kind != "work_opened" && notice.kind != repeated_leases::KIND;
+        let item = if is_reassigned { reassigned(item) } else { item };
+        if !is_reassigned {
+            asked += 1;
+            is_reminder &= notice.kind != "work_opened" && notice.kind != repeated_leases::KIND;
+        }
         if items.len() < ITEMS_MAX { items.push(item) } else { more += 1 }
     }
     if items.is_empty() {
         return Ok(None);
     }
-    let subject = subject(&items, more, is_reminder);
+    let subject = match (asked, items.as_slice()) {
+        (0, [item]) => cut(&item.title, SUBJECT_MAX),
+        (0, _) => format!("{} work items are reassigned to others", items.len() + more),
+        _ => subject(&items[..usize::min(asked, ITEMS_MAX)], usize::saturating_sub(asked, ITEMS_MAX), is_reminder),
+    };
     let failed = |error| Fatal(format!("cannot write a notice: {error}"));
     let text = PlainText { items: &items, more, public_url }.render().map_err(failed)?;
     let html = Html { items: &items, more, public_url }.render().map_err(failed)?;
     Ok(Some(Letter { subject, text, html, items, more }))
+}
+
+/// For a former assignee, who can no longer decide.
+fn reassigned(item: Item) -> Item {
+    // Without the verb.
+    let case = item.title.split_once(": ").map_or(item.title.as_str(), |(_, case)| case);
+    let title = format!("Reassigned to {}: {case}", cut(&item.waits_for, NAME_MAX));
+    let ask = "This work has a new assignee. You do not have to decide.".to_owned();
+    Item { title, ask, facts: Vec::new(), notes: Vec::new(), then: Vec::new(), ..item }
 }
 
 fn subject(items: &[Item], more: usize, is_reminder: bool) -> String {
@@ -121,7 +146,8 @@ fn item(
     let waits_for = person.as_deref().or(item.and_then(WorkItem::assignee));
     let (time, asked) = (|at: Timestamp| moment(at, zone), &definition.process.steps[step]);
     let verb = verb(asked, item.is_some(), is_escalated);
-    let text = Values { data: &view.data.json, time: &time }.plain(asked.text().unwrap_or(&asked.id));
+    let data = shown::with_choices(&definition.process, view.data.json.clone());
+    let text = Values { data: &data, time: &time }.plain(asked.text().unwrap_or(&asked.id));
     Ok(Some(Item {
         title: format!("{verb}: {}", case(&definition.process, &view, names)),
         ask: cut(&format!("{verb}: {text}"), TEXT_MAX),
@@ -131,7 +157,7 @@ fn item(
         waits_for: cut(waits_for.unwrap_or("an agent"), TEXT_MAX),
         due: due.map(|due| moment(due, zone)),
         is_overdue: due.is_some_and(|due| due <= state.at),
-        facts: facts(&view.data.inputs, &time),
+        facts: facts(&definition.process, &view.data.inputs, &time),
         notes: notes(&view.data, item, details.by.as_deref(), names),
         then: if is_failing { repair(notice) } else { consequences(&definition.process, step, is_escalated) },
     }))
@@ -154,11 +180,11 @@ fn case(process: &Process, view: &RunView, names: &Names) -> String {
     format!("{}{} from {requester}", title(&process.name), name.unwrap_or_default())
 }
 
-fn facts(inputs: &Object, time: TimeText<'_>) -> Vec<(String, String)> {
+fn facts(process: &Process, inputs: &Object, time: TimeText<'_>) -> Vec<(String, String)> {
     let text = |name: &str, value: &Value| match shown::table(value, time) {
         Some(table) => format!("a table with {}, on the page", quantity(table.rows.len() as u64, "row")),
         None if value.as_str().is_some() => shown::text(name, value, time),
-        None => shown::text(name, value, time).replace('\n', "; "),
+        None => shown::field(&process.inputs, name, value, time).replace('\n', "; "),
     };
     let given: Vec<_> = inputs.iter().filter(|(_, value)| !value.is_null()).collect();
     let more = (given.len() > FACTS_MAX)
@@ -194,14 +220,14 @@ fn consequences(process: &Process, step: StepIndex, is_escalated: bool) -> Vec<S
     if is_escalated {
         return vec!["You can return the step with a note, complete it yourself, or let the run fail.".to_owned()];
     }
-    let line = |case: &str, decision: &str| {
-        let then = after(process, step, decision).map(|then| cut(&then.to_string(), TEXT_MAX));
-        format!("{case}: {}", then.as_deref().unwrap_or("one of several steps, as chosen with the result"))
+    let line = |case: &str, decision: &str| match after(process, step, decision) {
+        Some(then) => format!("{}{case}: {}", then.text.trim_end_matches(':'), cut(&then.name, TEXT_MAX)),
+        None => "Next: one of several steps, as chosen with the result".to_owned(),
     };
     if matches!(process.steps[step].kind, StepKind::Approve { .. }) {
-        return vec![line("If you approve", "approved"), line("If you reject", "rejected")];
+        return vec![line(" if you approve", "approved"), line(" if you reject", "rejected")];
     }
-    vec![line("After that", "completed")]
+    vec![line("", "completed")]
 }
 
 /// For a step whose lease ends again and again (LEASE-REPEATED).
@@ -213,8 +239,7 @@ fn repair(Notification { run, step, .. }: &Notification) -> Vec<String> {
 }
 
 fn moment(at: Timestamp, zone: &TimeZone) -> String {
-    let local = ZonedDateTime::new(jiff::Timestamp::from_millisecond(at.0).unwrap_or_default(), zone.clone());
-    local.strftime("%a %-d %b %Y, %H:%M %Z").to_string()
+    shown::strftime(at, zone, "%a %-d %b %Y, %H:%M %Z")
 }
 
 fn unreadable(notice: &Notification, error: &serde_json::Error) -> Fatal {
