@@ -7,6 +7,7 @@
 mod answer;
 mod budget;
 mod people;
+mod pickers;
 mod posted;
 
 use agentprocess::json::{Object, Value};
@@ -19,6 +20,7 @@ use super::time::Clock;
 use answer::{Answer, Question, answer};
 use budget::{Budget, declaration};
 pub(super) use people::warn_of_strangers;
+pub(super) use pickers::{address_list, group_list, people_list};
 pub(super) use posted::Posted;
 
 /// A declared field with its control.
@@ -174,6 +176,24 @@ pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> Poste
         }
     }
     posted
+}
+
+/// Removes the answers to the fields of `old` that `new` does not ask for in the same way. Returns their labels and texts.
+pub(super) fn take_outdated(old: &Object, new: &Object, posted: &mut Posted) -> Vec<(String, String)> {
+    let mut taken = Vec::new();
+    for (name, source) in old.iter() {
+        let before = declaration(name, source);
+        let now = new.get(name).map(|source| declaration(name, source));
+        if now.is_some_and(|now| now.kind == before.kind && now.columns == before.columns) {
+            continue;
+        }
+        let columns = (0..before.columns.len()).map(|index| column_name(name, index));
+        let controls = [control_name(name), paste_name(name)].into_iter().chain(columns);
+        let mut lines: Vec<_> = controls.map(|control| posted.take(&control).join("; ")).collect();
+        lines.retain(|line| !line.trim_matches([';', ' ']).is_empty());
+        taken.extend((!lines.is_empty()).then(|| (title(name), lines.join("\n"))));
+    }
+    taken
 }
 
 fn rows(name: &str, declared: &Declared, id: &str, answer: &Answer, adds_row: bool) -> Control {

@@ -34,13 +34,18 @@ pub fn by_id(store: &dyn Read, org: &str, id: &str) -> Result<Option<NameRow>, F
     row(store, &Key::Name(org, id))
 }
 
+/// The identity id of the person with this address, if the two differ.
+pub fn id_of(store: &dyn Read, org: &str, address: &str) -> Result<Option<String>, Fatal> {
+    row(store, &Key::Address(org, &address.to_ascii_lowercase()))
+}
+
 /// Such as “Mira Lee (mira@example.com)” for an identity id or an address. `None` if nobody is known by it.
 ///
 /// Some providers let people choose any name. So a name never stands alone.
 pub fn label(store: &dyn Read, org: &str, who: &str) -> Result<Option<String>, Fatal> {
     let mut known = by_id(store, org, who)?;
     if known.is_none()
-        && let Some(id) = row::<String>(store, &Key::Address(org, &who.to_ascii_lowercase()))?
+        && let Some(id) = id_of(store, org, who)?
     {
         known = by_id(store, org, &id)?;
     }

@@ -243,7 +243,12 @@ pub fn person(store: &dyn Read, org: &str, id: &str) -> Result<Option<PersonRow>
 
 /// All people of an organization who have signed in to the pages, with their identity ids.
 pub fn people(store: &dyn Read, org: &str) -> Result<Vec<(String, PersonRow)>, Fatal> {
-    let rows = store.scan(keys::people(org), false, usize::MAX)?;
+    first_people(store, org, usize::MAX)
+}
+
+/// At most `limit` of [`people`], in the order of their ids.
+pub fn first_people(store: &dyn Read, org: &str, limit: usize) -> Result<Vec<(String, PersonRow)>, Fatal> {
+    let rows = store.scan(keys::people(org), false, limit)?;
     // The end of these keys has the same form as that of a process's.
     rows.into_iter().map(|(key, person)| Ok((name(&key)?, codec::decode(&person)?))).collect()
 }

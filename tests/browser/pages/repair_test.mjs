@@ -123,7 +123,7 @@ async function anApproverLeaves(ops, fin, pia) {
   await see(ops, `Open work items: ${ITEMS}`);
   await check(ops, "work");
   await click(ops, "link", "Reassign all");
-  await ops.getByLabel("E-mail address, or name of the group").fill(PIA);
+  await ops.getByLabel("Person who gets the work").fill(PIA);
   await click(ops, "button", "Show what would change");
   await see(ops, `Nothing has changed yet. Possible: ${ITEMS}.`);
   await check(ops, "reassign");
@@ -248,7 +248,7 @@ steps:
   await ops.getByLabel("Reason", { exact: true }).fill("The pod is gone.");
   await check(ops, "end-claim");
   await click(ops, "button", "End the claim");
-  await see(ops, "ended the claim of");
+  await see(ops, "claim ended by");
   const token = await server.claim(run, "book");
   await agent("quorate_report", { token, model: "small-model", tools: [{ name: "book_order", calls: 2 }], turns: 3, inputTokens: 9100 });
   const { workItems } = await agent("submit", { token, output: {}, summary: "Booked as 4711." });

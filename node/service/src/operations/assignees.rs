@@ -2,16 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::{is_valid_person, same_person};
+use agentprocess::{FieldType, is_valid_person, same_person};
+use jiff::tz::TimeZone;
 use quorate_model::admin::AssignedTo;
+use quorate_model::input::{self, Declared};
 use quorate_proto::{Assigned, Caller};
 use quorate_raft::groups::GroupState;
-use quorate_statemachine::catalog::names::label;
+use quorate_statemachine::catalog::names::{by_id, id_of};
 use quorate_statemachine::catalog::read::{self, PersonRow};
 use quorate_statemachine::catalog::roles::is_group;
 use quorate_statemachine::store::Fatal;
 
-use super::{OperationError, Operations};
+use super::{Human, OperationError, Operations};
 
 const NAME_BYTES_MAX: usize = 320;
 
@@ -40,20 +42,65 @@ pub(super) fn known(catalog: &GroupState, org: &str, name: &str) -> Result<Vec<(
     Ok(people)
 }
 
-/// A person by address, or by the identity id of somebody who has signed in. So a typing error cannot give work to an id that does not
-/// exist, or to an agent.
-pub(super) fn person(catalog: &GroupState, org: &str, field: &str, name: &str) -> Result<Assigned, OperationError> {
-    let name = name.trim();
-    if is_valid_person(name) && name.len() <= NAME_BYTES_MAX {
-        return Ok(Assigned::Person(name.to_owned()));
+/// Whether somebody has had this verified address in a token. `people` are those who have signed in to the pages.
+pub(super) fn has_owner(
+    catalog: &GroupState,
+    caller: &Caller,
+    people: &[(String, PersonRow)],
+    address: &str,
+) -> Result<bool, Fatal> {
+    let mut addresses = people.iter().filter_map(|(_, row)| row.address.as_ref()).chain(&caller.person);
+    if addresses.any(|known| same_person(known, address)) || id_of(catalog, &caller.org, address)?.is_some() {
+        return Ok(true);
     }
-    let issue =
-        || invalid(format!("{field}: must be an e-mail address, or the identity id of a person who has signed in"));
-    let row = read::person(catalog, org, name)?.ok_or_else(issue)?;
-    Ok(row.address.map_or_else(|| Assigned::Identity(name.to_owned()), Assigned::Person))
+    // People who only use commands have just a name. It omits an address that equals the id.
+    let is_named = by_id(catalog, &caller.org, address)?.is_some_and(|name| name.address.is_none());
+    Ok(is_named && !people.iter().any(|(id, _)| id == address))
+}
+
+/// A person by address, or by the identity id of somebody who has signed in. So a typing error cannot give work to an id that does not
+/// exist, or to an agent. An id can look like an address. It counts only if nobody has that address.
+///
+/// Also returns a warning if the work may not reach the person who is meant.
+pub(super) fn person(
+    catalog: &GroupState,
+    caller: &Caller,
+    field: &str,
+    typed: &str,
+) -> Result<(Assigned, Option<String>), OperationError> {
+    let of_row = |id: &str, row: &PersonRow| {
+        row.address.clone().map_or_else(|| Assigned::Identity(id.to_owned()), Assigned::Person)
+    };
+    let read = input::read(&Declared::of(FieldType::Person), typed, &TimeZone::UTC).ok();
+    let Some(address) = read.as_ref().and_then(|read| read.as_str()).filter(|it| it.len() <= NAME_BYTES_MAX) else {
+        let issue =
+            || invalid(format!("{field}: must be an e-mail address, or the identity id of a person who has signed in"));
+        let row = read::person(catalog, &caller.org, typed.trim())?.ok_or_else(issue)?;
+        return Ok((of_row(typed.trim(), &row), None));
+    };
+    let people = read::people(catalog, &caller.org)?;
+    if has_owner(catalog, caller, &people, address)? {
+        return Ok((Assigned::Person(address.to_owned()), None));
+    }
+    let with_id = people.iter().filter(|(id, _)| same_person(id, address));
+    if let Some((id, row)) = with_id.min_by_key(|(id, _)| id != address) {
+        let warning = format!("{id} is not a verified address. The work goes to the account with this id.");
+        return Ok((of_row(id, row), Some(warning)));
+    }
+    // The caller's identity provider verifies no addresses, so a colleague would not get work by address either.
+    if caller.person.is_none() && is_valid_person(&caller.id) {
+        return Err(invalid(format!("{field}: nobody has signed in as {address}; ask this person to sign in once")));
+    }
+    let warning = format!("Nobody has signed in to the pages as {address} yet. Is the address correct?");
+    Ok((Assigned::Person(address.to_owned()), Some(warning)))
 }
 
 impl Operations {
+    /// The refusal or the warning that giving work to this person or group would cause.
+    pub async fn check_assignee(&self, caller: &Human, to: &AssignedTo) -> Result<Option<String>, OperationError> {
+        Ok(self.assignee(&self.catalog().await?, caller, "to", to)?.1)
+    }
+
     /// Who is to get work, with a warning if that may be nobody.
     pub(super) fn assignee(
         &self,
@@ -65,16 +112,7 @@ impl Operations {
         let org = caller.org.as_str();
         match (given.group.as_deref().map(str::trim), &given.person) {
             (Some(group), None) => self.group(catalog, org, field, group),
-            (None, Some(name)) => {
-                let person = person(catalog, org, &format!("{field}.person"), name)?;
-                let warning =
-                    format!("Nobody has signed in to the pages as {} yet. Is the address correct?", person.name());
-                // People who only use commands have a name, but no row for notices.
-                let is_known = person.is_same(&own(caller))
-                    || label(catalog, org, person.name())?.is_some()
-                    || !known(catalog, org, person.name())?.is_empty();
-                Ok((person, (!is_known).then_some(warning)))
-            }
+            (None, Some(name)) => person(catalog, caller, &format!("{field}.person"), name),
             (Some(_), Some(_)) | (None, None) => Err(invalid(format!("{field}: must have either group or person"))),
         }
     }

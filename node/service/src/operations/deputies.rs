@@ -93,7 +93,7 @@ impl Operations {
 fn absent_person(catalog: &GroupState, caller: &Caller, name: Option<&str>) -> Result<Assigned, OperationError> {
     let own = own(caller);
     let Some(name) = name.filter(|name| *name != own.name()) else { return Ok(own) };
-    let person = assignees::person(catalog, &caller.org, "person", name)?;
+    let (person, _) = assignees::person(catalog, caller, "person", name)?;
     if caller.operator || person.is_same(&own) {
         return Ok(person);
     }

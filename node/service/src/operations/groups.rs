@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use quorate_model::admin::{Group, GroupList};
+use quorate_proto::Caller;
 use quorate_statemachine::catalog::read;
 
-use super::{OperationError, Operations, Operator};
+use super::directory::OFFERED_MAX;
+use super::{Human, OperationError, Operations, Operator};
 
 /// Only the groups of so many processes are listed.
 const PROCESSES_MAX: usize = 1000;
@@ -13,6 +15,15 @@ const PROCESSES_MAX: usize = 1000;
 impl Operations {
     /// Lists the groups of the settings.
     pub async fn list_groups(&self, caller: &Operator) -> Result<GroupList, OperationError> {
+        self.groups(caller).await
+    }
+
+    /// The groups that a form offers.
+    pub async fn offered_groups(&self, caller: &Human) -> Result<Vec<String>, OperationError> {
+        Ok(self.groups(caller).await?.items.into_iter().take(OFFERED_MAX).map(|group| group.name).collect())
+    }
+
+    async fn groups(&self, caller: &Caller) -> Result<GroupList, OperationError> {
         let org = &caller.org;
         let declared = self.organizations.get().get(org).and_then(|o| o.groups.clone());
         let complete = declared.is_some();
@@ -23,6 +34,15 @@ impl Operations {
             let catalog = self.catalog().await?;
             for version in read::list(&catalog, org, None, PROCESSES_MAX)? {
                 names.extend(version.roles.into_values().chain(version.escalations));
+            }
+            // Only operators see the groups of other people.
+            if caller.operator {
+                let people = read::first_people(&catalog, org, OFFERED_MAX)?;
+                for group in people.into_iter().flat_map(|(_, person)| person.groups) {
+                    if names.len() < OFFERED_MAX {
+                        names.insert(group);
+                    }
+                }
             }
             names
         };

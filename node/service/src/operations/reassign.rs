@@ -119,6 +119,10 @@ impl Bulk<'_> {
         let is_own = is_assigned(&Assigned::Identity(self.caller.id.clone()))
             || self.caller.person.clone().is_some_and(|address| is_assigned(&Assigned::Person(address)));
         let (result, is_due) = match (is_assigned(self.to), self.caller.operator || is_own) {
+            // The item may wait for an address that looks like this id. Only the shard can tell.
+            (true, true) if matches!(self.to, Assigned::Identity(id) if agentprocess::is_valid_person(id)) => {
+                (Ok(()), true)
+            }
             (true, _) => (Ok(()), false),
             (false, true) => (Ok(()), true),
             (false, false) => (Err(not_own_item()), false),

@@ -28,8 +28,10 @@ impl Operations {
                 assigned.insert(Assigned::Group(group.trim().to_owned()));
             }
             (Some(person), None) => {
-                let name = person.trim();
+                let name = &*quorate_model::input::person(&person);
                 assigned.extend([Assigned::Person(name.to_owned()), Assigned::Identity(name.to_owned())]);
+                // A tool can assign work to a text such as `mira@example.com;`.
+                assigned.insert(Assigned::Person(person.trim().to_owned()));
                 for (id, row) in known(&self.catalog().await?, &caller.org, name)? {
                     if caller.operator || id == caller.id {
                         groups.extend(row.groups);

@@ -1,13 +1,8 @@
 //! Warns of addresses that the server has never seen: work for a mistyped one is in nobody's inbox.
 
-use std::collections::BTreeSet;
-
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
 use quorate_model::input::Declared;
-use quorate_proto::Refusal;
-use quorate_statemachine::catalog::names::label;
-use quorate_statemachine::catalog::read as catalog;
 
 use super::{Posted, read, warned_name};
 use crate::Web;
@@ -33,14 +28,10 @@ pub(crate) async fn warn_of_strangers(
     if named.is_empty() {
         return Ok(Vec::new());
     }
-    let state = web.catalog().await.map_err(Refusal::from)?;
-    let people =
-        catalog::people(&state, &visitor.caller.org).map_err(|error| PageError::internal(&error.to_string()))?;
-    let known = people.into_iter().filter_map(|(_, person)| person.address).chain(visitor.caller.person.clone());
-    let known: BTreeSet<String> = known.map(|address| address.to_ascii_lowercase()).collect();
-    // People who only use commands have a name, but no row for notices.
-    let has_name = |address: &str| label(&state, &visitor.caller.org, address).is_ok_and(|name| name.is_some());
-    named.retain(|(_, address)| !known.contains(&address.to_ascii_lowercase()) && !has_name(address));
+    let addresses = named.iter().map(|(_, address)| (*address).to_owned()).collect();
+    let mut strangers = web.operations.strangers(&visitor.human()?, addresses).await?;
+    strangers.retain(|address| !web.dev_people.iter().any(|person| person.name == *address));
+    named.retain(|(_, address)| strangers.contains(*address));
     let warn = |(name, address): (&str, &str)| {
         posted.set(warned_name(name), address.to_owned());
         let (name, address) = (truncate_for_issue(name), truncate_for_issue(address));

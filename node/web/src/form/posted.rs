@@ -11,8 +11,12 @@ impl Posted {
         self.0.entry(name).or_default().push(text);
     }
 
-    pub(super) fn set(&mut self, name: String, text: String) {
+    pub(crate) fn set(&mut self, name: String, text: String) {
         self.0.insert(name, vec![text]);
+    }
+
+    pub(super) fn take(&mut self, name: &str) -> Vec<String> {
+        self.0.remove(name).unwrap_or_default()
     }
 
     /// The texts of all controls with this name.

@@ -20,12 +20,14 @@ use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section, html};
+use crate::tour::Guide;
 use crate::visitor::Visitor;
 
 #[derive(Template)]
 #[template(path = "start.html")]
 struct Start {
     frame: Frame,
+    guide: Option<Guide>,
     process: Head,
     request: String,
     fields: Vec<Field>,
@@ -40,6 +42,12 @@ struct Start {
     keeper: String,
     /// Whether the page shows a form that was sent.
     is_sent: bool,
+    /// Safe HTML.
+    people: String,
+    /// The version for which the form was sent, if it is retired now.
+    replaced: Option<u32>,
+    /// The labels and texts of answers that this form has no field for.
+    outdated: Vec<(String, String)>,
 }
 
 /// A link can fill in the form, such as `?mode=test`.
@@ -50,18 +58,20 @@ pub(super) async fn show(
     visitor: Visitor,
 ) -> Result<Response, PageError> {
     let row = version(&catalog(&web).await?, &visitor, &name, None)?;
-    Ok(html(&page(&visitor, &row, &pairs.into_iter().collect(), &[])))
+    Ok(html(&page(&web, &visitor, &row, &pairs.into_iter().collect(), &[]).await))
 }
 
-fn page(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String]) -> Start {
+async fn page(web: &Web, visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String]) -> Start {
     let process = &row.process;
     let inputs = process.inputs.source.clone().unwrap_or_default();
+    let people = form::address_list(web, visitor, &inputs).await;
     let fields = form::fields(&inputs, posted, ("inputs", issues), &visitor.clock);
     let is_shown = |issue: &String| {
         let of_field = |field: &Field| !field.issues.is_empty() && issue.starts_with(&format!("inputs.{}", field.name));
         fields.iter().any(of_field)
     };
     Start {
+        guide: Guide::for_start(visitor, &process.name),
         frame: visitor.frame(&format!("Start {}", words::title(&process.name)), Section::Processes),
         process: Head::new(row, visitor, "start"),
         request: new_request(),
@@ -73,6 +83,9 @@ fn page(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String])
         keeper: visitor.caller.id.clone(),
         is_sent: posted.one("request").is_some(),
         fields,
+        people,
+        replaced: None,
+        outdated: Vec::new(),
     }
 }
 
@@ -87,15 +100,19 @@ pub(super) async fn start(
     let number = posted.one("version").and_then(|text| text.parse().ok());
     let row = version(&catalog(&web).await?, &visitor, &name, number)?;
     if posted.changes_rows() {
-        return Ok(html(&page(&visitor, &row, &posted, &[])));
+        return again(&web, &visitor, &row, posted, &[]).await;
     }
     let declared = row.process.inputs.source.clone().unwrap_or_default();
     let inputs = form::read(&declared, &posted, &visitor.clock);
-    let warnings = form::warn_of_strangers(&web, &visitor, ("inputs", &declared), &mut posted).await?;
+    let warnings = if row.retired {
+        Vec::new()
+    } else {
+        form::warn_of_strangers(&web, &visitor, ("inputs", &declared), &mut posted).await?
+    };
     if !warnings.is_empty() {
         let mut issues = IssueList::default();
         row.process.inputs.validate("inputs", &inputs, &mut issues);
-        return Ok(not_started(&visitor, &row, &posted, &[issues.into_vec(), warnings].concat()));
+        return again(&web, &visitor, &row, posted, &[issues.into_vec(), warnings].concat()).await;
     }
     let mode = if posted.one("mode") == Some("test") { "test" } else { "live" };
     let mut arguments = Object::new();
@@ -106,14 +123,30 @@ pub(super) async fn start(
     let started = web.call::<RunView>(&visitor.caller, "start_run", &arguments).await;
     match started {
         Ok(started) => Ok(Redirect::to(&format!("/runs/{}", started.run.id)).into_response()),
-        Err(PageError::Refused(error)) if error.code == "invalid" => {
+        Err(PageError::Refused(error)) if matches!(&*error.code, "invalid" | "not_found") => {
             let issues = if error.issues.is_empty() { vec![error.message] } else { error.issues };
-            Ok(not_started(&visitor, &row, &posted, &issues))
+            again(&web, &visitor, &row, posted, &issues).await
         }
         Err(error) => Err(error),
     }
 }
 
-fn not_started(visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String]) -> Response {
-    (StatusCode::UNPROCESSABLE_ENTITY, html(&page(visitor, row, posted, issues))).into_response()
+/// The form with its answers. If its version was retired meanwhile, it is the form of the latest one.
+async fn again(
+    web: &Web,
+    visitor: &Visitor,
+    row: &VersionRow,
+    mut posted: Posted,
+    issues: &[String],
+) -> Result<Response, PageError> {
+    if !row.retired {
+        let status = if issues.is_empty() { StatusCode::OK } else { StatusCode::UNPROCESSABLE_ENTITY };
+        return Ok((status, html(&page(web, visitor, row, &posted, issues).await)).into_response());
+    }
+    let latest = version(&catalog(web).await?, visitor, &row.process.name, None)?;
+    let old = row.process.inputs.source.clone().unwrap_or_default();
+    let new = latest.process.inputs.source.clone().filter(|_| !latest.retired).unwrap_or_default();
+    let outdated = form::take_outdated(&old, &new, &mut posted);
+    let page = Start { replaced: Some(row.number), outdated, ..page(web, visitor, &latest, &posted, &[]).await };
+    Ok((StatusCode::CONFLICT, html(&page)).into_response())
 }

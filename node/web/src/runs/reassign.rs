@@ -5,6 +5,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Router;
 use axum::extract::{Form, Query, State};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use quorate_model::admin::{ReassignRequest, ReassignedItem, Reassignment, SetDeputyRequest};
@@ -12,9 +13,10 @@ use quorate_model::sentence::title;
 use quorate_service::api::Names;
 use serde_json::json;
 
+use super::assignee::{self, Controls};
 use super::deputies::set_deputy;
 use super::new_request;
-use super::work::{address_of, assignee, read_query, run_name, waiting};
+use super::work::{address_of, read_query, run_name, waiting};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::Posted;
@@ -36,10 +38,10 @@ struct ReassignPage {
     count: usize,
     /// Whether the selection has more items than one change can take.
     has_more: bool,
-    /// As it was typed, and with the name of the person.
-    to: String,
+    to: Controls,
     to_name: String,
-    is_group: bool,
+    reason: String,
+    has_left: bool,
     /// `None` until the visitor has named the new assignee.
     outcome: Option<Outcome>,
     /// The person whose later work an operator can give away, too: address or identity id, and name.
@@ -82,7 +84,7 @@ async fn send(
     items: &[String],
     dry_run: bool,
 ) -> Result<Reassignment, PageError> {
-    let to = assignee(form).ok_or_else(|| PageError::refused("invalid", "Name who gets the work."))?;
+    let to = assignee::read(form)?;
     let human = visitor.human()?;
     let reason = form.one("reason").unwrap_or_default().to_owned();
     let input = ReassignRequest { items: items.to_vec(), to, reason, dry_run };
@@ -91,14 +93,18 @@ async fn send(
 }
 
 impl ReassignPage {
-    fn new(
-        (visitor, names): (&Visitor, &Names),
+    async fn new(
+        web: &Web,
+        visitor: &Visitor,
         form: &Posted,
         count: usize,
         result: Option<Reassignment>,
+        issues: Vec<String>,
     ) -> Result<Self, PageError> {
-        let to = form.one("to").unwrap_or_default();
-        let leaver = form.filled("person").filter(|_| visitor.caller.operator);
+        let to = Controls::new(web, visitor, form, issues).await;
+        let names = &web.names(&visitor.caller.org).await;
+        let to_name = result.as_ref().map(|result| names.of(result.to.name())).unwrap_or_default();
+        let leaver = form.filled("person").or(form.filled("leaver")).filter(|_| visitor.caller.operator);
         let outcome = result.map(|Reassignment { items, dry_run, warnings, .. }| {
             let (good, bad): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.error.is_none());
             let [good, bad] = [good, bad].map(|items| items.into_iter().map(|item| Row::new(item, names)).collect());
@@ -110,9 +116,10 @@ impl ReassignPage {
             selection: selection.collect(),
             count,
             has_more: false,
-            to: to.to_owned(),
-            to_name: names.of(to.trim()),
-            is_group: form.one("kind") == Some("group"),
+            to,
+            to_name,
+            reason: form.one("reason").unwrap_or_default().to_owned(),
+            has_left: form.filled("leaver").is_some(),
             outcome,
             leaver: leaver.map(|person| (person.to_owned(), names.of(person))),
             request: new_request()?,
@@ -134,10 +141,15 @@ async fn try_change(
         let found = waiting(&web, &visitor, &query).await?;
         (items, has_more) = (found.items.into_iter().map(|item| item.id).collect(), found.next.is_some());
     }
-    let can_try = !items.is_empty() && assignee(&form).is_some();
-    let result = if can_try { Some(send(&web, &visitor, &form, &items, true).await?) } else { None };
-    let names = web.names(&visitor.caller.org).await;
-    Ok(html(&ReassignPage { has_more, ..ReassignPage::new((&visitor, &names), &form, items.len(), result)? }))
+    let (mut result, mut issues) = (None, Vec::new());
+    if !items.is_empty() && form.one("to").or(form.one("to_group")).is_some() {
+        match send(&web, &visitor, &form, &items, true).await {
+            Ok(tried) => result = Some(tried),
+            Err(error) => issues = assignee::issues(error)?,
+        }
+    }
+    let page = ReassignPage::new(&web, &visitor, &form, items.len(), result, issues).await?;
+    Ok(html(&ReassignPage { has_more, ..page }))
 }
 
 async fn change(
@@ -146,7 +158,16 @@ async fn change(
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
     let form: Posted = form.into_iter().collect();
-    let result = send(&web, &visitor, &form, form.all("item"), false).await?;
+    let items = form.all("item");
+    let result = match send(&web, &visitor, &form, items, false).await {
+        Ok(result) => result,
+        Err(error) => {
+            let issues = assignee::issues(error)?;
+            let tried = send(&web, &visitor, &form, items, true).await.ok();
+            let page = ReassignPage::new(&web, &visitor, &form, items.len(), tried, issues).await?;
+            return Ok((StatusCode::UNPROCESSABLE_ENTITY, html(&page)).into_response());
+        }
+    };
     // Afterwards: otherwise the server would move some of the items itself, and tell the deputy of those again.
     if let Some(person) = form.filled("leaver") {
         let input =
@@ -157,6 +178,5 @@ async fn change(
     if result.items.iter().all(|item| item.error.is_none()) {
         return Ok(Redirect::to(&format!("{}&reassigned={count}", address_of(result.to))).into_response());
     }
-    let names = web.names(&visitor.caller.org).await;
-    Ok(html(&ReassignPage::new((&visitor, &names), &form, count, Some(result))?))
+    Ok(html(&ReassignPage::new(&web, &visitor, &form, count, Some(result), Vec::new()).await?))
 }

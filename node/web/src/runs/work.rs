@@ -14,7 +14,7 @@ use quorate_model::sentence::{subject_name, title};
 
 use crate::Web;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::{Posted, group_list, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
@@ -39,13 +39,6 @@ pub(crate) fn address(path: &str, query: &WorkQuery) -> String {
 /// The page with all work of an assignee.
 pub(super) fn address_of(AssignedTo { group, person }: AssignedTo) -> String {
     address("/work", &WorkQuery { person, group, ..WorkQuery::default() })
-}
-
-/// The new assignee in the fields `to` and `kind`.
-pub(super) fn assignee(form: &Posted) -> Option<AssignedTo> {
-    let name = Some(form.filled("to")?.trim().to_owned());
-    let (group, person) = if form.one("kind") == Some("group") { (name, None) } else { (None, name) };
-    Some(AssignedTo { group, person })
 }
 
 /// The query in the fields of a form. Empty fields do not matter.
@@ -86,6 +79,8 @@ struct WorkList {
     person: String,
     group: String,
     process: String,
+    /// Safe HTML.
+    lists: String,
     /// The parts of the search that only links set.
     narrowed: Vec<(&'static str, String)>,
     /// `None` until somebody is named.
@@ -136,12 +131,13 @@ impl Row {
 async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, PageError> {
     let WorkPage { items, next, groups } = waiting(web, visitor, query).await?;
     let names = web.names(&visitor.caller.org).await;
-    let is_own = query.person.as_deref().is_some_and(|person| person.eq_ignore_ascii_case(own_name(visitor)));
+    let who = query.person.as_deref().map(quorate_model::input::person);
+    let is_own = who.as_deref().is_some_and(|person| person.eq_ignore_ascii_case(own_name(visitor)));
     let may_change = visitor.caller.operator || is_own;
     let person = WorkQuery { person: query.person.clone(), ..WorkQuery::default() };
     let with_address = |group: String| (group.clone(), address_of(AssignedTo { group: Some(group), person: None }));
     Ok(Found {
-        name: query.person.as_deref().map(|person| names.of(person)),
+        name: who.as_deref().map(|person| names.of(person)),
         count: items.len(),
         has_more: next.is_some(),
         rows: items.into_iter().take(ROWS_MAX).map(|item| Row::new(item, &visitor.clock)).collect(),
@@ -166,7 +162,8 @@ async fn show(
     if form.one("mine").is_some() {
         query.person = Some(own_name(&visitor).to_owned());
     }
-    let is_named = query.person.is_some() || query.group.is_some();
+    let is_named = query.person.is_some() != query.group.is_some();
+    let lists = people_list(&web, &visitor).await + &group_list(&web, &visitor).await;
     let found = if is_named { Some(find(&web, &visitor, &query).await?) } else { None };
     Ok(html(&WorkList {
         frame: visitor.frame("Waiting work", Section::Runs),
@@ -175,6 +172,7 @@ async fn show(
         group: query.group.unwrap_or_default(),
         process: query.process.unwrap_or_default(),
         found,
+        lists,
         reassigned: form.one("reassigned").and_then(|count| count.parse().ok()),
     }))
 }

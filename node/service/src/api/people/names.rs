@@ -1,8 +1,9 @@
 //! Shows people by name and address. Runs and the audit log keep their identity ids.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use agentprocess::Process;
 use agentprocess::json::{Object, Value};
 use quorate_model::admin::StopRequest;
 use quorate_model::sentence::subject_name;
@@ -55,6 +56,13 @@ impl Names {
 impl Api {
     /// Stores the name and the address in a person's token, unless they are known.
     pub async fn name_person(&self, caller: &Caller, name: Option<String>) -> Result<(), Refusal> {
+        // A name does not say whether such an id is also a verified address. Reassignment has to know.
+        if caller.person.is_none() && agentprocess::is_valid_person(&caller.id) {
+            let known = self.read(GroupId::Catalog, |state| catalog::person(state, &caller.org, &caller.id)).await?;
+            if known.is_none() {
+                self.remember_person(caller, None).await?;
+            }
+        }
         let new = NameRow { name, address: caller.person.clone().filter(|address| *address != caller.id) };
         if new == NameRow::default() || self.groups.feature_level() < FeatureLevels::NAMES {
             return Ok(());
@@ -106,7 +114,9 @@ impl Api {
         let requester = Some(names.of(&run.started_by));
         let own_part = own_part(&view, &caller.id);
         let reports = self.reports(org, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
-        let context = RunContext { body: version.body, people, own_part, case, requester, stop_request, reports };
+        let choices = choices(&version.process);
+        let context =
+            RunContext { body: version.body, people, own_part, case, requester, stop_request, reports, choices };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
     }
@@ -121,4 +131,15 @@ impl Api {
         let Some(request) = found.get("stopRequest") else { return Ok(None) };
         serde_json::from_str(&request.to_string()).map(Some).map_err(|_| unexpected())
     }
+}
+
+/// See [`RunContext::choices`].
+fn choices(process: &Process) -> BTreeSet<String> {
+    let outputs = process.steps.iter().filter_map(|step| Some((format!("steps.{}", step.id), &step.work()?.output)));
+    let mut choices = BTreeSet::new();
+    for (place, fields) in outputs.chain([("inputs".to_owned(), &process.inputs)]) {
+        let fields = fields.declared.iter().filter(|field| field.schema.one_of.is_some());
+        choices.extend(fields.map(|field| format!("{place}.{}", field.name)));
+    }
+    choices
 }

@@ -33,7 +33,7 @@ async fn binding_a_role_offers_to_reassign_its_open_work() {
         assert_in_order(&browser.show(Operator, &done.location).await, &["reassigned: 1", "Open work items: 1"]);
     }
     let page = browser.show(Person, &format!("/runs/{run}")).await;
-    assert_in_order(&page, &["g_new", "Timeline", "reassigned <strong>Sign</strong>", "New team"]);
+    assert_in_order(&page, &["g_new", "Timeline", "<strong>Sign</strong>: reassigned", "New team"]);
 }
 
 #[tokio::test]
@@ -135,4 +135,128 @@ async fn repairs_need_the_right_person_in_the_right_organization() {
     }
     browser.send(Person, "/deputies", Some("request=2&kind=group&to=g_seen")).await;
     assert!(browser.show(OtherOperator, "/deputies").await.contains("Nobody has a deputy."));
+}
+
+fn encoded(text: &str) -> String {
+    percent_encoding::utf8_percent_encode(text, percent_encoding::NON_ALPHANUMERIC).to_string()
+}
+
+#[tokio::test]
+async fn every_form_reads_a_person_as_the_start_form_does() {
+    let (browser, _) = with_run().await;
+    let mira = browser.server.authenticator.get().authenticate(browser.server.token(Person)).await.unwrap();
+    browser.server.api.remember_person(&mira, None).await.unwrap();
+    for (request, typed) in
+        ["Mira Lee <mira@example.com>", "mira@example.com;", "Mira Lee (mira@example.com)", "mailto:mira@example.com"]
+            .into_iter()
+            .enumerate()
+    {
+        let to = encoded(typed);
+        let saved = browser.send(Operator, "/deputies", Some(&format!("request={request}&to={to}&to_group="))).await;
+        assert_eq!(saved.location, "/deputies", "{}", saved.text);
+        assert!(browser.show(Operator, "/deputies").await.contains(">mira@example.com</span></td>"));
+        let tried = browser.show(Operator, &format!("/reassign?group=g_seen&to={to}")).await;
+        assert!(tried.contains("Work items for mira@example.com: 1"), "{tried}");
+        assert!(browser.show(Person, &format!("/work?person={to}")).await.contains("Name a deputy"));
+        let list = browser.server.ok("PUT", "/deputies", json!({ "deputy": { "person": typed } }).to_string()).await;
+        assert!(list.to_string().contains(r#""deputy":{"person":"mira@example.com"}"#), "{list}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_deputy_or_reassignment_keeps_its_answers() {
+    let (browser, _) = with_run().await;
+    for (to, group, first, issue) in [
+        ("Sam", "", "", "Person: must be an e-mail address"),
+        ("a@x.org; b@x.org", "", "", "Person: must be an e-mail address"),
+        ("sam@example,com", "", "", "Person: must be an e-mail address"),
+        ("mira@example.com", "", "", "Deputy: must be another person"),
+        ("sam@example.com", "g_seen", "", "either a person or a group"),
+        ("", "", "", "either a person or a group"),
+        ("", "g_seen", "0027-02-01", "First day: the year 0027 is unusual"),
+        ("", "g_seen", "2020-02-01", "First day: is more than 180 days ago"),
+        ("sam@example.com", "", "", "To confirm, send the form again."),
+    ] {
+        let form = format!("request=1&to={}&to_group={group}&first={first}&last=2027-02-03", encoded(to));
+        let page = browser.send(Person, "/deputies", Some(&form)).await;
+        assert_eq!(page.status, StatusCode::UNPROCESSABLE_ENTITY, "{form}");
+        assert_in_order(&page.text, &["You have no deputy.", issue]);
+        let kept: crate::form::Posted = browser::controls(&page.text).into_iter().collect();
+        assert_eq!(
+            ["to", "to_group", "first", "last"].map(|name| kept.one(name).unwrap()),
+            [to, group, first, "2027-02-03"]
+        );
+        if let Some(warned) = kept.filled("warned") {
+            let saved = browser.send(Person, "/deputies", Some(&format!("{form}&warned={warned}"))).await;
+            assert_eq!(saved.location, "/deputies");
+        }
+    }
+    assert!(!browser.show(Person, "/deputies").await.contains("You have no deputy."));
+    let refused = browser.show(Operator, "/reassign?group=g_seen&to=Sam").await;
+    assert_in_order(&refused, &["Person: must be an e-mail address", r#"value="Sam""#]);
+    let (tried, reason) = (browser.show(Operator, "/reassign?group=g_seen&to_group=g_new").await, "x".repeat(20_000));
+    let form = format!("item={}&to_group=g_new&reason={reason}&request=2", hidden(&tried, "item"));
+    assert_in_order(&browser.send(Operator, "/reassign", Some(&form)).await.text, &["Reason: ", &reason]);
+}
+
+#[tokio::test]
+async fn forms_offer_the_people_and_groups_of_the_organization() {
+    let (browser, _) = with_run().await;
+    browser.server.import_and_publish(&REVIEW.replace("title: string", "who: person"), json!({})).await;
+    let mira = browser.server.authenticator.get().authenticate(browser.server.token(Person)).await.unwrap();
+    browser.server.api.name_person(&mira, Some("Mira <b>".to_owned())).await.unwrap();
+    browser.server.api.remember_person(&mira, None).await.unwrap();
+    let people = [r#"list="people""#, r#"<option value="mira@example.com">Mira &#60;b&#62;</option>"#];
+    assert_in_order(&browser.show(Operator, "/processes/review/start").await, &people);
+    assert_in_order(&browser.show(Operator, "/editor?process=review").await, &people);
+    for path in ["/deputies", "/work", "/reassign?group=g_seen"] {
+        let page = browser.show(Operator, path).await;
+        assert_in_order(&page, &people);
+        assert_in_order(&page, &[r#"list="groups""#, r#"<option value="g_seen">"#]);
+        assert!(!browser.show(OtherOperator, path).await.contains("mira@"));
+    }
+}
+
+#[tokio::test]
+async fn work_reaches_an_id_that_looks_like_an_address() {
+    use quorate_proto::Caller;
+    const SAM: &str = "sam@example.com";
+    let (browser, _) = with_run().await;
+    let (server, api) = (&browser.server, &browser.server.api);
+    let mira = server.authenticator.get().authenticate(server.token(Person)).await.unwrap();
+    let sam = Caller { id: SAM.to_owned(), person: None, groups: [].into(), ..mira };
+    let item = server.ok("GET", "/work?group=g_seen", "").await["items"][0]["id"].clone();
+    let reassign = async |to: Value| {
+        server.ok("POST", "/work/reassign", json!({ "items": [item], "to": to, "reason": "r" }).to_string()).await
+    };
+    let has_work =
+        async |who: &Caller| api.call(who, "get_work", "{}").await.unwrap().text.contains(item.as_str().unwrap());
+
+    assert!(reassign(json!({ "person": SAM })).await["warnings"].to_string().contains("Nobody has signed in"));
+    api.name_person(&sam, Some("Sam".to_owned())).await.unwrap();
+    for typed in [SAM, "Sam@Example.com", "Sam <sam@example.com>;"] {
+        assert!(!has_work(&sam).await);
+        assert!(reassign(json!({ "person": typed })).await["warnings"].to_string().contains("not a verified address"));
+        assert!(has_work(&sam).await, "{typed}");
+        reassign(json!({ "group": "g_seen" })).await;
+    }
+    let human = quorate_service::operations::Human::new(&Arc::new(sam.clone())).unwrap();
+    let unknown = quorate_model::admin::AssignedTo { group: None, person: Some("kim@example.com".to_owned()) };
+    server.operations.check_assignee(&human, &unknown).await.unwrap_err();
+    assert_eq!(server.operations.strangers(&human, [SAM.to_owned()].into()).await.unwrap().len(), 1);
+
+    let owner = Caller { id: "u_sam".to_owned(), person: Some(SAM.to_owned()), ..sam.clone() };
+    api.name_person(&owner, None).await.unwrap();
+    reassign(json!({ "person": SAM })).await;
+    assert!(has_work(&owner).await && !has_work(&sam).await, "a verified address counts first");
+}
+
+#[tokio::test]
+async fn browsers_do_not_cut_a_pasted_reason() {
+    let (browser, run) = with_run().await;
+    let paths = [format!("/runs/{run}"), format!("/stuck/cancel?run={run}")];
+    for (who, path) in [(Person, &paths[0]), (Operator, &paths[0]), (Operator, &paths[1])] {
+        let page = browser.show(who, path).await;
+        assert!(page.contains("data-length-max") && !page.contains("maxlength"), "{path}");
+    }
 }
