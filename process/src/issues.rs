@@ -23,6 +23,12 @@ impl Issues {
         }
     }
 
+    pub(crate) fn add_in_line(&mut self, line: usize, path: String, message: String) {
+        if !self.is_full() {
+            self.0.push(Issue { path: truncate(path), message: truncate(message), line: Some(line) });
+        }
+    }
+
     /// Adds an issue about an unknown name. If one of the `known` names is similar, the message ends with it.
     pub(crate) fn add_unknown<'a>(
         &mut self,
@@ -67,8 +73,8 @@ fn truncate(mut text: String) -> String {
 
 /// An error that prevents reading the rest of the frontmatter.
 pub(crate) fn error_in_line(line: usize, message: impl Into<String>) -> Issues {
-    let mut issues = single_issue("frontmatter", message);
-    issues.0.iter_mut().for_each(|issue| issue.line = Some(line));
+    let mut issues = Issues::default();
+    issues.add_in_line(line, "frontmatter".to_owned(), message.into());
     issues
 }
 

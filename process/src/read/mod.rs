@@ -71,11 +71,16 @@ impl Document {
         match process {
             Some(process) if issues.is_empty() => {
                 yaml::warn_of_surprises(&parts.frontmatter, &mut warnings);
+                yaml::warn_of_indented_keys(&parts.frontmatter, split::FRONTMATTER_LINE, &mut warnings);
                 let hash = hash(&frontmatter, parts.body);
                 let document = Self { process, body: parts.body.to_owned(), hash, warnings: with_lines(warnings) };
                 Ok((document, workflow::workflows_in(&frontmatter)))
             }
-            Some(_) | None => Err(with_lines(issues)),
+            Some(_) | None => {
+                let mut issues = with_lines(issues);
+                yaml::explain_missing_keys(&mut issues, &parts.frontmatter, split::FRONTMATTER_LINE);
+                Err(issues)
+            }
         }
     }
 }

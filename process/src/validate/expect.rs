@@ -1,5 +1,6 @@
 //! Reads values of an expected type, and reports an issue if a value has another type.
 
+use super::repairs;
 use crate::issues::{Issues, child_path};
 use crate::json::{Object, Value};
 
@@ -12,7 +13,13 @@ pub(crate) fn report_missing<T>(path: &str, issues: &mut Issues) -> Option<T> {
 /// Reports a value of the wrong type. Always returns `None`, so that the caller can return the result.
 pub(crate) fn report_expected<T>(expected: &str, value: &Value, path: &str, issues: &mut Issues) -> Option<T> {
     // FM-ROOT
-    let advice = if value.is_null() { ", not null: remove the key or give a value" } else { "" };
+    let advice = if value.is_null() {
+        ", not null: remove the key or give a value"
+    } else if expected == "text" {
+        "; if this is one text, put it in quotes"
+    } else {
+        ""
+    };
     issues.add(path, format!("expected {expected}{advice}"));
     None
 }
@@ -50,8 +57,18 @@ pub(crate) fn expect_boolean(value: &Value, path: &str, issues: &mut Issues) -> 
 }
 
 pub(crate) fn refuse_unknown_keys(object: &Object, path: &str, known: &[&str], issues: &mut Issues) {
-    for (key, _) in object.iter().filter(|(key, _)| !known.contains(key)) {
-        let message = format!("unknown key; known here: {}", known.join(", "));
-        issues.add_unknown(child_path(path, key), message, key, known.iter().copied());
+    for (key, value) in object.iter().filter(|(key, _)| !known.contains(key)) {
+        report_unknown_key(key, value, &child_path(path, key), known, issues);
+    }
+}
+
+/// `path` is that of the key.
+pub(super) fn report_unknown_key(key: &str, value: &Value, path: &str, known: &[&str], issues: &mut Issues) {
+    if let Some(meant) = repairs::key(key).filter(|meant| known.contains(meant)) {
+        issues.add(path, format!("unknown key; write {meant}"));
+    } else if value.is_null() && key.contains(' ') {
+        issues.add(path, "unknown key; a comma ends a text between { and }, so put such a text in quotes");
+    } else {
+        issues.add_unknown(path, format!("unknown key; known here: {}", known.join(", ")), key, known.iter().copied());
     }
 }

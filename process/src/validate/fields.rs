@@ -3,6 +3,7 @@
 use super::expect::{
     expect_boolean, expect_list, expect_mapping, refuse_unknown_keys, report_expected, report_missing,
 };
+use super::repairs;
 use crate::issues::{Issues, child_path};
 use crate::json::{Object, Value};
 use crate::model::{Field, FieldType, Fields, ValueSchema};
@@ -37,12 +38,16 @@ fn parse_schema(value: &Value, path: &str, issues: &mut Issues) -> Option<ValueS
 }
 
 fn parse_type(name: &str, path: &str, issues: &mut Issues) -> Option<FieldType> {
-    let kind = FieldType::from_name(name);
-    if kind.is_none() {
+    if let Some(kind) = FieldType::from_name(name) {
+        return Some(kind);
+    }
+    if let Some(repair) = repairs::field_type(name) {
+        issues.add(path, format!("unknown type {name}; write {repair}"));
+    } else {
         let names: Vec<&str> = FieldType::ALL.iter().map(|(name, _)| *name).collect();
         issues.add_unknown(path, format!("unknown type {name}; one of {}", names.join(", ")), name, names);
     }
-    kind
+    None
 }
 
 fn parse_schema_mapping(source: &Object, path: &str, issues: &mut Issues) -> Option<ValueSchema> {

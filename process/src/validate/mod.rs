@@ -17,6 +17,7 @@ mod keys;
 mod mentions;
 mod paths;
 mod raw_step;
+mod repairs;
 mod routes;
 mod warnings;
 
@@ -80,20 +81,26 @@ fn parse_process(root: &Object, issues: &mut Issues, warnings: &mut Issues) -> O
 fn parse_name<'a>(root: &'a Object, issues: &mut Issues) -> Option<&'a str> {
     let name = required_text(root, "", "name", issues)?;
     if !is_valid_name(name) {
-        issues.add("name", NAME_RULE);
+        issues.add("name", name_issue(name));
         return None;
     }
     Some(name)
 }
 
-const NAME_RULE: &str = "must match ^[a-z0-9]+(-[a-z0-9]+)*$ and have at most 64 characters";
+fn name_issue(name: &str) -> String {
+    let rule = "use up to 64 lower-case letters (a to z), digits and single hyphens between them";
+    repairs::with_repair(rule, repairs::name(name, "-").filter(|name| is_valid_name(name)))
+}
 
 fn is_valid_name(name: &str) -> bool {
     let is_valid_part = |part: &str| !part.is_empty() && part.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9'));
     name.len() <= 64 && name.split('-').all(is_valid_part)
 }
 
-const ID_RULE: &str = "must match ^[a-z][a-z0-9_-]{0,63}$";
+fn id_issue(id: &str) -> String {
+    let rule = "use up to 64 lower-case letters (a to z), digits, _ and -, and start with a letter";
+    repairs::with_repair(rule, repairs::name(id, "_").filter(|id| is_valid_id(id)))
+}
 
 /// Whether `id` can be a step id or an event name: `^[a-z][a-z0-9_-]{0,63}$` (§2.2).
 pub fn is_valid_id(id: &str) -> bool {
@@ -115,7 +122,7 @@ fn parse_systems(value: &Value, issues: &mut Issues) -> Vec<String> {
     for (i, value) in names.iter().enumerate() {
         let path = format!("{path}[{i}]");
         match expect_text(value, &path, issues) {
-            Some(name) if !is_valid_name(name) => issues.add(path, NAME_RULE),
+            Some(name) if !is_valid_name(name) => issues.add(path, name_issue(name)),
             Some(name) if !seen.insert(name) => issues.add(path, "listed twice; keep one"),
             Some(_) | None => {}
         }

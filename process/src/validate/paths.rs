@@ -32,7 +32,9 @@ pub(super) fn parse_path<'a>(
     };
     let raw_path = input.or_else(output);
     if raw_path.is_none() {
-        issues.add(path, path_rule(field_type));
+        let repair =
+            if field_type == "person" && text.contains('@') { "; for a fixed person, write a role" } else { "" };
+        issues.add(path, path_rule(field_type) + repair);
     }
     raw_path
 }

@@ -1,10 +1,12 @@
 //! Parses each step on its own. Step ids and paths into run data are resolved later.
 
-use super::expect::{expect_boolean, expect_list, expect_mapping, expect_text, report_expected, report_missing};
+use super::expect::{
+    expect_boolean, expect_list, expect_mapping, expect_text, report_expected, report_missing, report_unknown_key,
+};
 use super::keys::KindKey;
 use super::paths::{RawPath, parse_path};
 use super::routes::{RawNext, parse_next};
-use super::{ID_RULE, check, fields, is_valid_id};
+use super::{check, fields, id_issue, is_valid_id, repairs};
 use crate::issues::{Issues, child_path};
 use crate::json::{Object, Value};
 use crate::model::{Check, EvidenceKind, Fields};
@@ -94,10 +96,7 @@ impl<'a> RawStep<'a> {
                     issues.add(path, "allowed only when check is present");
                 }
             }
-            _ => {
-                let known = KindKey::allowed_keys(self.kind);
-                issues.add_unknown(path, format!("unknown key; known here: {}", known.join(", ")), key, known);
-            }
+            _ => report_unknown_key(key, value, path, &KindKey::allowed_keys(self.kind), issues),
         }
     }
 }
@@ -106,7 +105,7 @@ impl<'a> RawStep<'a> {
 fn parse_id<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a str> {
     let Some(id) = value.as_str() else { return report_expected("text", value, path, issues) };
     if !is_valid_id(id) {
-        issues.add(path, ID_RULE);
+        issues.add(path, id_issue(id));
         return None;
     }
     Some(id)
@@ -114,7 +113,10 @@ fn parse_id<'a>(value: &'a Value, path: &str, issues: &mut Issues) -> Option<&'a
 
 fn parse_duration(value: &Value, path: &str, issues: &mut Issues) -> Option<Span> {
     let span = value.as_str().and_then(Span::parse);
-    span.or_else(|| report_expected("an integer followed by m, h or d, such as 30m, 4h or 3d", value, path, issues))
+    span.or_else(|| {
+        let rule = "an integer followed by m, h or d, such as 30m, 4h or 3d";
+        report_expected(&repairs::with_repair(rule, value.as_str().and_then(repairs::duration)), value, path, issues)
+    })
 }
 
 /// Parses a list of evidence kinds, which may be empty or have duplicates (LIST-FORMS).

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use saphyr_parser::{Event, Parser, ScanError, Tag};
 
 use super::scalar::{ScalarError, core_tag, parse_scalar};
-use super::{BYTES_MAX, DEPTH_MAX, NODES_MAX};
+use super::{BYTES_MAX, DEPTH_MAX, NODES_MAX, syntax};
 use crate::issues::{Issues, child_path, error_in_line, single_issue};
 use crate::json::{Number, Object, Value};
 
@@ -30,21 +30,19 @@ fn load_with(mut loader: Loader, text: &str, first_line: usize) -> Result<(Value
     while let Some(event) = parser.next_event() {
         match event {
             Ok((event, span)) => loader.handle(event, span.start.line() + first_line - 1)?,
-            Err(error) => return Err(syntax_error(&error, first_line)),
+            Err(error) => return Err(syntax_error(&error, text, first_line)),
         }
     }
     Ok((loader.root.unwrap_or(Value::Null), loader.issues))
 }
 
-fn syntax_error(error: &ScanError, first_line: usize) -> Issues {
+fn syntax_error(error: &ScanError, text: &str, first_line: usize) -> Issues {
     // The scanner has its own depth limit for flow collections, and can reach it before it returns any event.
     if error.info().contains("recursion limit") {
         return nested_too_deeply();
     }
-    let is_colon = error.info().starts_with("mapping values are not allowed");
-    let hint =
-        if is_colon { "; if a text has a colon, put it in quotes, and otherwise check the indentation" } else { "" };
-    error_in_line(error.marker().line() + first_line - 1, format!("YAML: {}{hint}", error.info()))
+    let number = error.marker().line();
+    error_in_line(number + first_line - 1, syntax::explain(error.info(), text, number.saturating_sub(1)))
 }
 
 fn nested_too_deeply() -> Issues {

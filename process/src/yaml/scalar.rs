@@ -18,7 +18,9 @@ pub(super) enum ScalarError {
 impl ScalarError {
     pub(super) fn message(&self) -> &'static str {
         match self {
-            Self::Tag => "unknown tag, or one that does not fit; remove the tag",
+            Self::Tag => {
+                "unknown tag, or one that does not fit; remove the tag, or put a text that starts with ! in quotes"
+            }
             Self::NotFinite => "must be finite: write a number, or quote it as text",
             Self::Inexact => "this number has no exact double form; use fewer digits, or quote it as text",
         }

@@ -2,13 +2,12 @@
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
+use super::TEXT_KEYS;
 use super::lines::LineFinder;
 use crate::issue_list::truncate_for_issue;
 use crate::issues::Issues;
 use crate::model::FieldType;
 
-/// The keys whose values are sentences.
-const TEXT_KEYS: [&str; 7] = ["agent", "task", "approve", "description", "when", "ask", "check"];
 const DOUBLE_QUOTES: [char; 5] = ['“', '”', '„', '«', '»'];
 const SINGLE_QUOTES: [char; 3] = ['‘', '’', '‚'];
 

@@ -26,9 +26,9 @@ fn ids_and_kinds() {
     let with = |id: &str| with_steps(&format!("{{ id: {id}, agent: x, next: z }}, {FINISH}"));
     // D/V-05
     for id in ["Check", "1st", "_a", "a.b", "a b", "é"] {
-        assert_issues(with(id), &[("steps[0].id", "must match")]);
+        assert_issues(with(id), &[("steps[0].id", "lower-case letters")]);
     }
-    assert_issues(with(&"a".repeat(65)), &[("steps[0].id", "must match")]);
+    assert_issues(with(&"a".repeat(65)), &[("steps[0].id", "lower-case letters")]);
     assert_issues(with("12"), &[("steps[0].id", "expected text")]);
     read_valid(with("a-b_c9"));
     read_valid(with(&"a".repeat(64)));
@@ -162,7 +162,7 @@ fn waits_and_durations() {
     for event in ["Payment Received", "Paid", "9x", "''"] {
         assert_issues(
             with_steps(&format!("{{ id: w, wait_for: {event} }}, {FINISH}")),
-            &[("steps[0].wait_for", "must match")],
+            &[("steps[0].wait_for", "lower-case letters")],
         );
     }
     read_valid(with_steps(&format!("{{ id: v, wait_for: paid }}, {{ id: w, wait_for: paid }}, {FINISH}")));

@@ -13,7 +13,7 @@ fn all_issues_are_reported_together() {
         "name: Bad Name\nextra: 1\nsteps:\n  - { agent: x }\n  - { id: b, agent: x, due: 3w }\n  - { id: c, agent: x, next: nowhere }\n  - { id: z, finish: ok }",
     );
     let issues = [
-        ("name", "must match"),
+        ("name", "lower-case letters"),
         ("description", "missing"),
         ("extra", "unknown key"),
         ("steps[0].id", "missing"),
@@ -28,10 +28,10 @@ fn names_and_descriptions() {
     let named = |name: &str| MINIMAL_FILE.replace("name: p", &format!("name: {name}"));
     // D/V-02
     for name in ["Supplier", "a_b", "-a", "a-", "a--b", "a b", "é", "a.b"] {
-        assert_issues(named(name), &[("name", "must match")]);
+        assert_issues(named(name), &[("name", "lower-case letters")]);
     }
     assert_issues(named("\"\""), &[("name", "blank")]);
-    assert_issues(named(&"a".repeat(65)), &[("name", "must match")]);
+    assert_issues(named(&"a".repeat(65)), &[("name", "lower-case letters")]);
     read_valid(named(&"a".repeat(64)));
     assert_issues(MINIMAL_FILE.replace("name: p\n", ""), &[("name", "missing")]);
     // D/V-03
@@ -124,7 +124,7 @@ fn evidence_and_systems() {
     assert_requires_issue("{}", "requires.systems", "missing");
     assert_requires_issue("{ systems: salesforce }", "requires.systems", "expected a list");
     assert_requires_issue("{ systems: [] }", "requires.systems", "at least one");
-    assert_requires_issue("{ systems: [Sales Force] }", "requires.systems[0]", "must match");
+    assert_requires_issue("{ systems: [Sales Force] }", "requires.systems[0]", "lower-case letters");
     assert_requires_issue("{ systems: [crm, crm] }", "requires.systems[1]", "twice");
     assert_requires_issue("{ systems: [1] }", "requires.systems[0]", "expected text");
     assert_eq!(read_valid(with_top_keys("requires: { systems: [crm, erp] }")).process.systems, ["crm", "erp"]);

@@ -88,7 +88,7 @@ fn tags_anchors_and_documents() {
         (read_valid(file("&o { note: string }", "*o")), read_valid(file("{ note: string }", "{ note: string }")));
     assert_eq!((short.hash, short.process), (long.hash, long.process));
     // D/Y-11
-    assert_issues(file("*nope", "{}"), &[("frontmatter", "unknown anchor")]);
+    assert_issues(file("*nope", "{}"), &[("frontmatter", "gives * a meaning")]);
     assert_issues(file("&o { x: *o }", "{}"), &[("frontmatter", "inside")]);
     // D/Y-12
     let line = |n: usize| format!("a{n}: &a{n} [{}]\n", vec![format!("*a{}", n - 1); 10].join(", "));
