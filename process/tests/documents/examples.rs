@@ -9,11 +9,14 @@ use agentprocess::{
     ValueSchema, Work,
 };
 
-const EXAMPLES: [(&str, &str); 9] = [
+const EXAMPLES: [(&str, &str); 12] = [
     ("contractor-offboarding", include_str!("../../../examples/contractor-offboarding/PROCESS.md")),
     ("data-subject-request", include_str!("../../../examples/data-subject-request/PROCESS.md")),
     ("equipment-loan", include_str!("../../../examples/equipment-loan/PROCESS.md")),
     ("goodwill-refund", include_str!("../../../examples/goodwill-refund/PROCESS.md")),
+    ("invoice-payment", include_str!("../../../examples/invoice-payment/PROCESS.md")),
+    ("leave-request", include_str!("../../../examples/leave-request/PROCESS.md")),
+    ("new-hire", include_str!("../../../examples/new-hire/PROCESS.md")),
     ("order-check", include_str!("../../../examples/order-check/PROCESS.md")),
     ("release-rollout", include_str!("../../../examples/release-rollout/PROCESS.md")),
     ("review-reply", include_str!("../../../examples/review-reply/PROCESS.md")),
