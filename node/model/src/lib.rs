@@ -3,8 +3,10 @@
 pub mod admin;
 pub mod figures;
 pub mod input;
+pub mod line_ends;
 pub mod outcome;
 pub mod rehearsal;
 pub mod sentence;
 pub mod settings;
+pub mod story;
 pub mod view;

@@ -3,6 +3,7 @@
 use agentprocess::workflow::Workflows;
 use agentprocess::{CHECK_PROFILE, Document, Issue, PARALLEL_PROFILE, ServerCapabilities, WORKFLOW_PROFILE};
 use quorate_model::admin::{Draft, DraftPage, ImportQuery, PageQuery, RoleToBind};
+use quorate_model::line_ends;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, ImportDraft};
 use quorate_proto::{Code, FeatureLevels};
 use quorate_statemachine::catalog::names::label;
@@ -157,8 +158,11 @@ fn to_strings(issues: &[Issue]) -> Vec<String> {
 }
 
 fn difference(old: &str, new: &str) -> String {
-    let diff = similar::TextDiff::from_lines(old, new);
-    let mut text = diff.unified_diff().context_radius(2).header("published", "draft").to_string();
+    let mut text: String = line_ends::changes(old, new).into_iter().map(|change| change + "\n").collect();
+    let old = line_ends::normalize(old);
+    let new = line_ends::normalize(new);
+    let diff = similar::TextDiff::from_lines(old.as_str(), new.as_str());
+    text += &diff.unified_diff().context_radius(2).header("published", "draft").to_string();
     if text.len() > DIFFERENCE_BYTES_MAX {
         text.truncate(text.floor_char_boundary(DIFFERENCE_BYTES_MAX));
         text.push_str("\n… (cut off here)\n");

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_model::line_ends;
 use similar::{ChangeTag, TextDiff};
 
 /// Further lines are not shown.
@@ -33,6 +34,11 @@ impl Line {
 
 /// The lines that differ, with some around them. Empty if the files are equal.
 pub(super) fn difference(old: &str, new: &str) -> Vec<Line> {
+    let invisible = line_ends::changes(old, new).into_iter().map(Line::gap);
+    invisible.chain(changed_lines(&line_ends::normalize(old), &line_ends::normalize(new))).collect()
+}
+
+fn changed_lines(old: &str, new: &str) -> Vec<Line> {
     let diff = TextDiff::configure().timeout(TIMEOUT).diff_lines(old, new);
     let (mut lines, mut next) = (Vec::new(), 0);
     for group in diff.grouped_ops(AROUND) {
@@ -143,6 +149,23 @@ mod tests {
             ]
         );
         assert_eq!(difference(&old, &old), []);
+    }
+
+    #[test]
+    fn line_ends_are_named_once() {
+        for (old, new, change) in [
+            ("a\nb\n", "a\r\nb\r\n", "The line ends changed from LF to CRLF."),
+            ("a\r\nb", "a\nb", "The line ends changed from CRLF to LF."),
+            ("a\nb\n", "a\r\nb\n", "The line ends changed from LF to a mix of LF and CRLF."),
+            ("a\nb\r\n", "a\r\nb\n", "Some line ends changed."),
+            ("a\n", "\u{feff}a\n", "A byte order mark was added."),
+            ("\u{feff}a\n", "a\n", "A byte order mark was removed."),
+            ("a\nb\n", "a\nb", "The line end after the last line was removed."),
+            ("a\r\nb", "a\r\nb\r\n", "The line end after the last line was added."),
+        ] {
+            assert_eq!(difference(old, new), [Line::gap(change.to_owned())]);
+        }
+        assert_eq!(shown(&difference("a\nb\n", "a\r\nc\r\n"))[1..], ["1|a", "del|b", "add2|c"]);
     }
 
     #[test]
