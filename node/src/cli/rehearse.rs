@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use agentprocess::Document;
-use agentprocess::json::Object;
+use agentprocess::json::{Object, Value};
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use quorate_env::clock::system_time;
 use quorate_model::rehearsal::{Move, MoveKind, PlayedMove, Rehearsal, Turn};
+use quorate_model::view::instruction::{Values, in_utc};
 use quorate_service::rehearsal::{TIME_LIMIT, rehearse};
 
 use super::fields::ask_for_missing;
@@ -154,11 +155,23 @@ fn heading(turn: &Turn) -> String {
     line(&format!("{} ({}{until}{overdue})", turn.step.as_deref().unwrap_or("start"), turn.who))
 }
 
+fn turns_with_values(report: &Rehearsal) -> Vec<Turn> {
+    let values = Values { data: &Value::Object(report.data.0.clone()), time: &in_utc };
+    let mut turns = report.turns.clone();
+    for turn in &mut turns {
+        turn.text = values.insert(&turn.text);
+        for when in turn.routes.iter_mut().filter_map(|route| route.when.as_mut()) {
+            *when = values.insert(when);
+        }
+    }
+    turns
+}
+
 /// Returns the moves in the order of their numbers.
 fn print_menu(report: &Rehearsal) -> Vec<(Turn, MoveKind)> {
     let mut options = Vec::new();
-    for turn in &report.turns {
-        println!("\n{}\n{}", paint(Colour::Bold, &heading(turn)), plain(&turn.text).trim());
+    for turn in turns_with_values(report) {
+        println!("\n{}\n{}", paint(Colour::Bold, &heading(&turn)), plain(&turn.text).trim());
         for kind in &turn.moves {
             options.push((turn.clone(), *kind));
             println!("  {}. {}", options.len(), turn.label(*kind));
@@ -212,4 +225,22 @@ fn ask_work(turn: &Turn, next: &mut Move) -> anyhow::Result<()> {
 fn ask_or(question: &str, usual: &str) -> anyhow::Result<String> {
     let answer = ask(&format!("{question} [{usual}]:"))?;
     Ok(if answer.is_empty() { usual.to_owned() } else { answer })
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn turns_show_values_for_paths() {
+        let file = "---\nname: p\ndescription: d\ninputs: { weeks: number }\nsteps:
+  - { id: a, agent: Grant inputs.weeks weeks, next: [{ to: y, when: inputs.weeks fit }, z] }
+  - { id: y, finish: granted }
+  - { id: z, finish: refused }\n---\n";
+        let moves: Vec<Move> = serde_json::from_str(r#"[{"do": "start", "inputs": {"weeks": 12}}]"#).unwrap();
+        let turns = turns_with_values(&play(&Document::read(file.as_bytes()).unwrap(), &moves).unwrap());
+        assert_eq!(turns[0].text, "Grant “12” weeks");
+        assert_eq!(turns[0].routes[0].when.as_deref(), Some("“12” fit"));
+    }
 }

@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use agentprocess::json::Object;
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use quorate_model::view::{RunContext, RunView, WorkItem, instruction};
 use quorate_proto::WorkItemId;
 use quorate_statemachine::shard::subject::shorten;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use super::client::Connection;
 use super::decide::Decide;
@@ -20,10 +21,11 @@ use super::mcp::{Mcp, read};
 use super::reassign::{Reassign, Waiting};
 use super::run_view::{context, item_text, read_context};
 use super::runs::get_run;
+use super::story::journal;
 use super::suggestion::suggest;
 use super::terminal::{line, relative, table};
 
-/// The case and the requester need a request for each row. Later rows do not have them.
+/// The case, the requester and the values in the text need requests for each row. Later rows do not have them.
 const NAMED_ROWS_MAX: usize = 100;
 const REQUESTS_AT_ONCE: usize = 10;
 /// In characters, so that the text has room.
@@ -79,20 +81,30 @@ impl Work {
         let tools = || self.connection.tools();
         match self.command {
             WorkCommand::List { process, limit } => list(&tools().await?, process, limit).await,
-            WorkCommand::Show { item } => {
-                self.connection.ignore_json("for JSON, use quorate runs show");
-                let mcp = tools().await?;
-                let (view, position) = find(&mcp, &item).await?;
-                let context = context(&mcp, &view.run.id).await;
-                println!("{}", item_text(&view, &view.work_items[position], &context));
-                Ok(())
-            }
+            WorkCommand::Show { item } => show(&tools().await?, &item).await,
             WorkCommand::Decide(decide) => decide.run(&tools().await?).await,
             WorkCommand::Waiting(waiting) => waiting.run(&self.connection.open()?).await,
             WorkCommand::Reassign(reassign) => reassign.run(&self.connection.open()?).await,
             WorkCommand::Deputy(deputy) => deputy.run(&self.connection.open()?).await,
         }
     }
+}
+
+async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
+    let answer = run_of(mcp, item).await?;
+    let view: RunView = read(&answer)?;
+    let position = position(&view, item)?;
+    if mcp.json {
+        // Raw values keep the digits of numbers.
+        let mut fields: BTreeMap<String, Box<RawValue>> = read(&answer)?;
+        let mut items: Vec<Box<RawValue>> = read(&fields.remove("workItems").context("the run has no work items")?)?;
+        fields.insert("workItem".to_owned(), items.swap_remove(position));
+        println!("{}", serde_json::to_string(&fields)?);
+    } else {
+        let (context, journal) = tokio::join!(context(mcp, &view.run.id), journal(mcp, &view.run.id));
+        println!("{}", item_text(&view, &view.work_items[position], &context, &journal));
+    }
+    Ok(())
 }
 
 async fn list(mcp: &Mcp, process: Option<String>, limit: u64) -> anyhow::Result<()> {
@@ -104,6 +116,7 @@ async fn list(mcp: &Mcp, process: Option<String>, limit: u64) -> anyhow::Result<
     warn_of_unknown_process(mcp, &page, process.as_deref()).await;
     let items: Vec<ListItem> = if mcp.json { Vec::new() } else { page.read_items()? };
     let contexts = contexts(mcp, &items).await;
+    let texts = texts_with_values(mcp, &items).await;
     page.print(mcp.json, |items: Vec<ListItem>| {
         let rows = items.iter().filter_map(|ListItem { process, work_item }| {
             let item = work_item.as_ref()?;
@@ -111,7 +124,8 @@ async fn list(mcp: &Mcp, process: Option<String>, limit: u64) -> anyhow::Result<
             let context = contexts.get(&item.id);
             let case = shorten(context.and_then(|it| it.case.as_deref()).unwrap_or_default(), CASE_LENGTH_MAX);
             let requester = context.and_then(|it| it.requester.clone()).unwrap_or_default();
-            Some([item.id.clone(), process.clone(), due, case, requester, instruction::plain(&item.text)])
+            let text = texts.get(&item.id).cloned().unwrap_or_else(|| instruction::plain(&item.text));
+            Some([item.id.clone(), process.clone(), due, case, requester, text])
         });
         let rows: Vec<_> = rows.collect();
         match (rows.as_slice(), items.as_slice()) {
@@ -146,20 +160,47 @@ async fn contexts(mcp: &Mcp, items: &[ListItem]) -> BTreeMap<String, RunContext>
     all
 }
 
+/// The texts that have paths, by the id of the work item. If a run cannot be read, its text keeps the paths.
+async fn texts_with_values(mcp: &Mcp, items: &[ListItem]) -> BTreeMap<String, String> {
+    let items = items.iter().take(NAMED_ROWS_MAX).filter_map(|item| item.work_item.as_ref());
+    let items: Vec<_> = items.filter(|item| item.text.contains("inputs.") || item.text.contains("steps.")).collect();
+    let mut texts = BTreeMap::new();
+    for part in items.chunks(REQUESTS_AT_ONCE) {
+        let reads: Vec<_> = part.iter().map(|item| find(mcp, &item.id)).collect();
+        let found = join_all(reads).await;
+        // Do not wait for the time-out of each further part.
+        if found.iter().all(Result::is_err) {
+            break;
+        }
+        for (view, position) in found.into_iter().flatten() {
+            let item = &view.work_items[position];
+            let values = instruction::Values { data: &view.data.json, time: &instruction::in_utc };
+            texts.insert(item.id.clone(), values.plain(&item.text));
+        }
+    }
+    texts
+}
+
 /// The run of an open work item, and the item's position in it.
 pub(super) async fn find(mcp: &Mcp, item: &str) -> anyhow::Result<(RunView, usize)> {
+    let view: RunView = read(&run_of(mcp, item).await?)?;
+    let position = position(&view, item)?;
+    Ok((view, position))
+}
+
+async fn run_of(mcp: &Mcp, item: &str) -> anyhow::Result<Box<RawValue>> {
     let id: WorkItemId = item
         .parse()
         .ok()
         .with_context(|| format!("{item} is no id of a work item; to see them: {}", suggest("work list")))?;
-    let view: RunView = read(&get_run(mcp, &id.run.to_string()).await?)?;
-    let is_item = |candidate: &WorkItem| candidate.id == item;
-    let position = view.work_items.iter().position(is_item);
-    let position = position.with_context(|| {
+    get_run(mcp, &id.run.to_string()).await
+}
+
+fn position(view: &RunView, item: &str) -> anyhow::Result<usize> {
+    view.work_items.iter().position(|open| open.id == item).with_context(|| {
         format!(
             "{item} is not open any more. To see what has happened: {}",
             suggest(format!("runs show {}", view.run.id))
         )
-    })?;
-    Ok((view, position))
+    })
 }

@@ -6,12 +6,13 @@ use agentprocess::map::RunMarks;
 use agentprocess::time::Timestamp;
 use quorate_model::rehearsal::{Move, MoveKind, RefusedMove, Turn};
 use quorate_model::view::RunData;
+use quorate_model::view::instruction::Values;
 use quorate_service::rehearsal::{IsLate, Rehearsed, rehearse};
 use quorate_statemachine::store::Fatal;
 
 use super::words::title;
 use crate::form::{self, Field, Posted};
-use crate::prose::prose;
+use crate::prose::with_values;
 use crate::runs::marks::marks;
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
@@ -112,11 +113,13 @@ pub(super) fn play(
     let others = others.filter(|id| turn.and_then(|turn| turn.step.as_deref()) != Some(*id));
     let clock = &visitor.clock;
     let moment = |at: &str| clock.moment(Timestamp::parse(at).unwrap_or(now));
+    let run_data = Value::Object(state.report.data.0.clone());
+    let values = Values { data: &run_data, time: &clock.writer() };
     let panel = Panel {
         history: state.report.history.iter().map(|entry| (moment(&entry.at), entry.text.clone())).collect(),
         outcome: state.report.outcome.clone(),
         refusal,
-        turn: turn.map(|turn| TurnForm::new(turn, (visitor, typed), &issues)),
+        turn: turn.map(|turn| TurnForm::new(turn, (visitor, typed), &issues, values)),
         others: others.map(|id| (id.to_owned(), title(id))).collect(),
         data: state.run.as_ref().map(|(view, _)| data(&view.data, clock)).unwrap_or_default(),
     };
@@ -149,7 +152,7 @@ fn read_move(
 }
 
 impl TurnForm {
-    fn new(turn: &Turn, (visitor, typed): (&Visitor, &Posted), issues: &[String]) -> Self {
+    fn new(turn: &Turn, (visitor, typed): (&Visitor, &Posted), issues: &[String], values: Values<'_>) -> Self {
         let prefix = match (&turn.step, &turn.event) {
             (None, _) => "inputs",
             (Some(_), Some(_)) => "event",
@@ -160,20 +163,20 @@ impl TurnForm {
             title: turn.step.as_deref().map_or_else(|| "Start".to_owned(), title),
             who: turn.who.clone(),
             who_class: turn.performer.clone(),
-            instructions: prose(&turn.text, 4),
+            instructions: with_values(&turn.text, values),
             until: turn.until.as_deref().and_then(Timestamp::parse).map(|until| visitor.clock.moment(until)),
             overdue: turn.overdue,
             fields: form::fields(&turn.fields.0, typed, (prefix, issues), &visitor.clock),
-            choices: choices(turn, typed),
+            choices: choices(turn, typed, values),
             texts: texts(turn, typed),
             buttons: turn.moves.iter().map(|kind| (kind.as_str(), turn.label(*kind))).collect(),
         }
     }
 }
 
-fn choices(turn: &Turn, typed: &Posted) -> Vec<ChoiceField> {
+fn choices(turn: &Turn, typed: &Posted, values: Values<'_>) -> Vec<ChoiceField> {
     let routes = turn.routes.iter().map(|route| {
-        let when = route.when.as_ref().map(|when| format!(": {when}")).unwrap_or_default();
+        let when = route.when.as_ref().map(|when| format!(": {}", values.plain(when))).unwrap_or_default();
         (route.to.clone(), format!("{}{when}", title(&route.to)))
     });
     let verdicts = turn.verdicts.iter().map(|verdict| (verdict.as_str().to_owned(), title(verdict.as_str())));
