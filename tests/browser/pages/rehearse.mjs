@@ -44,9 +44,13 @@ async function edit(page, screenshots) {
     .replace("name: supplier-onboarding", "name: careful-suppliers")
     .replace("    next: done\n", "    next: cool_off\n\n  - id: cool_off\n    wait: 3d\n    next: done\n");
   await text.fill(changed.replace("next: cool_off", "next: cool_of"));
-  await page.locator("#issues li", { hasText: "no step named cool_of" }).getByRole("link").click();
+  await page.locator("#issues li", { hasText: "no step named cool_of" }).getByRole("link", { name: /^Line/ }).click();
   const selected = await text.evaluate(it => it instanceof HTMLTextAreaElement && it.value.slice(it.selectionStart, it.selectionEnd));
   assert.equal(selected, "    next: cool_of");
+  const marked = page.locator(".source li.current[data-issue*='did you mean cool_off?']");
+  assert.equal(await marked.textContent(), selected);
+  assert.equal((await page.locator(".source li").allTextContents()).join("\n"), await text.inputValue());
+  assert.equal(await page.locator(".source ol").evaluate(it => it.scrollHeight), await text.evaluate(it => it.scrollHeight), "numbers wrap with their lines");
   await inspect(page, "editor-issues", screenshots);
   await text.fill(changed);
   await page.locator("#map", { hasText: "3 days" }).waitFor();
@@ -78,6 +82,31 @@ async function rehearse(page, screenshots) {
   await inspect(page, "editor-ended", screenshots);
 }
 
+/** @type {(page: Page) => Promise<void>} */
+async function mapsFit(page) {
+  // Three lanes shrink, and five become one column.
+  for (const [example, kind] of [["goodwill-refund", ".map:not(.narrow)"], ["release-rollout", ".map.narrow"]]) {
+    await page.goto(new URL(`/editor?example=${example}`, page.url()).href);
+    await page.locator(kind).waitFor();
+    for (const width of [320, 700, 1000, 1280]) {
+      await page.setViewportSize({ width, height: 900 });
+      assert(await page.locator(".map-box").evaluate(it => it.scrollWidth <= it.clientWidth), `${example} at ${width} pixels`);
+    }
+  }
+}
+
+/** @type {(page: Page) => Promise<void>} */
+async function backShowsTheDraft(page) {
+  const text = page.getByLabel("Text of PROCESS.md");
+  const draft = `${await text.inputValue()}Written after the rehearsal.\n`;
+  await text.fill(draft);
+  await press(page, "Continue to publish");
+  await page.goBack();
+  await page.locator(".source li", { hasText: "Written after the rehearsal." }).waitFor({ state: "attached" });
+  assert.equal(await text.inputValue(), draft);
+  await page.getByRole("button", { name: "Undo the last move" }).waitFor();
+}
+
 /**
  * @param {Page} author Of a person who is no operator.
  * @param {Page} operator
@@ -87,6 +116,10 @@ async function rehearse(page, screenshots) {
 export async function writeProcess(author, operator, server, screenshots) {
   await author.goto(new URL("/editor", author.url()).href);
   await inspect(author, "examples", screenshots);
+  await author.getByRole("link", { name: "reference", exact: true }).click();
+  await author.getByRole("heading", { name: "Paths" }).waitFor();
+  assert.deepEqual([...await accessibilityIssues(author), ...await fitsPhone(author)], [], "the reference");
+  await mapsFit(author);
   await openExample(author, "Review reply");
   await author.getByRole("button", { name: "Start the rehearsal" }).waitFor();
   assert.equal(await author.getByRole("button", { name: "Continue to publish" }).count(), 0);
@@ -95,6 +128,7 @@ export async function writeProcess(author, operator, server, screenshots) {
 
   await edit(operator, screenshots);
   await rehearse(operator, screenshots);
+  await backShowsTheDraft(operator);
   await press(operator, "Continue to publish");
   await operator.locator("input[name^='role']").fill("g_finance");
   await press(operator, "Publish version 1");

@@ -1,13 +1,18 @@
 // The editor: checks the text while the author types, and keeps it in the browser. The page works without this file.
 
+import { LineNumbers } from "./line-numbers.js";
+
 const PAUSE_MS = 500;
 const TIMEOUT_MS = 30_000;
+/** A map that would have to shrink more is shown in one column. */
+const MAP_SCALE_MIN = 0.7;
 
 /** @param {string} selector */
 const part = selector => /** @type {HTMLElement} */ (document.querySelector(selector));
 const form = /** @type {HTMLFormElement} */ (part("[data-editor]"));
 const text = /** @type {HTMLTextAreaElement} */ (part("#text"));
 const key = `editor/${form.dataset.editor}`;
+const numbers = new LineNumbers(text);
 let [isAtRisk, isChecking, timer] = [false, false, 0];
 
 /** Storage can be full or turned off. Then the browser asks before it leaves the page. */
@@ -55,7 +60,22 @@ function show(page) {
   if (!part("#rehearsal").contains(document.activeElement)) replace("#rehearsal");
   // For the date pickers of form.js.
   form.dispatchEvent(new Event("new-fields"));
+  markLines();
+  fitMap();
   showOpenStep();
+}
+
+function markLines() {
+  numbers.mark([...document.querySelectorAll("#issues [data-line]")].map(link => ({
+    line: Number(link.getAttribute("data-line")),
+    message: link.parentElement?.querySelector("[data-message]")?.textContent ?? "",
+    isWarning: link.closest(".stale") !== null,
+  })));
+}
+
+function fitMap() {
+  const width = Number(document.querySelector("#map .map")?.getAttribute("width"));
+  part("#map").classList.toggle("one-column", part("#map").clientWidth < width * MAP_SCALE_MIN);
 }
 
 /** Sends one request at a time, until the answer is about the present text. */
@@ -118,7 +138,15 @@ form.addEventListener("submit", event => {
 window.addEventListener("beforeunload", event => {
   if (isAtRisk) event.preventDefault();
 });
+window.addEventListener("resize", fitMap);
+// After Back, the browser puts the author's text into the field, without an input event.
+window.addEventListener("pageshow", () => window.setTimeout(() => {
+  if (text.value === text.defaultValue) return;
+  part("[data-earlier]").hidden = true;
+  numbers.update();
+  check();
+}));
 if (form.hasAttribute("data-fresh")) offerEarlierText();
+markLines();
+fitMap();
 showOpenStep();
-
-export {};

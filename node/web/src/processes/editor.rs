@@ -18,11 +18,12 @@ use serde::Deserialize;
 
 use super::examples::{self, Example};
 use super::import::import_draft;
+use super::reference::{self, Heading};
 use super::rehearsal::{self, Panel};
 use super::{Maps, catalog, damaged, for_operators, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::{Posted, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
@@ -51,7 +52,6 @@ struct ExamplesPage {
 #[template(path = "editor.html")]
 struct Editor {
     frame: Frame,
-    request: String,
     /// Such as `example/order-check`. The script keeps changed text in the browser under this name.
     origin: String,
     /// Whether the text is still that of its origin.
@@ -68,14 +68,17 @@ struct Editor {
     name: Option<String>,
     maps: Option<Maps>,
     panel: Option<Panel>,
+    /// Safe HTML. Only the first page has it, because browsers store the later ones.
+    people: String,
 }
 
 /// An issue or a warning.
 struct Finding {
     line: Option<usize>,
     text: String,
-    /// The start of that line, since the text field has no line numbers.
+    /// The start of that line. Without JavaScript, the text field has no line numbers.
     quoted: String,
+    section: Option<&'static Heading>,
 }
 
 pub(super) async fn show(
@@ -87,8 +90,9 @@ pub(super) async fn show(
         return Ok(html(&ExamplesPage { frame: visitor.frame(TITLE, Section::Processes), examples: examples::all() }));
     };
     let posted = [("origin".to_owned(), origin), ("text".to_owned(), text)].into_iter().collect();
+    let people = people_list(&web, &visitor).await;
     let page = page(&web, visitor, posted).await;
-    Ok(respond(&Editor { is_fresh: true, ..page }))
+    Ok(respond(&Editor { is_fresh: true, people, ..page }))
 }
 
 /// The name of the origin, and its text.
@@ -124,8 +128,8 @@ pub(super) async fn send(
             return ([(header::CONTENT_TYPE, "text/markdown; charset=utf-8"), name], text(&posted)).into_response();
         }
         Some("publish") => {
-            let request = posted.one("request").unwrap_or_default();
-            match import_draft(&web, &visitor, request, text(&posted)).await {
+            // After Back, the same form can be sent again, and must replace the draft again.
+            match import_draft(&web, &visitor, &new_request(), text(&posted)).await {
                 Ok(draft) => return Redirect::to(&format!("/drafts/{}", draft.process)).into_response(),
                 Err(PageError::Refused(error)) => Some(error.message),
                 Err(_) => Some("The draft may not be saved. The server's log says why.".to_owned()),
@@ -135,7 +139,9 @@ pub(super) async fn send(
     };
     let mut page = page(&web, visitor, posted).await;
     page.problem = problem.or(page.problem);
-    respond(&page)
+    // With `no-store`, Back would ask to send the form again. The browser now stores the page, so it names no work.
+    page.frame.urgent.clear();
+    ([(header::CACHE_CONTROL, "private, no-cache")], respond(&page)).into_response()
 }
 
 /// Browsers send the line ends of a text field as CR LF.
@@ -160,7 +166,6 @@ impl Editor {
         let field = |name: &str| posted.one(name).unwrap_or_default().to_owned();
         Self {
             frame: visitor.frame(TITLE, Section::Processes),
-            request: new_request(),
             origin: field("origin"),
             is_fresh: false,
             text: text(posted),
@@ -172,6 +177,7 @@ impl Editor {
             name: None,
             maps: None,
             panel: None,
+            people: String::new(),
         }
     }
 
@@ -204,7 +210,12 @@ fn findings(text: &str, issues: &[Issue]) -> Vec<Finding> {
     let finding = |issue: &Issue| {
         let line = issue.line.and_then(|number| lines.get(number.checked_sub(1)?));
         let quoted = line.map(|line| truncate_for_issue(line.trim()).into_owned()).unwrap_or_default();
-        Finding { line: issue.line, text: format!("{}: {}", issue.path, issue.message), quoted }
+        // The line says more than a path such as `steps[3].due`.
+        let key = issue.path.rsplit('.').next().filter(|_| line.is_some()).unwrap_or(&issue.path);
+        let text = if key == "frontmatter" { issue.message.clone() } else { format!("{key}: {}", issue.message) };
+        Finding { line: issue.line, text, quoted, section: reference::section(&issue.path) }
     };
-    issues.iter().map(finding).collect()
+    let mut findings: Vec<Finding> = issues.iter().map(finding).collect();
+    findings.sort_by_key(|finding| finding.line);
+    findings
 }

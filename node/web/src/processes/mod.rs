@@ -3,12 +3,14 @@
 mod bindings;
 mod catalogue;
 mod changes;
+mod charts;
 mod draft;
 mod editor;
 mod examples;
 mod figures;
 mod import;
 mod lines;
+mod reference;
 mod rehearsal;
 mod show;
 mod start;
@@ -54,6 +56,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .route("/processes/{name}/versions/{version}/PROCESS.md", get(versions::file))
         .route("/processes/{name}/start", get(start::show).post(start::start))
         .route("/editor", get(editor::show).post(editor::send).layer(DefaultBodyLimit::max(editor::FORM_BYTES_MAX)))
+        .route("/editor/reference", get(reference::show))
         .route("/import", get(import::show).post(import::import))
         .route("/drafts/{name}", get(draft::show).post(draft::publish))
 }

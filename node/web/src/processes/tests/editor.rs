@@ -93,6 +93,51 @@ async fn only_operators_continue_to_publish() {
     assert_eq!(browser.open(Person, draft).await.status, StatusCode::FORBIDDEN);
 }
 
+#[tokio::test]
+async fn a_rehearsal_shows_values_for_paths() {
+    let browser = Browser::new().await;
+    let process = "---\nname: p\ndescription: d\ninputs: { weeks: number, who: string }\nsteps:
+  - id: a
+    agent: Grant inputs.weeks weeks to `inputs.who`.
+    output: { paid: boolean }
+    next: [{ to: b, when: inputs.weeks weeks fit }, z]
+  - { id: b, person: hr, approve: Paid? steps.a.output.paid. Done? steps.a.summary Note? steps.b.note }
+  - { id: z, finish: ok }\n---\n";
+    let start = [("text", process), ("field.weeks", "12"), ("field.who", "<b>*Kim*"), ("do", "start")];
+    let page = browser.post(Person, "/editor", &start).await.text;
+    assert_in_order(&page, &["Grant <q class=\"value\">12</q> weeks", "&lt;b&gt;*Kim*</q>", "“12” weeks fit"]);
+    let page = send(&browser, Person, &page, &[("field.paid", "true"), ("do", "submit")]).await.text;
+    assert_in_order(&page, &[">Yes</q>", ">Done.</q> Note? steps.b.note"]);
+}
+
+#[tokio::test]
+async fn issues_have_their_line_their_repair_and_a_section_of_the_reference() {
+    let browser = Browser::new().await;
+    let page = browser.post(Person, "/editor", &[("text", include_str!("broken.md"))]).await.text;
+    assert_in_order(&page, &["Line 2<", "write supplier-onboarding", "/editor/reference#top-level"]);
+    assert_in_order(
+        &page,
+        &["Line 5<", "write string", "#fields", "Line 14<", "#next", "Line 19<", "write 2d", "#due"],
+    );
+    let reference = browser.show(Person, "/editor/reference").await;
+    let content = reference.split_once("aria-label=\"Contents\"").unwrap().1.split_once("</main>").unwrap().0;
+    let links: Vec<_> = content.split("href=\"").skip(1).map(|rest| rest.split_once('"').unwrap().0).collect();
+    assert!(links.contains(&"#wait_for"), "{links:?}");
+    for link in links {
+        assert_eq!(reference.matches(&format!(" id=\"{}\"", link.trim_start_matches('#'))).count(), 1, "{link}");
+    }
+}
+
+#[tokio::test]
+async fn a_form_from_the_history_replaces_the_draft_again() {
+    let browser = Browser::new().await;
+    let page = browser.show(Operator, EXAMPLE).await;
+    for source in [SUPPLIER, &SUPPLIER.replace("due: 2d", "due: 3d"), SUPPLIER] {
+        send(&browser, Operator, &page, &[("text", source), ("do", "publish")]).await;
+        assert_eq!(text(&browser.show(Operator, "/editor?draft=supplier-onboarding").await), source);
+    }
+}
+
 fn process_with_list(items: &str) -> String {
     let steps = "steps:\n  - { id: a, agent: do it, next: z }\n  - { id: z, finish: ok }";
     format!("---\nname: p\ndescription: d\ninputs:\n  l: {{ type: list, items: {{ {items} }} }}\n{steps}\n---\n")
