@@ -43,6 +43,7 @@ async function tour() {
   await press("Decide as fin@example.com");
   await page.getByRole("radio", { name: /^Approve/ }).click();
   await see("Tour, 5 of 6");
+  await see("calculation.txt (new content)");
   await check("approval");
   await press(/approve/i);
   await see("Tour, 6 of 6");

@@ -1,16 +1,16 @@
-//! What changed in the data of a run: since a rejection, or while a person was reading.
+//! What changed in the data of a run: since a person last decided, or while they were reading.
 //!
 //! Earlier records stay in a step's `history`. So it is enough to know how many there were.
 
 use std::collections::BTreeMap;
 
-use agentprocess::Step;
+use agentprocess::{Step, StepKind};
 use quorate_model::sentence::title;
 use quorate_model::view::instruction::plain;
 use quorate_model::view::{self, StepData};
 
-use super::record::{Reader, Record};
 use super::run::Run;
+use crate::story::Reader;
 
 /// The changes of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,8 +52,8 @@ fn mark(data: &StepData) -> String {
 /// What changed since the run looked like `seen`.
 pub(super) fn since(reader: &Reader, seen: &str) -> Vec<StepChanges> {
     let seen: BTreeMap<&str, &str> = seen.split(',').filter_map(|step| step.split_once(':')).collect();
-    let changed = reader.run.process.steps.iter().filter_map(|step| {
-        let data = reader.run.view.data.step(&step.id)?;
+    let changed = reader.process.iter().flat_map(|process| &process.steps).filter_map(|step| {
+        let data = reader.view.data.step(&step.id)?;
         let before = seen.get(step.id.as_str()).copied().unwrap_or_default();
         if before == mark(data) {
             return None;
@@ -64,22 +64,33 @@ pub(super) fn since(reader: &Reader, seen: &str) -> Vec<StepChanges> {
     changed.collect()
 }
 
-/// What the steps did differently after a rejection at `rejected`, the time of its record.
-pub(super) fn since_rejection(reader: &Reader, rejected: &str) -> Vec<StepChanges> {
-    let repeated = reader.run.process.steps.iter().filter_map(|step| {
-        let data = reader.run.view.data.step(&step.id)?;
+/// What steps did differently since the last decision of this person. Without one, since the last rejection.
+pub(super) fn since_last_look(reader: &Reader, person: &str) -> Option<(&'static str, Vec<StepChanges>)> {
+    let data = &reader.view.data;
+    let own = data.all_records().filter(|(_, record)| record.decision.is_some() && record.by == person);
+    let rejections = data.records().filter(|(_, record)| record.decision.as_deref() == Some("rejected"));
+    let (since, at) = match own.map(|(_, record)| &record.at).max() {
+        Some(at) => ("Since your last decision", at),
+        None => ("Since it was sent back", rejections.map(|(_, record)| &record.at).max()?),
+    };
+    let changes = redone_after(reader, at);
+    (!changes.is_empty()).then_some((since, changes))
+}
+
+fn redone_after(reader: &Reader, at: &str) -> Vec<StepChanges> {
+    let repeated = reader.process.iter().flat_map(|process| &process.steps).filter_map(|step| {
+        let data = reader.view.data.step(&step.id)?;
         // Times have one form, so that their texts have their order.
-        let earlier = data.history.iter().rfind(|record| record.at.as_str() <= rejected)?;
-        let now = data.record.as_ref().filter(|record| step.work().is_some() && record.at.as_str() >= rejected)?;
+        let earlier = data.history.iter().rfind(|record| record.at.as_str() <= at)?;
+        let now = data.record.as_ref().filter(|record| step.work().is_some() && record.at.as_str() >= at)?;
         Some(compare(reader, step, Some(earlier), Some(now)))
     });
     repeated.collect()
 }
 
 fn compare(reader: &Reader, step: &Step, before: Option<&view::Record>, now: Option<&view::Record>) -> StepChanges {
-    let rows_of =
-        |record: Option<&view::Record>| record.map(|record| rows(&reader.record(step, record))).unwrap_or_default();
-    let (before, now) = (rows_of(before), rows_of(now));
+    let now = now.map(|record| rows(reader, step, record, before)).unwrap_or_default();
+    let before = before.map(|record| rows(reader, step, record, None)).unwrap_or_default();
     let value = |rows: &[(String, String)], label: &str| {
         rows.iter().find(|(known, _)| known == label).map(|(_, text)| text.clone()).unwrap_or_default()
     };
@@ -89,14 +100,29 @@ fn compare(reader: &Reader, step: &Step, before: Option<&view::Record>, now: Opt
     StepChanges { step: title(&step.id), rows: labels.into_iter().map(row).collect() }
 }
 
-fn rows(record: &Record) -> Vec<(String, String)> {
-    let files: Vec<_> = record.evidence.iter().map(|item| item.name.as_str()).collect();
-    let mut rows: Vec<_> = record.data.iter().map(|datum| (datum.label.clone(), datum.text.clone())).collect();
+/// Marks a file that has the name of one in the `earlier` record, but other content.
+fn file_label(reader: &Reader, file: &view::Evidence, earlier: Option<&view::Record>) -> String {
+    let name = reader.evidence_name(file);
+    let earlier = earlier.iter().flat_map(|record| &record.evidence);
+    let hashes: Vec<_> = earlier.filter(|old| reader.evidence_name(old) == name).map(|old| &old.sha256).collect();
+    let is_new = !hashes.is_empty() && !hashes.contains(&&file.sha256);
+    format!("{name}{}", if is_new { " (new content)" } else { "" })
+}
+
+fn rows(reader: &Reader, step: &Step, record: &view::Record, earlier: Option<&view::Record>) -> Vec<(String, String)> {
+    let files: Vec<_> = record.evidence.iter().map(|item| file_label(reader, item, earlier)).collect();
+    let declared = step.work().map(|work| work.output.clone()).unwrap_or_default();
+    let mut rows: Vec<_> =
+        reader.data(&declared, &record.output).into_iter().map(|datum| (datum.label, datum.text)).collect();
+    let questions = record.check.iter().flat_map(|check| &check.questions);
+    let verdicts: Vec<_> = questions.map(|question| format!("{}: {}", question.result_text(), question.ask)).collect();
+    let words = record.note.as_deref().or(record.summary.as_deref()).unwrap_or_default();
     let others = [
         ("Evidence", files.join("\n")),
-        ("Decision", title(&record.decision)),
-        ("In words", if record.is_agent { plain(&record.summary) } else { record.summary.clone() }),
-        ("Goes on to", record.next.clone()),
+        ("Check", verdicts.join("\n")),
+        ("Decision", record.decision.as_deref().map(title).unwrap_or_default()),
+        ("In words", if matches!(step.kind, StepKind::Agent(_)) { plain(words) } else { words.to_owned() }),
+        ("Route", record.next.as_deref().map(title).unwrap_or_default()),
     ];
     rows.extend(others.into_iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| (label.to_owned(), text)));
     rows
