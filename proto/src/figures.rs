@@ -185,7 +185,7 @@ pub struct FigureScope {
 pub struct FigureCounts {
     /// Of the whole period, and the open steps of all periods.
     pub total: Tally,
-    /// Started, open and ended runs, by the day of their start.
+    /// Started, open and ended runs and their durations, by the day of their start. Earlier releases send no durations.
     pub days: BTreeMap<Timestamp, Tally>,
     /// Whether some runs or changes may not be counted yet.
     pub is_behind: bool,
@@ -199,6 +199,57 @@ impl FigureCounts {
         }
         self.is_behind |= other.is_behind;
     }
+}
+
+/// The counters and the open work of several versions, in one shard or in several. Since feature level 3.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProcessCounts {
+    pub versions: BTreeMap<u32, FigureCounts>,
+    pub open: OpenWork,
+}
+
+/// How long open steps have waited. This changes without a write, so it is read from the open runs instead of counters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenWork {
+    /// By step id.
+    pub steps: BTreeMap<String, OpenAttempts>,
+    /// Runs with at least one overdue step.
+    pub overdue_runs: u64,
+    /// Whether newer open runs were left out.
+    pub is_cut: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenAttempts {
+    /// How many have an age in each [`bucket`].
+    pub ages: BTreeMap<u16, u64>,
+    pub overdue: u64,
+}
+
+impl ProcessCounts {
+    pub fn merge(&mut self, other: Self) {
+        for (version, counts) in other.versions {
+            self.versions.entry(version).or_default().merge(counts);
+        }
+        for (id, attempts) in other.open.steps {
+            let sum = self.open.steps.entry(id).or_default();
+            sum.overdue += attempts.overdue;
+            for (age, count) in attempts.ages {
+                *sum.ages.entry(age).or_default() += count;
+            }
+        }
+        self.open.overdue_runs += other.open.overdue_runs;
+        self.open.is_cut |= other.open.is_cut;
+    }
+}
+
+/// Selects the runs behind a figure. Since feature level 3.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FigureFilter {
+    /// By version, since a step can move. A run must add to a counter in one of the inclusive ranges of its version.
+    pub counters: BTreeMap<u32, Vec<(Counter, Counter)>>,
+    /// Whether the counter must be that of an open step that is overdue, or of its run.
+    pub is_overdue: bool,
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{ProcessFigures, RunPage};
 use quorate_model::figures::csv;
-use quorate_model::figures::tables::{Table, parts, warnings};
+use quorate_model::figures::summary::{headlines, limits};
+use quorate_model::figures::tables::{Table, open_work, parts, warnings};
 use reqwest::Method;
 
 use super::client::Client;
@@ -19,6 +20,9 @@ pub(super) struct Figures {
     /// Number of the version [default: the latest]
     #[arg(long, value_name = "N")]
     version: Option<u32>,
+    /// Count all versions together, at most the latest 50
+    #[arg(long, conflicts_with = "version")]
+    all_versions: bool,
     /// Only runs that started on this day or later, in UTC [default: a period of 30 days]
     #[arg(long, value_name = "YYYY-MM-DD")]
     from: Option<String>,
@@ -43,6 +47,7 @@ impl Figures {
         let list = if self.runs.is_some() { "/runs" } else { "" };
         let given = [
             ("version", self.version.map(|number| number.to_string())),
+            ("allVersions", self.all_versions.then(|| "true".to_owned())),
             ("from", self.from),
             ("to", self.to),
             ("figure", self.runs),
@@ -69,15 +74,22 @@ impl Figures {
 }
 
 fn print_figures(figures: &ProcessFigures) {
-    let ProcessFigures { process, version, from, to, .. } = figures;
-    println!("Version {version} of {process}: runs that started from {from} to {to} (UTC), without test runs");
+    let ProcessFigures { process, from, to, .. } = figures;
+    let version = figures.version_range();
+    println!("Version {version} of {process}: runs that started from {from} to {to} (UTC), without test runs\n");
+    for headline in headlines(figures) {
+        println!("{}: {}. {}.", headline.label, line(&headline.value), headline.detail);
+    }
+    for limit in limits(figures) {
+        println!("{limit}");
+    }
+    print_table(&open_work(figures, &|_, _, _| String::new()));
     for part in parts(figures, &|_, _, _| String::new()) {
         println!("\n{}. {}.", line(&part.title), part.hint);
         for sentence in &part.sentences {
             println!("{}", line(&sentence.text));
         }
         for table in &part.tables {
-            println!("\n{}", line(&table.caption));
             print_table(table);
         }
     }
@@ -85,6 +97,7 @@ fn print_figures(figures: &ProcessFigures) {
 
 /// Numbers are aligned to the right, and never cut.
 fn print_table(table: &Table) {
+    println!("\n{}", line(&table.caption));
     let mut rows: Vec<Vec<String>> = vec![table.columns.iter().map(|name| line(name)).collect()];
     for row in &table.rows {
         rows.push(std::iter::once(line(&row.name)).chain(row.cells.iter().map(|cell| line(&cell.text))).collect());

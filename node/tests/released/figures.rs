@@ -65,6 +65,7 @@ impl Operator {
             compare_runs(&figures, runs);
             for step in list(&figures["steps"]) {
                 compare_step(step, runs);
+                assert_eq!(step["now"], step["open"]["measured"].as_u64().unwrap_or(0), "{step}");
             }
             for check in list(&figures["checks"]) {
                 compare_check(check, runs);
@@ -267,6 +268,7 @@ async fn of_new_runs_with_an_advisory_check() {
     let shown: Value = serde_json::from_str(&command(&["--json"])).unwrap();
     assert_eq!(shown, operator.get("/processes/claims/figures").await);
     assert!(command(&[]).contains("Too few cases to judge this check"));
+    assert!(command(&["--all-versions"]).contains("Most work waits at: Review. 6 runs, for a median of"));
     assert_eq!(command(&["--runs", "outcome:=paid"]).matches("=paid").count(), 9);
     stop(server);
 }

@@ -41,7 +41,35 @@ pub type Notes = BTreeMap<String, Vec<String>>;
 
 /// Like [`svg`], but the cards show notes instead of the instructions and fields of their steps. Long lines are cut.
 pub fn svg_with_notes(process: &Process, options: &MapOptions<'_>, notes: &Notes) -> String {
-    Map::new(process, options, notes).map_or_else(|| draw::too_large(process, options), |map| draw::draw(&map, options))
+    svg_with_highlights(process, options, notes, &BTreeMap::new())
+}
+
+/// How much work waits at a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Highlight {
+    /// Some work.
+    Light,
+    /// Most of it.
+    Strong,
+}
+
+/// Like [`svg_with_notes`], and colours the cards of the steps with these ids.
+pub fn svg_with_highlights(
+    process: &Process,
+    options: &MapOptions<'_>,
+    notes: &Notes,
+    highlights: &BTreeMap<String, Highlight>,
+) -> String {
+    let Some(mut map) = Map::new(process, options, notes) else { return draw::too_large(process, options) };
+    for (node, card) in map.cards.cards.iter_mut().enumerate() {
+        match map.graph.step(node).and_then(|step| highlights.get(&step.id)) {
+            Some(Highlight::Light) => card.state.class = " has-work",
+            Some(Highlight::Strong) => card.state.class = " has-most-work",
+            None => {}
+        }
+    }
+    draw::draw(&map, options)
 }
 
 /// All that is known about a map before it is written.

@@ -23,7 +23,7 @@ steps:
     agent: Compare the receipts with the travel policy.
     check: [{ ask: The review covers every receipt., pass: 0.9, fail: 0.7 }]
     advisory: true
-  - { id: approve, person: finance, approve: Pay this claim., on_reject: review_receipts }
+  - { id: approve, person: finance, approve: Pay this claim., due: 1d, on_reject: review_receipts }
   - { id: pay, agent: Pay the claim. }
   - { id: done, finish: paid }
 ---
@@ -90,9 +90,18 @@ async function check(page, name) {
   assert.deepEqual(await fitsPhone(page), [], `${name} is wider than 320 pixels`);
 }
 
-await administer("/drafts", PROCESS);
-await administer("/processes/expense-claim/publish", JSON.stringify({ roles: { finance: "g_finance" } }));
-for (let n = 0; n < CLAIMS; n++) await claim(n);
+/** @param {string} text */
+async function publish(text) {
+  await administer("/drafts", text);
+  await administer("/processes/expense-claim/publish", JSON.stringify({ roles: { finance: "g_finance" } }));
+}
+
+await publish(PROCESS);
+for (let n = 0; n < CLAIMS; n++) {
+  if (n === CLAIMS - 1) await publish(PROCESS.replace("due: 1d", "due: 2d"));
+  await claim(n);
+}
+await advance(25 * 60);
 await server.call(MIRA, "start_run", { process: "expense-claim", inputs: { purpose: "A test", amount: 1 }, mode: "test" });
 
 const browser = await chromium.launch({ executablePath, args: ["--no-sandbox", "--disable-gpu", "--disable-background-networking"] });
@@ -106,6 +115,16 @@ try {
   await page.getByRole("link", { name: "Figures", exact: true }).click();
   await page.getByText("People rejected 1 of 39 cases that passed").waitFor();
   assert.equal(await page.locator("#step-approve td").first().innerText(), "3");
+  await page.getByText("their agreement is not independent").waitFor();
+  assert.match(await page.locator(".headlines").innerText(), /^Most work waits at\s+Approve\s+3 runs, for a median of 2\d h so far\s+Overdue now\s+2 runs/);
+  assert.match((await page.locator(".has-most-work").first().textContent()) ?? "", /Approve.*3 here now/);
+  assert.equal(await page.locator(".chart").count(), 2);
+  for (const width of [320, 1280]) {
+    await page.setViewportSize({ width, height: 640 });
+    const box = await page.locator(".headlines > div").first().boundingBox();
+    assert(box && box.y + box.height <= 640, `the answer is not on the first screen at ${width} pixels`);
+  }
+  for (const summary of await page.locator("main summary").all()) await summary.click();
   await check(page, "figures");
 
   const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("link", { name: "Export CSV" }).click()]);

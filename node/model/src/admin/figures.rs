@@ -12,6 +12,9 @@ use utoipa::{IntoParams, ToSchema};
 pub struct FiguresQuery {
     /// The latest version by default.
     pub version: Option<u32>,
+    /// All versions together, instead of `version`: at most the latest 50, and before feature level 3 only the latest.
+    #[serde(default, rename = "allVersions")]
+    pub all_versions: bool,
     /// The first day in UTC, such as `2026-01-01`. By default, the period has 30 days.
     pub from: Option<String>,
     /// The last day in UTC. Today by default.
@@ -19,7 +22,7 @@ pub struct FiguresQuery {
 }
 
 /// Selects the runs behind a figure.
-#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct FigureRunsQuery {
@@ -27,6 +30,9 @@ pub struct FigureRunsQuery {
     pub figure: String,
     /// The latest version by default.
     pub version: Option<u32>,
+    /// All versions together, instead of `version`: at most the latest 50, and before feature level 3 only the latest.
+    #[serde(default, rename = "allVersions")]
+    pub all_versions: bool,
     /// The first day in UTC. By default, the period has 30 days.
     pub from: Option<String>,
     /// The last day in UTC. Today by default.
@@ -37,7 +43,12 @@ pub struct FigureRunsQuery {
 
 impl FigureRunsQuery {
     pub fn scope(&self) -> FiguresQuery {
-        FiguresQuery { version: self.version, from: self.from.clone(), to: self.to.clone() }
+        FiguresQuery {
+            version: self.version,
+            all_versions: self.all_versions,
+            from: self.from.clone(),
+            to: self.to.clone(),
+        }
     }
 }
 
@@ -46,7 +57,14 @@ impl FigureRunsQuery {
 #[serde(rename_all = "camelCase")]
 pub struct ProcessFigures {
     pub process: String,
+    /// The newest version that the figures cover.
     pub version: u32,
+    /// Whether all versions were asked for.
+    #[serde(default)]
+    pub all_versions: bool,
+    /// Each version that the figures cover, oldest first.
+    #[serde(default)]
+    pub versions: Vec<VersionFigures>,
     /// The first day, in UTC.
     pub from: String,
     /// The last day.
@@ -62,10 +80,47 @@ pub struct ProcessFigures {
     pub duration: Option<Percentiles>,
     /// By the day of the start. Only days with runs.
     pub days: BTreeMap<String, RunCounts>,
-    /// In the order of the file, without finish and parallel steps.
+    /// `duration` by the day of the start. Empty before feature level 3.
+    #[serde(default)]
+    pub day_durations: BTreeMap<String, Percentiles>,
+    /// The id of the step where most runs are now. Steps that wait for a time do not count.
+    pub most_waiting: Option<String>,
+    /// `null` before feature level 3.
+    pub open_work: Option<OpenWorkFigures>,
+    /// In the order of the file, without finish and parallel steps. Steps that only older versions have come last, if they have runs.
     pub steps: Vec<StepFigures>,
     /// One for each step with an advisory check.
     pub checks: Vec<CheckFigures>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct VersionFigures {
+    pub version: u32,
+    pub runs: RunCounts,
+    pub duration: Option<Percentiles>,
+}
+
+/// The runs that are open now, whenever they started.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OpenWorkFigures {
+    /// Runs with a step whose due time has passed.
+    pub overdue_runs: u64,
+    /// Whether only the oldest open runs were read. Then more can be overdue.
+    pub truncated: bool,
+}
+
+/// The attempts of a step that are open now.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OpenStepFigures {
+    /// How many of them the other fields cover.
+    pub measured: u64,
+    pub overdue: u64,
+    /// The time since their runs reached the step.
+    pub age: Percentiles,
+    /// The highest age, within 3.2 %.
+    pub oldest_ms: u64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -94,6 +149,8 @@ pub struct StepFigures {
     pub kind: String,
     /// Runs that are at this step now, whenever they started.
     pub now: u64,
+    /// `null` if none of those runs was read, and before feature level 3.
+    pub open: Option<OpenStepFigures>,
     pub reached: u64,
     /// Includes rejections and failures.
     pub completed: u64,
@@ -117,7 +174,8 @@ pub struct StepFigures {
     pub time_share: Option<f64>,
 }
 
-/// The verdicts of an advisory check against the approval or rejection that followed.
+/// The verdicts of an advisory check against the approval or rejection that followed. Approvers see the verdict before they decide, so
+/// their agreement is not independent.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckFigures {

@@ -1,34 +1,60 @@
 //! Computes percentiles, rates and confidence intervals from counters.
 
+use std::collections::BTreeMap;
+
 use agentprocess::time::Timestamp;
-use agentprocess::{Process, Step, StepKind};
+use agentprocess::{Step, StepKind};
 use quorate_proto::figures::{
-    CheckVerdict, Counter, DAY_MS, FigureCounts, FigureScope, StepCounter, THRESHOLDS, Tally, bucket_ms,
+    CheckVerdict, Counter, DAY_MS, FigureCounts, FigureScope, OpenAttempts, OpenWork, StepCounter, THRESHOLDS, Tally,
+    bucket_ms,
 };
 
+use super::versions::{Combined, Versions, combine, has_figures};
 use super::{PASSES_MIN, date};
 use crate::admin::{
-    CheckFigures, Passes, Percentiles, ProcessFigures, RunCounts, StepFigures, ThresholdFigures, VerdictFigures,
+    CheckFigures, OpenStepFigures, OpenWorkFigures, Passes, Percentiles, ProcessFigures, RunCounts, StepFigures,
+    ThresholdFigures, VerdictFigures, VersionFigures,
 };
 
 /// The quantile of the normal distribution for 95 % confidence.
 const Z: f64 = 1.959_964;
 
+/// `open` is `None` before feature level 3.
 pub fn report(
-    process: &Process,
+    versions: &Versions,
     scope: &FigureScope,
-    counts: &FigureCounts,
+    counts: BTreeMap<u32, FigureCounts>,
+    open: Option<&OpenWork>,
     missing_shards: Vec<u16>,
 ) -> ProcessFigures {
+    let by_version = counts.iter().map(|(version, counts)| VersionFigures {
+        version: *version,
+        runs: run_counts(&counts.total),
+        duration: percentiles(&counts.total, Counter::Duration),
+    });
+    let by_version = by_version.collect();
+    let Combined { steps: defined, counts } = combine(versions, counts);
     let total = &counts.total;
-    let numbered = || (0u32..).zip(&process.steps);
+    let numbered = || (0u32..).zip(&defined);
     let all_ms = numbered().map(|(position, _)| value(total, &Counter::Step(position, StepCounter::TotalMs)));
     let all_ms = all_ms.fold(0, u64::saturating_add);
-    let steps = numbered().filter(|(_, step)| has_figures(step));
-    let checks = numbered().filter(|(_, step)| has_advisory_check(step));
+    let newest = |id: &str| versions.get(&scope.version)?.steps.iter().find(|step| step.id == id);
+    let steps: Vec<_> = numbered()
+        .map(|(position, step)| step_figures(total, position, step, all_ms, open))
+        .filter(|step| step.now + step.reached > 0 || newest(&step.id).is_some_and(has_figures))
+        .collect();
+    let checks = numbered()
+        .map(|(position, step)| check_figures(total, position, step))
+        .filter(|check| check.cases > 0 || newest(&check.step).is_some_and(has_advisory_check));
+    // Before feature level 3, only some shards send them.
+    let day_durations = counts.days.iter().filter(|_| open.is_some());
+    let day_durations =
+        day_durations.filter_map(|(day, tally)| Some((date(*day), percentiles(tally, Counter::Duration)?)));
     ProcessFigures {
         process: scope.process.clone(),
         version: scope.version,
+        all_versions: false,
+        versions: by_version,
         from: date(scope.since),
         to: date(Timestamp(scope.before.0 - DAY_MS)),
         complete: !counts.is_behind && missing_shards.is_empty(),
@@ -37,13 +63,25 @@ pub fn report(
         runs: run_counts(total),
         duration: percentiles(total, Counter::Duration),
         days: counts.days.iter().map(|(day, tally)| (date(*day), run_counts(tally))).collect(),
-        steps: steps.map(|(position, step)| step_figures(total, position, step, all_ms)).collect(),
-        checks: checks.map(|(position, step)| check_figures(total, position, step)).collect(),
+        day_durations: day_durations.collect(),
+        most_waiting: most_waiting(&steps),
+        open_work: open.map(|open| OpenWorkFigures { overdue_runs: open.overdue_runs, truncated: open.is_cut }),
+        steps,
+        checks: checks.collect(),
     }
 }
 
-pub(super) fn has_figures(step: &Step) -> bool {
-    !matches!(step.kind, StepKind::Finish { .. } | StepKind::Parallel { .. })
+impl StepFigures {
+    /// Whether runs wait here for somebody or for an event. A wait for a time is planned.
+    pub fn has_waiting_work(&self) -> bool {
+        self.now > 0 && !matches!(self.kind.as_str(), "wait" | "wait_until")
+    }
+}
+
+/// Of two steps with as many runs, the one where they have waited longer.
+fn most_waiting(steps: &[StepFigures]) -> Option<String> {
+    let waiting = steps.iter().filter(|step| step.has_waiting_work());
+    waiting.max_by_key(|step| (step.now, step.open.map(|open| open.age.median_ms))).map(|step| step.id.clone())
 }
 
 pub(super) fn has_advisory_check(step: &Step) -> bool {
@@ -68,24 +106,40 @@ fn run_counts(tally: &Tally) -> RunCounts {
 
 /// `counter` names the buckets of a histogram. `None` if it is empty.
 fn percentiles(tally: &Tally, counter: impl Fn(u16) -> Counter) -> Option<Percentiles> {
-    let mut buckets: Vec<(u16, u64)> = Vec::new();
-    let mut all = 0;
+    let mut histogram = BTreeMap::new();
     for (found, _) in tally.range(counter(0)..=counter(u16::MAX)) {
         if let Counter::Duration(bucket)
         | Counter::Step(_, StepCounter::Waiting(bucket) | StepCounter::Working(bucket)) = found
         {
-            all += value(tally, found);
-            buckets.push((*bucket, all));
+            histogram.insert(*bucket, value(tally, found));
         }
     }
+    histogram_percentiles(&histogram)
+}
+
+fn histogram_percentiles(histogram: &BTreeMap<u16, u64>) -> Option<Percentiles> {
+    let all: u64 = histogram.values().sum();
     let at = |percent: u64| {
         let rank = (all * percent).div_ceil(100);
-        buckets.iter().find(|(_, up_to)| *up_to >= rank).map(|(bucket, _)| bucket_ms(*bucket))
+        let mut seen = 0;
+        histogram.iter().find_map(|(bucket, count)| {
+            seen += count;
+            (seen >= rank).then(|| bucket_ms(*bucket))
+        })
     };
     Some(Percentiles { median_ms: at(50)?, p90_ms: at(90)? })
 }
 
-fn step_figures(tally: &Tally, position: u32, step: &Step, all_ms: u64) -> StepFigures {
+fn open_figures(attempts: &OpenAttempts) -> Option<OpenStepFigures> {
+    Some(OpenStepFigures {
+        measured: attempts.ages.values().sum(),
+        overdue: attempts.overdue,
+        age: histogram_percentiles(&attempts.ages)?,
+        oldest_ms: bucket_ms(*attempts.ages.keys().next_back()?),
+    })
+}
+
+fn step_figures(tally: &Tally, position: u32, step: &Step, all_ms: u64, open: Option<&OpenWork>) -> StepFigures {
     let count = |counter| value(tally, &Counter::Step(position, counter));
     let (reached, completed) = (count(StepCounter::Reached), count(StepCounter::Completed));
     let (rejected, repeated) = (count(StepCounter::Rejected), count(StepCounter::Repeated));
@@ -94,6 +148,7 @@ fn step_figures(tally: &Tally, position: u32, step: &Step, all_ms: u64) -> StepF
         id: step.id.clone(),
         kind: step.kind_name().to_owned(),
         now: count(StepCounter::Open),
+        open: open.and_then(|open| open_figures(open.steps.get(&step.id)?)),
         reached,
         completed,
         rejected,

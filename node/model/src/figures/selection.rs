@@ -4,28 +4,61 @@ use std::collections::BTreeSet;
 
 use agentprocess::{Process, Step, StepKind, truncate_for_issue};
 use quorate_proto::Refusal;
-use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, bucket};
+use quorate_proto::figures::{CheckVerdict, Counter, FigureFilter, StepCounter, THRESHOLDS, bucket};
 
 use super::invalid;
-use super::report::{has_advisory_check, has_figures};
+use super::report::has_advisory_check;
 use super::tables::time;
+use super::versions::{Versions, has_figures};
 use crate::sentence::title;
 
-const FORMS: &str = "started, open, cancelled, outcome:OUTCOME, duration:MS, now:STEP, reached:STEP, completed:STEP, rejected:STEP, \
-                     repeated:STEP, escalated:STEP, waiting:STEP:MS, working:STEP:MS, disagreed:STEP, approved_after:STEP:VERDICT, \
-                     rejected_after:STEP:VERDICT, passes:STEP:PERCENT or rejected_passes:STEP:PERCENT";
+const FORMS: &str = "started, open, overdue, cancelled, outcome:OUTCOME, duration:MS, now:STEP, overdue:STEP, reached:STEP, \
+                     completed:STEP, rejected:STEP, repeated:STEP, escalated:STEP, waiting:STEP:MS, working:STEP:MS, \
+                     disagreed:STEP, approved_after:STEP:VERDICT, rejected_after:STEP:VERDICT, passes:STEP:PERCENT or \
+                     rejected_passes:STEP:PERCENT";
 
 /// The runs behind a figure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
-    /// A run must add to a counter in one of these inclusive ranges.
-    pub counters: Vec<(Counter, Counter)>,
+    pub filter: FigureFilter,
     /// Such as “Runs that were rejected at Approve”.
     pub title: String,
 }
 
 impl Selection {
-    pub fn parse(process: &Process, figure: &str) -> Result<Self, Refusal> {
+    /// Versions that do not have the figure add no runs. If none has it, the error is about the newest.
+    pub fn parse(versions: &Versions, figure: &str) -> Result<Self, Refusal> {
+        let is_overdue = figure.split(':').next() == Some("overdue");
+        let mut selection =
+            Self { filter: FigureFilter { is_overdue, ..FigureFilter::default() }, title: String::new() };
+        let mut error = None;
+        for (number, process) in versions {
+            match Figure::parse(process, figure) {
+                Ok(Figure { counters, title }) => {
+                    selection.filter.counters.insert(*number, counters);
+                    selection.title = title;
+                }
+                Err(refusal) => error = Some(refusal),
+            }
+        }
+        error.filter(|_| selection.filter.counters.is_empty()).map_or(Ok(selection), Err)
+    }
+
+    /// Open steps belong to no period.
+    pub fn has_period(&self) -> bool {
+        let mut ranges = self.filter.counters.values().flatten();
+        !self.filter.is_overdue && !ranges.any(|range| matches!(range.0, Counter::Step(_, StepCounter::Open)))
+    }
+}
+
+/// A figure of one version.
+struct Figure {
+    counters: Vec<(Counter, Counter)>,
+    title: String,
+}
+
+impl Figure {
+    fn parse(process: &Process, figure: &str) -> Result<Self, Refusal> {
         let (kind, rest) = figure.split_once(':').unwrap_or((figure, ""));
         if let Some(issue) = wrong_name(process, kind, rest) {
             return Err(invalid(vec![issue]));
@@ -36,11 +69,6 @@ impl Selection {
             )])
         })
     }
-
-    /// Open steps belong to no period.
-    pub fn has_period(&self) -> bool {
-        !matches!(self.counters.as_slice(), [(Counter::Step(_, StepCounter::Open), _)])
-    }
 }
 
 /// An issue if no run can have this outcome, or this figure of a step. An empty list would hide the mistake.
@@ -50,7 +78,8 @@ fn wrong_name(process: &Process, kind: &str, rest: &str) -> Option<String> {
     };
     let (what, known) = match kind {
         "outcome" => ("outcomes", outcomes(process)),
-        "now" | "reached" | "completed" | "repeated" | "escalated" | "waiting" | "working" => {
+        "overdue" if rest.is_empty() => return None,
+        "now" | "overdue" | "reached" | "completed" | "repeated" | "escalated" | "waiting" | "working" => {
             ("steps with figures", steps(has_figures))
         }
         "rejected" => ("approval steps", steps(|step| matches!(step.kind, StepKind::Approve { .. }))),
@@ -81,11 +110,12 @@ fn outcomes(process: &Process) -> BTreeSet<&str> {
     outcomes
 }
 
-fn of_runs(kind: &str, rest: &str) -> Option<Selection> {
+fn of_runs(kind: &str, rest: &str) -> Option<Figure> {
     let one = |counter: Counter| vec![(counter.clone(), counter)];
     let (counters, title) = match (kind, rest) {
         ("started", "") => (one(Counter::Started), "All runs".to_owned()),
         ("open", "") => (one(Counter::Open), "Open runs".to_owned()),
+        ("overdue", "") => (one(Counter::Open), "Overdue runs".to_owned()),
         ("cancelled", "") => (one(Counter::Ended(None)), "Cancelled runs".to_owned()),
         ("outcome", outcome) => {
             (one(Counter::Ended(Some(outcome.to_owned()))), format!("Runs that ended as {outcome}"))
@@ -97,10 +127,10 @@ fn of_runs(kind: &str, rest: &str) -> Option<Selection> {
         }
         _ => return None,
     };
-    Some(Selection { counters, title })
+    Some(Figure { counters, title })
 }
 
-fn of_step(process: &Process, kind: &str, rest: &str) -> Option<Selection> {
+fn of_step(process: &Process, kind: &str, rest: &str) -> Option<Figure> {
     let (id, detail) = rest.split_once(':').unwrap_or((rest, ""));
     let position = u32::try_from(process.steps.iter().position(|step| step.id == id)?).ok()?;
     let one = |counter: StepCounter| vec![(counter, counter)];
@@ -111,6 +141,7 @@ fn of_step(process: &Process, kind: &str, rest: &str) -> Option<Selection> {
     let step = title(id);
     let (ranges, text) = match (kind, detail) {
         ("now", "") => (one(StepCounter::Open), format!("that are at {step} now")),
+        ("overdue", "") => (one(StepCounter::Open), format!("that are overdue at {step}")),
         ("reached", "") => (one(StepCounter::Reached), format!("that reached {step}")),
         ("completed", "") => (one(StepCounter::Completed), format!("that completed {step}")),
         ("rejected", "") => (one(StepCounter::Rejected), format!("that were rejected at {step}")),
@@ -147,5 +178,5 @@ fn of_step(process: &Process, kind: &str, rest: &str) -> Option<Selection> {
     };
     let counters =
         ranges.into_iter().map(|(first, last)| (Counter::Step(position, first), Counter::Step(position, last)));
-    Some(Selection { counters: counters.collect(), title: format!("Runs {text}") })
+    Some(Figure { counters: counters.collect(), title: format!("Runs {text}") })
 }

@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 
 use super::PASSES_MIN;
 use super::report::share;
-use crate::admin::{CheckFigures, Passes, Percentiles, ProcessFigures, RunCounts, StepFigures};
+use crate::admin::{CheckFigures, Passes, Percentiles, ProcessFigures, RunCounts, StepFigures, VersionFigures};
 use crate::sentence::{capital, quantity, title};
 
 /// With more days, the runs are shown by month.
 const DAY_ROWS_MAX: usize = 45;
+
+const NOT_INDEPENDENT: &str = "Approvers see the verdict before they decide, so their agreement is not independent. The check can be \
+                               wrong more often than these figures show.";
+const MIXED_VERSIONS: &str = "Versions can ask different questions. Choose one version before you rely on this check.";
 
 pub struct Part {
     pub title: String,
@@ -53,26 +57,52 @@ pub fn warnings(figures: &ProcessFigures) -> Vec<String> {
     missing.chain(counting).collect()
 }
 
+/// Where runs are now, and for how long they have been there.
+pub fn open_work(figures: &ProcessFigures, link: Link<'_>) -> Table {
+    let writer = Writer { link, from: &figures.from, to: &figures.to };
+    let most = figures.steps.iter().map(|step| step.now).max().unwrap_or(0);
+    let rows = figures.steps.iter().map(|step| {
+        let id = &step.id;
+        let mut cells = vec![writer.count(step.now, &format!("now:{id}"))];
+        cells.extend(step.open.map_or_else(Default::default, |open| {
+            let mut overdue = writer.count(open.overdue, &format!("overdue:{id}"));
+            if step.is_partly_measured() {
+                overdue.text.push_str(" or more");
+            }
+            [overdue, plain(time(open.age.median_ms)), plain(time(open.oldest_ms))]
+        }));
+        Row { name: title(id), step: Some(id.clone()), bar: share(step.now, most), cells }
+    });
+    table("Open work by step", &["Step", "Here now", "Overdue", "Median age", "Oldest"], rows.collect())
+}
+
+/// The runs of the period, their steps and their checks.
 pub fn parts(figures: &ProcessFigures, link: Link<'_>) -> Vec<Part> {
     let writer = Writer { link, from: &figures.from, to: &figures.to };
     let mut parts = vec![writer.runs(figures), writer.steps(&figures.steps)];
-    parts.extend(figures.checks.iter().map(|check| writer.check(check)));
+    for check in &figures.checks {
+        let mut part = writer.check(check);
+        if used_versions(figures).count() > 1 {
+            part.sentences.push(plain(MIXED_VERSIONS.to_owned()));
+        }
+        parts.push(part);
+    }
     parts
+}
+
+fn used_versions(figures: &ProcessFigures) -> impl Iterator<Item = &VersionFigures> {
+    figures.versions.iter().filter(|version| version.runs.started > 0)
 }
 
 /// Short lines for the card of a step on the map.
 pub fn notes(step: &StepFigures) -> Vec<String> {
-    let times = |name: &str, times: Option<Percentiles>| {
-        times.map(|times| format!("{name} {} · p90 {}", time(times.median_ms), time(times.p90_ms)))
-    };
-    let rate = |name: &str, rate: Option<f64>| rate.map(|rate| format!("{name} {}", percent(rate)));
+    // A card has no room to say that a figure covers only some runs.
+    let open = step.open.filter(|_| !step.is_partly_measured());
+    let age = open.map(|open| format!(", for {}", time(open.age.median_ms))).unwrap_or_default();
     let lines = [
-        Some(format!("{} here now · {} done", step.now, step.completed)),
-        times("Wait", step.waiting),
-        times("Work", step.working),
-        rate("Rejected", step.rejection_rate),
-        rate("Rework", step.rework_rate.filter(|_| step.repeated > 0)),
-        rate("Escalated", step.escalation_rate.filter(|_| step.escalated > 0)),
+        Some(format!("{} here now{age}", step.now)),
+        open.filter(|open| open.overdue > 0).map(|open| format!("{} overdue", open.overdue)),
+        step.waiting.map(|times| format!("{} done, waited {}", step.completed, time(times.median_ms))),
     ];
     lines.into_iter().flatten().collect()
 }
@@ -169,12 +199,12 @@ impl Writer<'_> {
     fn runs(&self, figures: &ProcessFigures) -> Part {
         let mut part = Part {
             title: "Runs".to_owned(),
-            hint: "By the day of their start",
+            hint: "By the day of their start, in UTC",
             sentences: Vec::new(),
             tables: Vec::new(),
         };
         if figures.runs.started == 0 {
-            part.sentences.push(plain("No run of this version started in this period.".to_owned()));
+            part.sentences.push(plain("No run started in this period.".to_owned()));
             return part;
         }
         let outcomes = || figures.runs.outcomes.keys();
@@ -194,12 +224,30 @@ impl Writer<'_> {
             let writer = Writer { link: self.link, from, to };
             rows.push(Row { bar: share(runs.started, most), ..row(name.to_owned(), cells(&writer, &runs)) });
         }
-        let mut by_outcome = table("Runs and their outcomes", &["Start", "Runs", "Open"], rows);
+        let mut by_outcome = table("Runs and their outcomes", &["Start (UTC)", "Runs", "Open"], rows);
         by_outcome.columns.extend(outcomes().map(|outcome| title(outcome)).chain(["Cancelled".to_owned()]));
         part.tables.push(by_outcome);
         if figures.duration.is_some() {
-            let rows = vec![row("With an outcome".to_owned(), self.times(figures.duration, "duration").into())];
+            let mut rows = vec![row("With an outcome".to_owned(), self.times(figures.duration, "duration").into())];
+            for (day, times) in &figures.day_durations {
+                let writer = Writer { link: self.link, from: day, to: day };
+                rows.push(row(day.clone(), writer.times(Some(*times), "duration").into()));
+            }
             part.tables.push(table("Time from start to end", &["Runs", "Median", "90th percentile"], rows));
+        }
+        if used_versions(figures).count() > 1 {
+            let rows = used_versions(figures).map(|of| {
+                let median = of.duration.map(|times| time(times.median_ms)).unwrap_or_default();
+                row(
+                    of.version.to_string(),
+                    [of.runs.started.to_string(), of.runs.open.to_string(), median].map(plain).into(),
+                )
+            });
+            part.tables.push(table(
+                "Runs by version",
+                &["Version", "Runs", "Open", "Median to the end"],
+                rows.collect(),
+            ));
         }
         part
     }
@@ -207,14 +255,13 @@ impl Writer<'_> {
     fn steps(&self, steps: &[StepFigures]) -> Part {
         let times = steps.iter().map(|step| {
             let id = &step.id;
-            let mut cells = vec![self.count(step.now, &format!("now:{id}"))];
-            cells.extend(self.times(step.waiting, &format!("waiting:{id}")));
+            let mut cells = Vec::from(self.times(step.waiting, &format!("waiting:{id}")));
             cells.extend(self.times(step.working, &format!("working:{id}")));
             let time_share = step.time_share.filter(|_| step.completed > 0);
             cells.push(
                 time_share.map_or_else(Cell::default, |part| self.linked(percent(part), &format!("completed:{id}"))),
             );
-            Row { name: title(id), step: Some(id.clone()), bar: time_share, cells }
+            Row { bar: time_share, ..row(title(id), cells) }
         });
         let rates = steps.iter().map(|step| {
             let figure = |kind: &str| format!("{kind}:{}", step.id);
@@ -222,16 +269,20 @@ impl Writer<'_> {
             let cells = vec![
                 self.count(step.reached, &figure("reached")),
                 self.count(step.completed, &figure("completed")),
-                if step.kind == "approve" { rejected } else { Cell::default() },
+                if step.kind == "approve" || step.rejected > 0 { rejected } else { Cell::default() },
                 self.rate(step.repeated, step.rework_rate, &figure("repeated")),
                 self.rate(step.escalated, step.escalation_rate, &figure("escalated")),
             ];
             row(title(&step.id), cells)
         });
-        let columns = ["Step", "Here now", "Wait, median", "Wait, p90", "Work, median", "Work, p90", "Share of time"];
+        let columns = ["Step", "Wait, median", "Wait, p90", "Work, median", "Work, p90", "Share of time"];
         let tables = vec![
-            table("Waiting and working time", &columns, times.collect()),
-            table("Attempts", &["Step", "Reached", "Done", "Rejected", "Rework", "Escalated"], rates.collect()),
+            table("Waiting and working time of completed attempts", &columns, times.collect()),
+            table(
+                "Rejections, rework and escalations",
+                &["Step", "Reached", "Done", "Rejected", "Rework", "Escalated"],
+                rates.collect(),
+            ),
         ];
         let hint =
             "Work is the time in which an agent holds a step. p90 is the 90th percentile. Times are within 3.2 %";
@@ -262,6 +313,7 @@ impl Writer<'_> {
                 interval(passes)
             )));
         }
+        part.sentences.push(plain(NOT_INDEPENDENT.to_owned()));
         if check.disagreed > 0 {
             let text = format!("The check and a person disagreed in {}.", quantity(check.disagreed, "case"));
             part.sentences.push(self.linked(text, &format!("disagreed:{id}")));

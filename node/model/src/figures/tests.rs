@@ -33,9 +33,9 @@ fn the_confidence_interval_is_wilsons() {
 fn a_period_has_whole_days_and_a_limit() {
     let now = Timestamp::parse("2026-10-06T09:00:00Z").unwrap();
     let period = |from: &str, to: &str| match (FiguresQuery {
-        version: None,
         from: Some(from.to_owned()),
         to: Some(to.to_owned()),
+        ..FiguresQuery::default()
     })
     .period(now)
     {

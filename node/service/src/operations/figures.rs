@@ -23,7 +23,7 @@ impl Operations {
         process: &str,
         query: &FigureRunsQuery,
     ) -> Result<RunPage, OperationError> {
-        let found = self.api.figure_runs(&caller.org, process, query).await?;
+        let (found, _) = self.api.figure_runs(&caller.org, process, query).await?;
         let names = self.names(&caller.org).await;
         Ok(run_page(&found.items, found.next, &names)?)
     }

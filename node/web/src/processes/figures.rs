@@ -3,29 +3,33 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use agentprocess::StepKind;
-use agentprocess::map::{MapOptions, svg_with_notes};
+use agentprocess::map::{Highlight, MapOptions, svg_with_highlights};
 use agentprocess::time::Timestamp;
+use agentprocess::{Process, StepKind};
 use askama::Template;
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
+use axum::http::Uri;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, FoundRun, ProcessFigures};
-use quorate_model::figures::tables::{Part, notes, parts, warnings};
-use quorate_model::figures::{Selection, csv};
+use quorate_model::figures::csv;
+use quorate_model::figures::summary::{Headline, headlines, limits};
+use quorate_model::figures::tables::{Part, Table, notes, open_work, parts, warnings};
 use quorate_model::sentence::{capital, subject_name, title};
+use quorate_proto::figures::DAY_MS;
 use quorate_service::api::envelope::invalid;
 use quorate_service::operations::typed;
 
+use super::charts::{Chart, charts};
 use super::{Head, Maps, catalog, version};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
-use crate::time::Moment;
+use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -46,9 +50,18 @@ fn encode(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
-/// The parameters that name a version and a period.
-fn scope(version: u32, from: &str, to: &str) -> String {
-    format!("version={version}&from={}&to={}", encode(from), encode(to))
+/// The parameters that name a period, and one version or all.
+fn scope(version: Option<u32>, from: &str, to: &str) -> String {
+    let version = version.map_or_else(|| "allVersions=true".to_owned(), |number| format!("version={number}"));
+    format!("{version}&from={}&to={}", encode(from), encode(to))
+}
+
+/// Counters are stored by days in UTC, so the pages say what these days are on the person's clock.
+pub(super) fn period_sentence(from: &str, to: &str, clock: &Clock) -> String {
+    let midnight = |day: &str| Timestamp::parse(&format!("{day}T00:00:00Z"));
+    let Some((first, last)) = midnight(from).zip(midnight(to)) else { return "Days are in UTC.".to_owned() };
+    let [start, end] = [first, Timestamp(last.0 + DAY_MS - 1)].map(|at| clock.exact(at).text);
+    format!("Days are in UTC: this period is from {start} to {end}.")
 }
 
 #[derive(Template)]
@@ -59,7 +72,14 @@ struct FiguresPage {
     from: String,
     to: String,
     scope: String,
+    all_versions: bool,
+    period: String,
     warnings: Vec<String>,
+    limits: Vec<String>,
+    /// Each with the link to its runs.
+    headlines: [(Headline, Option<String>); 4],
+    open_work: Table,
+    charts: Vec<Chart>,
     maps: Maps,
     /// The finish steps. Their cards lead to the outcomes.
     ends: Vec<String>,
@@ -70,27 +90,54 @@ async fn show(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
     visitor: Visitor,
-    query: Given<FiguresQuery>,
+    uri: Uri,
 ) -> Result<Response, PageError> {
-    let figures = read(&web, &visitor, &name, query).await?;
+    let figures = web.api.figures(&visitor.caller.org, &name, &page_query(&uri)?).await?;
     let row = version(&catalog(&web).await?, &visitor, &name, Some(figures.version))?;
-    let notes: BTreeMap<_, _> = figures.steps.iter().map(|step| (step.id.clone(), notes(step))).collect();
-    let map = |narrow| svg_with_notes(&row.process, &MapOptions { narrow, standalone: false, run: None }, &notes);
+    let chosen = (!figures.all_versions).then_some(row.number);
     let link = |figure: &str, from: &str, to: &str| {
-        format!("/processes/{name}/figures/runs?figure={}&{}", encode(figure), scope(row.number, from, to))
+        format!("/processes/{name}/figures/runs?figure={}&{}", encode(figure), scope(chosen, from, to))
     };
     let ends = row.process.steps.iter().filter(|step| matches!(step.kind, StepKind::Finish { .. }));
     Ok(html(&FiguresPage {
         frame: visitor.frame(&format!("Figures of {}", title(&name)), Section::Processes),
         process: Head::new(&row, &visitor, "figures"),
-        scope: scope(row.number, &figures.from, &figures.to),
+        scope: scope(chosen, &figures.from, &figures.to),
         warnings: warnings(&figures),
-        maps: Maps { usual: map(false), narrow: map(true) },
+        all_versions: figures.all_versions,
+        period: period_sentence(&figures.from, &figures.to, &visitor.clock),
+        limits: limits(&figures),
+        headlines: headlines(&figures).map(|headline| {
+            let runs = headline.figure.as_deref().map(|figure| link(figure, &figures.from, &figures.to));
+            (headline, runs)
+        }),
+        open_work: open_work(&figures, &link),
+        charts: charts(&figures),
+        maps: maps(&row.process, &figures),
         ends: ends.map(|step| step.id.clone()).collect(),
         parts: parts(&figures, &link),
         from: figures.from,
         to: figures.to,
     }))
+}
+
+/// Without a version, the page shows all. Its form then sends an empty field, which is no number.
+fn page_query(uri: &Uri) -> Result<FiguresQuery, PageError> {
+    let pairs: Vec<_> = uri.query().unwrap_or_default().split('&').filter(|pair| *pair != "version=").collect();
+    let filled = format!("/?{}", pairs.join("&")).parse().unwrap_or_else(|_| uri.clone());
+    let query: FiguresQuery = parameters(Query::try_from_uri(&filled))?;
+    Ok(FiguresQuery { all_versions: query.version.is_none(), ..query })
+}
+
+fn maps(process: &Process, figures: &ProcessFigures) -> Maps {
+    let notes: BTreeMap<_, _> = figures.steps.iter().map(|step| (step.id.clone(), notes(step))).collect();
+    let waiting = figures.steps.iter().filter(|step| step.has_waiting_work());
+    let mut highlights: BTreeMap<_, _> = waiting.map(|step| (step.id.clone(), Highlight::Light)).collect();
+    highlights.extend(figures.most_waiting.clone().map(|id| (id, Highlight::Strong)));
+    let map = |narrow| {
+        svg_with_highlights(process, &MapOptions { narrow, standalone: false, run: None }, &notes, &highlights)
+    };
+    Maps { usual: map(false), narrow: map(true) }
 }
 
 async fn read(
@@ -126,7 +173,8 @@ async fn export_json(
 
 /// The name of a published process has only letters, digits and hyphens.
 fn download(figures: &ProcessFigures, suffix: &str, content_type: &str, text: String) -> Response {
-    let ProcessFigures { process, version, from, to, .. } = figures;
+    let ProcessFigures { process, from, to, .. } = figures;
+    let version = figures.version_range().replace(' ', "-");
     let file = format!("attachment; filename=\"{process}-v{version}-{from}-{to}.{suffix}\"");
     ([(CONTENT_TYPE, content_type.to_owned()), (CONTENT_DISPOSITION, file)], text).into_response()
 }
@@ -137,6 +185,7 @@ struct RunsPage {
     frame: Frame,
     process: Head,
     scope: String,
+    period: Option<String>,
     runs: Vec<RunRow>,
     /// The address of the next page.
     next: Option<String>,
@@ -157,8 +206,7 @@ async fn runs(
 ) -> Result<Response, PageError> {
     let query = parameters(query)?;
     let row = version(&catalog(&web).await?, &visitor, &name, query.version)?;
-    let selection = Selection::parse(&row.process, &query.figure)?;
-    let found = web.api.figure_runs(&visitor.caller.org, &name, &query).await?;
+    let (found, selection) = web.api.figure_runs(&visitor.caller.org, &name, &query).await?;
     let mut runs = Vec::new();
     for item in &found.items {
         let run: FoundRun = typed(item)?;
@@ -174,13 +222,15 @@ async fn runs(
             id: run.id,
         });
     }
-    let scope = scope(row.number, query.from.as_deref().unwrap_or_default(), query.to.as_deref().unwrap_or_default());
+    let [from, to] = [&query.from, &query.to].map(|day| day.as_deref().unwrap_or_default());
+    let scope = scope((!query.all_versions).then_some(row.number), from, to);
     let next = |cursor: String| {
         format!("/processes/{name}/figures/runs?figure={}&{scope}&cursor={cursor}", encode(&query.figure))
     };
     Ok(html(&RunsPage {
         frame: visitor.frame(&selection.title, Section::Processes),
         process: Head::new(&row, &visitor, "figures"),
+        period: selection.has_period().then(|| period_sentence(from, to, &visitor.clock)),
         next: found.next.map(next),
         scope,
         runs,

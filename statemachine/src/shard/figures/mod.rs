@@ -4,6 +4,7 @@
 //! ([`batch`]), and [`apply`] stores that. A run before the cursor gets a mark when it changes, and the next batch counts the change.
 
 pub mod batch;
+pub mod open_work;
 pub mod query;
 mod tally;
 

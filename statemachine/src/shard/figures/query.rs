@@ -1,13 +1,15 @@
 //! Reads the figures, and finds the runs behind one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
-use quorate_proto::figures::{Counter, FigureCounts, FigureScope, StepCounter, TallyKey, add_counts};
+use quorate_proto::figures::{
+    Counter, FigureCounts, FigureFilter, FigureScope, ProcessCounts, StepCounter, TallyKey, add_counts,
+};
 use quorate_proto::{Page, RunId, RunListItem, RunState, RunsKey, ShardedId, codec};
 
 use super::tally::tally;
-use super::{batch, listed_run};
+use super::{batch, listed_run, open_work};
 use crate::key_bytes::{Writer, range};
 use crate::shard::lists::search;
 use crate::shard::read;
@@ -25,8 +27,32 @@ const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10]
 
 /// The stored counters and the next batch. So the result is current unless more than one batch is uncounted.
 pub fn counts(store: &dyn Read, definitions: &Definitions, scope: &FigureScope) -> Result<FigureCounts, Fatal> {
-    let key = |day| Key::Tally { org: scope.org.clone(), process: scope.process.clone(), version: scope.version, day };
+    version_counts(store, scope, scope.version, &batch::next(store, definitions, &scope.org)?)
+}
+
+/// The same for the versions from `oldest` to that of the scope, with their open work.
+pub fn process_counts(
+    store: &dyn Read,
+    definitions: &Definitions,
+    scope: &FigureScope,
+    oldest: u32,
+    at: Timestamp,
+) -> Result<ProcessCounts, Fatal> {
     let pending = batch::next(store, definitions, &scope.org)?;
+    let mut versions = BTreeMap::new();
+    for version in oldest..=scope.version {
+        versions.insert(version, version_counts(store, scope, version, &pending)?);
+    }
+    Ok(ProcessCounts { versions, open: open_work::read(store, definitions, scope, oldest, at, open_work::RUNS_MAX)? })
+}
+
+fn version_counts(
+    store: &dyn Read,
+    scope: &FigureScope,
+    version: u32,
+    pending: &batch::Pending,
+) -> Result<FigureCounts, Fatal> {
+    let key = |day| Key::Tally { org: scope.org.clone(), process: scope.process.clone(), version, day };
     let mut counts = FigureCounts { is_behind: pending.has_more, ..FigureCounts::default() };
     for (key, value) in store.scan(key(scope.since).encode()..key(scope.before).encode(), false, usize::MAX)? {
         let Some(Key::Tally { day, .. }) = Key::decode(&key) else {
@@ -36,10 +62,10 @@ pub fn counts(store: &dyn Read, definitions: &Definitions, scope: &FigureScope) 
         add_day(&mut counts, day, codec::decode(&value)?);
     }
     add_day(&mut counts, TallyKey::NOW, read::row(store, &key(TallyKey::NOW))?.unwrap_or_default());
-    for (of, tally) in pending.batch.tallies {
+    for (of, tally) in &pending.batch.tallies {
         let is_in_period = of.day == TallyKey::NOW || (scope.since..scope.before).contains(&of.day);
-        if of.process == scope.process && of.version == scope.version && is_in_period {
-            add_day(&mut counts, of.day, tally.into_iter().collect());
+        if of.process == scope.process && of.version == version && is_in_period {
+            add_day(&mut counts, of.day, tally.clone().into_iter().collect());
         }
     }
     Ok(counts)
@@ -47,23 +73,25 @@ pub fn counts(store: &dyn Read, definitions: &Definitions, scope: &FigureScope) 
 
 fn add_day(counts: &mut FigureCounts, day: Timestamp, tally: Vec<(Counter, i64)>) {
     if day != TallyKey::NOW {
-        let of_runs = |entry: &&(Counter, i64)| matches!(entry.0, Counter::Started | Counter::Open | Counter::Ended(_));
+        let of_runs = |entry: &&(Counter, i64)| !matches!(entry.0, Counter::Step(..));
         add_counts(counts.days.entry(day).or_default(), tally.iter().filter(of_runs).cloned());
     }
     add_counts(&mut counts.total, tally);
 }
 
-/// At most `limit` runs after `after`, newest first, that add to a counter in one of the inclusive ranges `counters`.
+/// At most `limit` runs after `after`, newest first, that match the filter.
 pub fn runs_page(
     store: &dyn Read,
     definitions: &Definitions,
-    (scope, counters): (&FigureScope, &[(Counter, Counter)]),
+    (scope, filter): (&FigureScope, &FigureFilter),
     (after, limit): (Option<RunsKey>, usize),
     at: Timestamp,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
     let newest = RunsKey { started: scope.before, run: LAST_RUN };
     let after = after.map_or(newest, |after| after.max(newest));
-    let (places, more) = candidates(store, definitions, (scope, counters), after)?;
+    // The counters of two versions differ only in the position of the step, so they have the same candidates.
+    let any_counters = filter.counters.values().next().map(Vec::as_slice).unwrap_or_default();
+    let (places, more) = candidates(store, definitions, (scope, any_counters), after)?;
     let (mut page, mut rows) = (Page { rows: Vec::new(), more: None }, 0);
     for place in places {
         if place.started < scope.since {
@@ -75,11 +103,14 @@ pub fn runs_page(
         }
         page.more = Some(place);
         let head = read::any_head(store, place.run)?;
-        let Some(head) = head.filter(|head| head.process == scope.process && head.version == scope.version) else {
-            continue;
+        let Some(head) = head.filter(|head| head.process == scope.process) else { continue };
+        let Some(counters) = filter.counters.get(&head.version) else { continue };
+        let counts = if filter.is_overdue {
+            open_work::overdue_tally(&head, at)
+        } else {
+            rows += head.revision;
+            tally(store, definitions, &head, 0)?
         };
-        rows += head.revision;
-        let counts = tally(store, definitions, &head, 0)?;
         if counts.keys().any(|counter| counters.iter().any(|(first, last)| (first..=last).contains(&counter))) {
             page.rows.push((place, search::item(store, definitions, &head, at)?));
         }

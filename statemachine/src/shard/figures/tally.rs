@@ -84,7 +84,7 @@ impl OpenAttempt {
 }
 
 /// 0 if the clock was set back in between.
-fn elapsed_ms(from: Timestamp, to: Timestamp) -> u64 {
+pub(super) fn elapsed_ms(from: Timestamp, to: Timestamp) -> u64 {
     u64::try_from(to.0.saturating_sub(from.0)).unwrap_or(0)
 }
 

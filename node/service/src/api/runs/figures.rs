@@ -2,20 +2,19 @@
 
 use std::time::Duration;
 
-use agentprocess::Process;
 use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
-use quorate_model::figures::{Selection, report};
-use quorate_proto::figures::{FigureCounts, FigureScope};
+use quorate_model::figures::{Selection, VERSIONS_MAX, Versions, report};
+use quorate_proto::figures::{FigureScope, ProcessCounts};
 use quorate_proto::{Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 
 use super::search::{FoundRuns, read_position};
 use crate::api::Api;
-use crate::api::envelope::retry;
+use crate::api::envelope::{invalid, retry};
 use crate::api::lists::list::Position;
 use crate::api::lists::page::page_of;
 
@@ -26,67 +25,106 @@ const RUNS_PER_PAGE: usize = 50;
 /// Every caller of `list_runs` may use these.
 impl Api {
     pub async fn figures(&self, org: &str, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
-        let (process, scope) = self.figure_scope(org, name, query).await?;
-        let shards = self.groups.shards().groups().collect();
-        let gathered = self.query_groups(shards, &Query::Figures(scope.clone()), FIGURES_LIMIT).await;
+        let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
+        let (versions, scope) = self.figure_scope(org, name, query, has_open_work).await?;
+        let shard_query = if has_open_work {
+            let oldest = versions.keys().next().copied().unwrap_or(scope.version);
+            Query::ProcessFigures { scope: scope.clone(), oldest }
+        } else {
+            Query::Figures(scope.clone())
+        };
+        let gathered = self.query_groups(self.groups.shards().groups().collect(), &shard_query, FIGURES_LIMIT).await;
         if gathered.answers.is_empty() {
             return Err(retry("no shard answers"));
         }
-        let mut counts = FigureCounts::default();
+        let mut counts = ProcessCounts::default();
         for answer in gathered.answers {
-            let QueryAnswer::Figures(of_shard) = answer else { return Err(retry("unexpected answer of the shard")) };
-            counts.merge(of_shard);
+            if let QueryAnswer::ProcessFigures(of_shard) = answer {
+                counts.merge(of_shard);
+            } else if let QueryAnswer::Figures(of_shard) = answer {
+                counts.versions.entry(scope.version).or_default().merge(of_shard);
+            } else {
+                return Err(retry("unexpected answer of the shard"));
+            }
         }
         let missing = gathered.unanswered.into_keys().filter_map(|group| match group {
             GroupId::Shard(shard) => Some(shard),
             GroupId::Catalog => None,
         });
-        Ok(report(&process, &scope, &counts, missing.collect()))
+        let open = has_open_work.then_some(&counts.open);
+        let figures = report(&versions, &scope, counts.versions, open, missing.collect());
+        Ok(ProcessFigures { all_versions: query.all_versions, ..figures })
     }
 
-    /// The runs behind a figure, newest start first.
-    pub async fn figure_runs(&self, org: &str, name: &str, query: &FigureRunsQuery) -> Result<FoundRuns, Refusal> {
-        let (process, mut scope) = self.figure_scope(org, name, &query.scope()).await?;
-        let selection = Selection::parse(&process, &query.figure)?;
+    /// The runs behind a figure, newest start first, and what selects them.
+    pub async fn figure_runs(
+        &self,
+        org: &str,
+        name: &str,
+        query: &FigureRunsQuery,
+    ) -> Result<(FoundRuns, Selection), Refusal> {
+        let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
+        let (versions, mut scope) = self.figure_scope(org, name, &query.scope(), has_open_work).await?;
+        let selection = Selection::parse(&versions, &query.figure)?;
+        if selection.filter.is_overdue && !has_open_work {
+            return Err(self.figures_need_level("figures of overdue work", FeatureLevels::OPEN_WORK));
+        }
         if !selection.has_period() {
             (scope.since, scope.before) = (Timestamp(i64::MIN), Timestamp(i64::MAX));
         }
         let from = query.cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;
-        let page = |after, limit| Query::FigureRuns {
-            scope: scope.clone(),
-            counters: selection.counters.clone(),
-            after,
-            limit,
+        let page = |after, limit| {
+            if has_open_work {
+                return Query::ProcessFigureRuns {
+                    scope: scope.clone(),
+                    filter: selection.filter.clone(),
+                    after,
+                    limit,
+                };
+            }
+            let counters = selection.filter.counters.get(&scope.version).cloned().unwrap_or_default();
+            Query::FigureRuns { scope: scope.clone(), counters, after, limit }
         };
         let (rows, next) = self.read_runs(page, from, page_of(RUNS_PER_PAGE)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
-        Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
+        Ok((FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next }, selection))
     }
 
+    fn figures_need_level(&self, feature: &str, needed: u32) -> Refusal {
+        let level = self.groups.feature_level();
+        let message = format!(
+            "The cluster uses feature level {level}, and has {feature} from level {needed} on. To see when that starts: quorate \
+             cluster status"
+        );
+        Refusal::new(Code::Conflict, message)
+    }
+
+    /// The scope names the newest of the versions.
     async fn figure_scope(
         &self,
         org: &str,
         name: &str,
         query: &FiguresQuery,
-    ) -> Result<(Process, FigureScope), Refusal> {
-        let (level, needed) = (self.groups.feature_level(), FeatureLevels::FIGURES);
-        if level < needed {
-            let message = format!(
-                "The cluster uses feature level {level}, and has figures from level {needed} on. To see when that starts: quorate \
-                 cluster status"
-            );
-            return Err(Refusal::new(Code::Conflict, message));
+        allows_several: bool,
+    ) -> Result<(Versions, FigureScope), Refusal> {
+        if self.groups.feature_level() < FeatureLevels::FIGURES {
+            return Err(self.figures_need_level("figures", FeatureLevels::FIGURES));
+        }
+        if query.all_versions && query.version.is_some() {
+            return Err(invalid(vec!["version: leave it out, or leave out allVersions".to_owned()]));
         }
         let (since, before) = query.period(self.clock.now())?;
-        let read = |state: &GroupState| {
-            let Some(head) = catalog::head(state, org, name)? else { return Ok(None) };
-            catalog::version(state, org, name, query.version.unwrap_or(head.latest))
+        let limit = if query.all_versions && allows_several { VERSIONS_MAX } else { 1 };
+        let read = |state: &GroupState| match query.version {
+            Some(number) => catalog::version(state, org, name, number).map(Vec::from_iter),
+            None => catalog::versions(state, org, name, None, limit),
         };
-        let Some(row) = self.read(GroupId::Catalog, read).await? else {
+        let rows = self.read(GroupId::Catalog, read).await?;
+        let Some(row) = rows.first() else {
             let version = query.version.map(|number| format!("version {number} of the ")).unwrap_or_default();
             return Err(Refusal::new(Code::NotFound, format!("There is no {version}published process {name}.")));
         };
         let scope = FigureScope { org: org.to_owned(), process: name.to_owned(), version: row.number, since, before };
-        Ok((row.process, scope))
+        Ok((rows.into_iter().map(|row| (row.number, row.process)).collect(), scope))
     }
 }

@@ -22,7 +22,7 @@ use crate::api::runs::counting::count;
 use crate::api::{Api, Evaluate, Settings};
 
 const SHARD: GroupId = GroupId::Shard(0);
-const CLAIMS: &str = "---
+pub(super) const CLAIMS: &str = "---
 name: p
 description: A test.
 steps:
@@ -43,7 +43,7 @@ impl Evaluate for Echo {
     }
 }
 
-fn server(shards: u16) -> TestServer {
+pub(super) fn server(shards: u16) -> TestServer {
     let clock = Arc::new(test_clock());
     let TestServer { api, groups, clock } =
         TestServer::over(Arc::new(MemoryGroups::new(shards, Arc::clone(&clock))), clock);
@@ -53,13 +53,13 @@ fn server(shards: u16) -> TestServer {
     server
 }
 
-fn start(server: &TestServer, number: usize) -> String {
+pub(super) fn start(server: &TestServer, number: usize) -> String {
     let arguments = format!(r#"{{"process":"p","inputs":{{}},"requestId":"start-{number}"}}"#);
     text(&server.ok("mira", "start_run", &arguments), "run.id")
 }
 
 /// An agent works for 9 minutes, and a person decides an hour later.
-fn review_and_decide(server: &TestServer, run: &str, probability: &str, decision: &str) {
+pub(super) fn review_and_decide(server: &TestServer, run: &str, probability: &str, decision: &str) {
     let id = format!("{run}-{probability}");
     let claim = server.ok("a1", "claim", &format!(r#"{{"runId":"{run}","stepId":"review","requestId":"c{id}"}}"#));
     server.advance(9);
@@ -94,11 +94,11 @@ fn stored_figures(server: &TestServer) -> ProcessFigures {
     after
 }
 
-fn runs_of(server: &TestServer, figure: &str) -> Vec<String> {
-    let mut query = FigureRunsQuery { figure: figure.to_owned(), version: None, from: None, to: None, cursor: None };
+pub(super) fn runs_of(server: &TestServer, figure: &str) -> Vec<String> {
+    let mut query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
     let mut runs = Vec::new();
     loop {
-        let page = wait(server.api.figure_runs("demo", "p", &query)).unwrap();
+        let (page, _) = wait(server.api.figure_runs("demo", "p", &query)).unwrap();
         runs.extend(page.items.into_iter().map(|run| text(&Value::Object(run), "id")));
         query.cursor = page.next;
         if query.cursor.is_none() {
@@ -157,7 +157,7 @@ fn a_mistyped_figure_is_an_error_that_names_the_choices() {
         ("passes:review:91", "PERCENT one of"),
         ("rejcted:approve", "rejected:STEP"),
     ] {
-        let query = FigureRunsQuery { figure: figure.to_owned(), version: None, from: None, to: None, cursor: None };
+        let query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
         let refusal = wait(server.api.figure_runs("demo", "p", &query)).map(|_| ()).unwrap_err();
         assert!(refusal.code == Code::Invalid && refusal.issues[0].contains(fix), "{figure}: {refusal:?}");
     }
@@ -221,7 +221,7 @@ fn a_deleted_run_stays_in_the_figures_as_it_ended() {
 }
 
 /// The same groups at a feature level, where shard 1 has no leader.
-struct Degraded(Arc<MemoryGroups>, u32);
+pub(super) struct Degraded(pub(super) Arc<MemoryGroups>, pub(super) u32);
 
 #[async_trait]
 impl Groups for Degraded {

@@ -9,6 +9,7 @@ mod deletion;
 mod deputies;
 mod document_schema;
 mod figures;
+mod figures_now;
 mod files;
 mod fleets;
 mod formats;
