@@ -5,20 +5,20 @@ use std::fmt;
 use agentprocess::time::Span;
 use agentprocess::{Assignee, DataPath, Process, StepIndex, StepKind, Target};
 
-const BRANCH_DONE: &str = "this branch is done";
+const NEXT: &str = "Next:";
+const OUTCOME: &str = "Outcome:";
+const BRANCH_DONE: &str = "end of this branch";
 
-/// What a decision leads to, such as “an agent does” and “Pay”. Pages can emphasize the name.
+/// What a decision leads to, such as “Next:” and “Pay (agent)”. It is a label, because step ids do not fit into sentences.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consequence {
     pub text: String,
-    /// May be empty.
     pub name: String,
 }
 
 impl fmt::Display for Consequence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)?;
-        if self.name.is_empty() { Ok(()) } else { write!(f, " {}", self.name) }
+        write!(f, "{} {}", self.text, self.name)
     }
 }
 
@@ -32,7 +32,7 @@ pub fn after(process: &Process, step: StepIndex, decision: &str) -> Option<Conse
         ("failed" | "returned", _) => Some(after_without_process(&this.id, this.kind_name(), decision, None)),
         ("rejected", StepKind::Approve { on_reject, .. }) => Some(match on_reject {
             Some(step) => leads_to(process, Target::Step(*step)),
-            None => says("the run ends as", "rejected"),
+            None => says(OUTCOME, "rejected"),
         }),
         ("approved" | "completed", _) => match &*this.next_targets() {
             [target] if this.work().is_none_or(|work| work.next.routes().is_empty()) => {
@@ -48,33 +48,32 @@ pub fn after(process: &Process, step: StepIndex, decision: &str) -> Option<Conse
 /// `next` is the chosen route.
 pub fn after_without_process(step: &str, kind: &str, decision: &str, next: Option<&str>) -> Consequence {
     match (decision, next) {
-        ("failed", _) => says("the run ends as", "failed"),
-        ("returned", _) if kind == "agent" => says("an agent goes on with", &title(step)),
-        ("returned", _) => says("the assignee goes on with", &title(step)),
-        ("rejected", _) => says("the run goes back or ends, as the process says", ""),
-        ("completed", Some("join")) => says(BRANCH_DONE, ""),
-        ("completed", Some(next)) => says("the run goes on with", &title(next)),
-        _ => says("the run goes on", ""),
+        ("failed", _) => says(OUTCOME, "failed"),
+        ("returned", _) if kind == "agent" => next_step(step, "agent"),
+        ("returned", _) => next_step(step, "its assignee"),
+        ("rejected", _) => says(NEXT, "an earlier step or the end, as the process says"),
+        ("completed", Some("join")) => says(NEXT, BRANCH_DONE),
+        ("completed", Some(next)) => says(NEXT, &title(next)),
+        _ => says(NEXT, "as the process says"),
     }
 }
 
 /// What happens when a run continues at this target.
 pub fn leads_to(process: &Process, target: Target) -> Consequence {
     let Some(step) = target.step().and_then(|step| process.steps.get(step)) else {
-        return says(BRANCH_DONE, "");
+        return says(NEXT, BRANCH_DONE);
     };
     match &step.kind {
-        StepKind::Agent(_) => says("an agent does", &title(&step.id)),
-        StepKind::Task { person, .. } => says(&format!("{} does", who(person)), &title(&step.id)),
-        StepKind::Approve { person, .. } => says(&format!("{} decides on", who(person)), &title(&step.id)),
-        StepKind::Wait { span, .. } => says("the run waits for", &exactly(*span)),
-        StepKind::WaitUntil { at, .. } => says("the run waits until", &title(field(at))),
-        StepKind::WaitFor { event, .. } => says("the run waits for", &title(event)),
-        StepKind::Finish { outcome } => says("the run ends as", outcome),
+        StepKind::Agent(_) => next_step(&step.id, "agent"),
+        StepKind::Task { person, .. } | StepKind::Approve { person, .. } => next_step(&step.id, &who(person)),
+        StepKind::Wait { span, .. } => next_step(&step.id, &format!("wait: {}", exactly(*span))),
+        StepKind::WaitUntil { at, .. } => next_step(&step.id, &format!("wait until: {}", title(field(at)))),
+        StepKind::WaitFor { event, .. } => next_step(&step.id, &format!("event: {}", title(event))),
+        StepKind::Finish { outcome } => says(OUTCOME, outcome),
         StepKind::Parallel { branches, .. } => {
             let names: Vec<_> = branches.iter().filter_map(|step| process.steps.get(*step)).collect();
             let names: Vec<_> = names.into_iter().map(|step| title(&step.id)).collect();
-            says("the run goes on at once with", &list(&names))
+            says(NEXT, &list(&names))
         }
     }
 }
@@ -91,13 +90,20 @@ pub fn subject_name(field: &str, value: &str) -> String {
 
 /// Whether a field has a number that names something, such as `invoiceNumber`. People copy it, so its digits are not grouped.
 pub fn is_label(field: &str) -> bool {
-    let labels = ["id", "ref", "number", "no", "code", "zip", "postcode", "phone", "account"];
+    let labels = [
+        "id", "ref", "number", "no", "code", "zip", "postcode", "phone", "account", "centre", "center", "nr", "sku",
+        "ean", "version",
+    ];
     words(field).last().is_some_and(|last| labels.contains(&&*last.to_lowercase()))
 }
 
 /// A name from a file as people write it: “Check vendor” for `check_vendor`.
 pub fn title(name: &str) -> String {
     capital(&words(name).join(" "))
+}
+
+fn next_step(step: &str, performer: &str) -> Consequence {
+    says(NEXT, &format!("{} ({performer})", title(step)))
 }
 
 fn says(text: &str, name: &str) -> Consequence {
@@ -130,8 +136,8 @@ pub fn capital(text: &str) -> String {
 fn who(person: &Assignee) -> String {
     match person {
         Assignee::Role(role) => title(role),
-        Assignee::Initiator => "the person who started the run".to_owned(),
-        Assignee::Path(path) => format!("the {}", words(field(path)).join(" ")),
+        Assignee::Initiator => "requester".to_owned(),
+        Assignee::Path(path) => title(field(path)),
     }
 }
 
@@ -177,26 +183,21 @@ mod tests {
     #[test]
     fn a_decision_says_what_it_leads_to() {
         for (name, step, decision, text) in [
-            ("supplier-onboarding", "approve", "approved", Some("the run ends as onboarded")),
-            ("supplier-onboarding", "approve", "rejected", Some("an agent does Check vendor")),
-            ("supplier-onboarding", "approve", "failed", Some("the run ends as failed")),
-            ("supplier-onboarding", "check_vendor", "returned", Some("an agent goes on with Check vendor")),
+            ("supplier-onboarding", "approve", "approved", Some("Outcome: onboarded")),
+            ("supplier-onboarding", "approve", "rejected", Some("Next: Check vendor (agent)")),
+            ("supplier-onboarding", "approve", "failed", Some("Outcome: failed")),
+            ("supplier-onboarding", "check_vendor", "returned", Some("Next: Check vendor (agent)")),
             ("supplier-onboarding", "check_vendor", "completed", None),
-            ("goodwill-refund", "finance_approval", "approved", Some("an agent does Pay")),
-            ("goodwill-refund", "finance_approval", "rejected", Some("the run ends as rejected")),
+            ("goodwill-refund", "finance_approval", "approved", Some("Next: Pay (agent)")),
+            ("goodwill-refund", "finance_approval", "rejected", Some("Outcome: rejected")),
             ("goodwill-refund", "finance_approval", "cancelled", None),
             ("goodwill-refund", "choose", "completed", None),
-            (
-                "equipment-loan",
-                "hand_over",
-                "completed",
-                Some("the person who started the run decides on Confirm receipt"),
-            ),
-            ("equipment-loan", "confirm_receipt", "approved", Some("the run waits until Return at")),
-            ("equipment-loan", "confirm_receipt", "rejected", Some("Desk does Hand over")),
-            ("contractor-offboarding", "settle", "completed", Some("Finance approver decides on Confirm settlement")),
-            ("contractor-offboarding", "confirm_settlement", "approved", Some("this branch is done")),
-            ("release-rollout", "go", "approved", Some("the run waits until Window start")),
+            ("equipment-loan", "hand_over", "completed", Some("Next: Confirm receipt (requester)")),
+            ("equipment-loan", "confirm_receipt", "approved", Some("Next: Until return (wait until: Return at)")),
+            ("equipment-loan", "confirm_receipt", "rejected", Some("Next: Hand over (Desk)")),
+            ("contractor-offboarding", "settle", "completed", Some("Next: Confirm settlement (Finance approver)")),
+            ("contractor-offboarding", "confirm_settlement", "approved", Some("Next: end of this branch")),
+            ("release-rollout", "go", "approved", Some("Next: Change window (wait until: Window start)")),
         ] {
             let process = example(name);
             let consequence = after(&process, process.step_index(step).unwrap(), decision);
@@ -207,11 +208,11 @@ mod tests {
     #[test]
     fn a_work_item_alone_tells_less() {
         for (decision, next, text) in [
-            ("approved", None, "the run goes on"),
-            ("rejected", None, "the run goes back or ends, as the process says"),
-            ("returned", Some("pay"), "the assignee goes on with Count stock"),
-            ("completed", Some("pay"), "the run goes on with Pay"),
-            ("completed", Some("join"), "this branch is done"),
+            ("approved", None, "Next: as the process says"),
+            ("rejected", None, "Next: an earlier step or the end, as the process says"),
+            ("returned", Some("pay"), "Next: Count stock (its assignee)"),
+            ("completed", Some("pay"), "Next: Pay"),
+            ("completed", Some("join"), "Next: end of this branch"),
         ] {
             assert_eq!(after_without_process("count_stock", "task", decision, next).to_string(), text);
         }
@@ -220,15 +221,11 @@ mod tests {
     #[test]
     fn each_kind_of_step_has_words() {
         for (name, step, text) in [
-            (
-                "contractor-offboarding",
-                "wind_down",
-                "the run goes on at once with Close access, Collect assets and Settle",
-            ),
-            ("contractor-offboarding", "collect_assets", "the sponsor does Collect assets"),
-            ("release-rollout", "soak_eu", "the run waits for 30 minutes"),
-            ("release-rollout", "candidate_built", "the run waits for Build finished"),
-            ("release-rollout", "go", "the on call decides on Go"),
+            ("contractor-offboarding", "wind_down", "Next: Close access, Collect assets and Settle"),
+            ("contractor-offboarding", "collect_assets", "Next: Collect assets (Sponsor)"),
+            ("release-rollout", "soak_eu", "Next: Soak eu (wait: 30 minutes)"),
+            ("release-rollout", "candidate_built", "Next: Candidate built (event: Build finished)"),
+            ("release-rollout", "go", "Next: Go (On call)"),
         ] {
             let process = example(name);
             let target = Target::Step(process.step_index(step).unwrap());

@@ -16,6 +16,7 @@ use super::fields::{
 use super::mcp::{Mcp, read};
 use super::repair::Repair;
 use super::run_view::{context, run_text, state_text};
+use super::story::journal;
 use super::suggestion::suggest;
 use super::terminal::{confirm, is_interactive, relative, table};
 use super::watch::watch;
@@ -175,8 +176,14 @@ impl Runs {
             RunsCommand::List(list) => list.run(&tools().await?).await,
             RunsCommand::Show { run } => {
                 let mcp = tools().await?;
-                let (data, context) = (get_run(&mcp, &run).await?, context(&mcp, &run).await);
-                mcp.print(&data, |view| println!("{}", run_text(view, &context)))
+                let data = get_run(&mcp, &run).await?;
+                if mcp.json {
+                    println!("{data}");
+                } else {
+                    let (context, journal) = tokio::join!(context(&mcp, &run), journal(&mcp, &run));
+                    println!("{}", run_text(&read(&data)?, &context, &journal));
+                }
+                Ok(())
             }
             RunsCommand::Start(start) => start.run(&tools().await?).await,
             RunsCommand::Watch { run } => watch(&tools().await?, &run).await,

@@ -10,6 +10,7 @@ mod debug;
 mod doctor;
 mod escalations;
 mod examples;
+mod first_minutes;
 mod limits;
 mod login;
 mod operated_by;
@@ -21,6 +22,7 @@ mod reload;
 mod robust;
 mod serve;
 mod stores;
+mod story;
 mod version;
 mod workflow;
 
@@ -113,7 +115,7 @@ async fn dev_keeps_its_data_after_a_restart() {
     assert_eq!(dev["organization"], "demo");
 
     let listed = tool(&dev, token(&dev, "agent-1"), "list_processes", json!({})).await;
-    assert_eq!(listed["data"]["items"].as_array().unwrap().len(), 9, "{listed}");
+    assert_eq!(listed["data"]["items"].as_array().unwrap().len(), 12, "{listed}");
     let inputs = json!({ "vendorName": "Example Ltd", "amount": 5 });
     let start_run = json!({ "process": "supplier-onboarding", "inputs": inputs, "requestId": "one" });
     let run = tool(&dev, token(&dev, "mira@example.com"), "start_run", start_run.clone()).await;

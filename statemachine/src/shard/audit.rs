@@ -6,7 +6,7 @@
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{EvidenceKind, Process};
-use quorate_proto::{AuditKey, ClientInfo, FileId, JournalPart, Page, RunId, codec};
+use quorate_proto::{AuditKey, ClientInfo, EventName, FileId, JournalPart, Page, RunId, codec};
 
 use super::read;
 use super::run::change::WriteBatch;
@@ -236,44 +236,44 @@ pub fn set_client(fields: &mut Object, client: &ClientInfo) {
 }
 
 fn show(head: &Head, process: &Process, journal: &Journal, event: &Event, at: Timestamp) -> Result<Object, Fatal> {
-    let of_run = |what: &str| with(Object::new(), "what", what);
-    let of_step = |what: &str, step: &u32| {
+    let of_run = |what: EventName| with(Object::new(), "what", what.as_str());
+    let of_step = |what: EventName, step: &u32| {
         let mut fields = of_run(what);
         set_if_some(&mut fields, "step", step_id(process, *step));
         fields
     };
     let mut fields = match event {
-        Event::Started(_) => of_run("started"),
-        Event::Reached { step, .. } => of_step("reached", step),
-        Event::ItemOpened { step, .. } => of_step("work_item_opened", step),
-        Event::Claimed { step, .. } => of_step("claimed", step),
-        Event::Renewed { step, .. } => of_step("renewed", step),
-        Event::LeaseEnded { step } => of_step("lease_ended", step),
-        Event::Refused { step, .. } => of_step("refused", step),
-        Event::Escalated { step, .. } => of_step("escalated", step),
-        Event::EvaluationStarted { step, .. } => of_step("check_started", step),
-        Event::EvaluationEnded { step, .. } => of_step("check_ended", step),
-        Event::CheckFailed { step, .. } => of_step("check_failed", step),
-        Event::CheckEscalated(escalation) => of_step("check_escalated", &escalation.step),
-        Event::Returned { step, .. } => of_step("returned", step),
-        Event::Completed { step, .. } => of_step("completed", step),
-        Event::Passed { step } => of_step("passed", step),
-        Event::Joined { entry, .. } => of_step("joined", entry),
-        Event::Rewound { .. } => of_run("rewound"),
-        Event::EventHeld { .. } => of_run("event_held"),
-        Event::Overdue { step } => of_step("overdue", step),
-        Event::Ended { outcome: Some(_), .. } => of_run("ended"),
-        Event::Ended { outcome: None, .. } => of_run("cancelled"),
-        Event::HoldSet { .. } => of_run("hold_set"),
-        Event::HoldReleased { .. } => of_run("hold_released"),
-        Event::Reassigned { step, .. } => of_step("reassigned", step),
-        Event::StopRequested { .. } => of_run("stop_requested"),
-        Event::StopDeclined { .. } => of_run("stop_declined"),
-        Event::GivenBack { step, .. } => of_step("given_back", step),
-        Event::ClaimEnded { step, .. } => of_step("claim_ended", step),
-        Event::Paused { step, .. } => of_step("paused", step),
-        Event::PauseEnded { step } => of_step("pause_ended", step),
-        Event::Reported { step, .. } => of_step("reported", step),
+        Event::Started(_) => of_run(EventName::Started),
+        Event::Reached { step, .. } => of_step(EventName::Reached, step),
+        Event::ItemOpened { step, .. } => of_step(EventName::WorkItemOpened, step),
+        Event::Claimed { step, .. } => of_step(EventName::Claimed, step),
+        Event::Renewed { step, .. } => of_step(EventName::Renewed, step),
+        Event::LeaseEnded { step } => of_step(EventName::LeaseEnded, step),
+        Event::Refused { step, .. } => of_step(EventName::Refused, step),
+        Event::Escalated { step, .. } => of_step(EventName::Escalated, step),
+        Event::EvaluationStarted { step, .. } => of_step(EventName::CheckStarted, step),
+        Event::EvaluationEnded { step, .. } => of_step(EventName::CheckEnded, step),
+        Event::CheckFailed { step, .. } => of_step(EventName::CheckFailed, step),
+        Event::CheckEscalated(escalation) => of_step(EventName::CheckEscalated, &escalation.step),
+        Event::Returned { step, .. } => of_step(EventName::Returned, step),
+        Event::Completed { step, .. } => of_step(EventName::Completed, step),
+        Event::Passed { step } => of_step(EventName::Passed, step),
+        Event::Joined { entry, .. } => of_step(EventName::Joined, entry),
+        Event::Rewound { .. } => of_run(EventName::Rewound),
+        Event::EventHeld { .. } => of_run(EventName::EventHeld),
+        Event::Overdue { step } => of_step(EventName::Overdue, step),
+        Event::Ended { outcome: Some(_), .. } => of_run(EventName::Ended),
+        Event::Ended { outcome: None, .. } => of_run(EventName::Cancelled),
+        Event::HoldSet { .. } => of_run(EventName::HoldSet),
+        Event::HoldReleased { .. } => of_run(EventName::HoldReleased),
+        Event::Reassigned { step, .. } => of_step(EventName::Reassigned, step),
+        Event::StopRequested { .. } => of_run(EventName::StopRequested),
+        Event::StopDeclined { .. } => of_run(EventName::StopDeclined),
+        Event::GivenBack { step, .. } => of_step(EventName::GivenBack, step),
+        Event::ClaimEnded { step, .. } => of_step(EventName::ClaimEnded, step),
+        Event::Paused { step, .. } => of_step(EventName::Paused, step),
+        Event::PauseEnded { step } => of_step(EventName::PauseEnded, step),
+        Event::Reported { step, .. } => of_step(EventName::Reported, step),
     };
     add_details(&mut fields, (head, process, journal), event, at)?;
     Ok(fields)

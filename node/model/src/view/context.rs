@@ -31,6 +31,9 @@ pub struct RunContext {
     /// What agents have reported about the present results and the open escalations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub reports: Reports,
+    /// The fields with `one_of`, as `inputs.NAME` or `steps.ID.NAME`. Their values are shown as written.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub choices: BTreeSet<String>,
 }
 
 impl RunContext {
@@ -65,7 +68,7 @@ pub fn own_part(view: &RunView, id: &str) -> Vec<String> {
         sentences.push("You started this run.".to_owned());
     }
     for (step, record) in view.data.all_records().filter(|(_, record)| record.by == id) {
-        let sentence = format!("You {} {} earlier.", record.decision.as_deref().unwrap_or("did"), title(step));
+        let sentence = format!("{}: {} by you.", title(step), record.decision.as_deref().unwrap_or("done"));
         if !sentences.contains(&sentence) {
             sentences.push(sentence);
         }

@@ -63,6 +63,9 @@ pub struct Evidence {
 #[derive(Clone, Debug, Deserialize)]
 pub struct Verdict {
     pub model: String,
+    /// Whether the work is accepted with any verdict.
+    pub advisory: bool,
+    /// Empty if the model did not answer.
     pub questions: Vec<Question>,
     pub at: String,
 }
@@ -126,6 +129,36 @@ impl StepData {
         let (record, open_check) =
             if has_record { (Some(read(entry)?), None) } else { (None, optional_field(entry, "check")?) };
         Ok(Self { id: id.to_owned(), record, open_check, history: field(entry, "history")? })
+    }
+}
+
+impl Verdict {
+    /// Such as “Advisory check by model-1”.
+    pub fn caption(&self) -> String {
+        let kind = if self.advisory { "Advisory check" } else { "Check" };
+        let by = if self.model.is_empty() { String::new() } else { format!(" by {}", self.model) };
+        format!("{kind}{by}{}", if self.questions.is_empty() { ": not answered" } else { "" })
+    }
+}
+
+impl Question {
+    pub fn result_text(&self) -> &'static str {
+        match &*self.result {
+            "pass" => "Passed",
+            "unsure" => "Unsure",
+            _ => "Failed",
+        }
+    }
+
+    /// Such as “Answer: calm, confidence 0.9”.
+    pub fn answer_text(&self) -> String {
+        let answer = self.answer.as_str().map_or_else(|| self.answer.to_string(), str::to_owned);
+        let confidence = self.confidence.as_ref().map(|sure| format!(", confidence {sure}")).unwrap_or_default();
+        match &*self.kind {
+            "yes_no" => format!("Probability of yes: {answer}"),
+            "rubric" => format!("Answer: level {answer}{confidence}"),
+            _ => format!("Answer: {answer}{confidence}"),
+        }
     }
 }
 

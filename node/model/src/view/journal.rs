@@ -1,11 +1,29 @@
 //! What has happened in a run.
 
-use agentprocess::json::Object;
+use std::collections::BTreeMap;
+
+use agentprocess::json::{Object, Value};
+use quorate_proto::EventName;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use super::{Record, Report, exact_object, field, optional_field};
+use super::{Record, Report, Verdict, exact_object, field, optional_field};
 use crate::admin::AssignedTo;
+
+/// The MCP resource `journal://RUN`, for commands.
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct Journal {
+    /// The latest ones, oldest first.
+    pub changes: Vec<Change>,
+    /// Names with addresses, by identity id or address.
+    pub people: BTreeMap<String, String>,
+    /// Names by file id.
+    pub files: BTreeMap<String, String>,
+}
+
+impl Journal {
+    pub const SCHEME: &str = "journal://";
+}
 
 /// One write with its consequences, or timers that fired together.
 #[derive(Clone, Debug, Deserialize)]
@@ -13,6 +31,8 @@ pub struct Change {
     pub at: String,
     /// Identity id, or `server`.
     pub by: String,
+    /// For a decision: the hash of the run data that the person saw.
+    pub snapshot: Option<String>,
     pub events: Vec<Event>,
 }
 
@@ -25,8 +45,13 @@ pub struct Event {
 
 #[derive(Clone, Debug)]
 pub enum EventKind {
-    Started,
+    Started {
+        hash: String,
+    },
     Reached,
+    ItemOpened {
+        to: AssignedTo,
+    },
     Claimed,
     Renewed {
         progress: Option<String>,
@@ -37,12 +62,17 @@ pub enum EventKind {
     },
     Escalated {
         note: String,
+        group: String,
     },
+    CheckStarted,
+    CheckEnded,
     CheckFailed {
-        issues: Vec<String>,
+        check: Verdict,
     },
     CheckEscalated {
-        issues: Vec<String>,
+        work: Box<Record>,
+        check: Verdict,
+        group: String,
     },
     Returned {
         note: String,
@@ -50,12 +80,17 @@ pub enum EventKind {
     Completed(Box<Record>),
     Passed,
     Joined,
+    Rewound {
+        steps: Vec<String>,
+    },
     EventHeld {
         name: String,
+        data: Object,
     },
     Overdue,
     Ended {
         outcome: String,
+        note: Option<String>,
     },
     Cancelled {
         note: Option<String>,
@@ -84,8 +119,12 @@ pub enum EventKind {
         holder: String,
         reason: String,
     },
+    Paused {
+        until: String,
+    },
+    PauseEnded,
     Reported(Report),
-    /// The name of an event that people are not shown, or that a newer node has sent.
+    /// The name of an event that a newer node has sent.
     Other(String),
 }
 
@@ -109,43 +148,88 @@ pub struct NoticeDetails {
     pub by: Option<String>,
 }
 
+impl Change {
+    /// Who has acted, or has got or lost a work item.
+    pub fn people(&self) -> Vec<&str> {
+        let mut people = vec![self.by.as_str()];
+        for event in &self.events {
+            if let EventKind::ItemOpened { to } = &event.kind {
+                people.push(to.name());
+            } else if let EventKind::Reassigned { from, to, .. } = &event.kind {
+                people.extend([from.name(), to.name()]);
+            }
+        }
+        people
+    }
+
+    /// The ids of the files that it cites.
+    pub fn files(&self) -> impl Iterator<Item = &str> {
+        let evidence = self.events.iter().filter_map(|event| {
+            let (EventKind::Completed(work) | EventKind::CheckEscalated { work, .. }) = &event.kind else {
+                return None;
+            };
+            Some(&work.evidence)
+        });
+        evidence.flatten().filter(|item| item.is_file()).map(|item| item.reference.as_str())
+    }
+}
+
 impl Event {
     fn read(event: &Object) -> serde_json::Result<Self> {
         let of_run = |kind| Ok(Self { step: None, kind });
         let of_step = |kind| field(event, "step").map(|step| Self { step: Some(step), kind });
         let what: String = field(event, "what")?;
-        match what.as_str() {
-            "started" => of_run(EventKind::Started),
-            "reached" => of_step(EventKind::Reached),
-            "claimed" => of_step(EventKind::Claimed),
-            "renewed" => of_step(EventKind::Renewed { progress: optional_field(event, "progress")? }),
-            "lease_ended" => of_step(EventKind::LeaseEnded),
-            "refused" => of_step(EventKind::Refused { issues: field(event, "issues")? }),
-            "escalated" => of_step(EventKind::Escalated { note: field(event, "note")? }),
-            "check_failed" => of_step(EventKind::CheckFailed { issues: field(event, "issues")? }),
-            "check_escalated" => of_step(EventKind::CheckEscalated { issues: field(event, "issues")? }),
-            "returned" => of_step(EventKind::Returned { note: field(event, "note")? }),
-            "completed" => of_step(EventKind::Completed(field(event, "record")?)),
-            "passed" => of_step(EventKind::Passed),
-            "joined" => of_step(EventKind::Joined),
-            "event_held" => of_run(EventKind::EventHeld { name: field(event, "name")? }),
-            "overdue" => of_step(EventKind::Overdue),
-            "ended" => of_run(EventKind::Ended { outcome: field(event, "outcome")? }),
-            "cancelled" => of_run(EventKind::Cancelled { note: optional_field(event, "note")? }),
-            "hold_set" => of_run(EventKind::HoldSet { reason: field(event, "reason")? }),
-            "hold_released" => of_run(EventKind::HoldReleased { reason: field(event, "reason")? }),
-            "reassigned" => {
+        let Some(name) = EventName::parse(&what) else {
+            return Ok(Self { step: optional_field(event, "step")?, kind: EventKind::Other(what) });
+        };
+        match name {
+            EventName::Started => of_run(EventKind::Started { hash: field(event, "hash")? }),
+            EventName::Reached => of_step(EventKind::Reached),
+            EventName::Claimed => of_step(EventKind::Claimed),
+            EventName::Renewed => of_step(EventKind::Renewed { progress: optional_field(event, "progress")? }),
+            EventName::LeaseEnded => of_step(EventKind::LeaseEnded),
+            EventName::Refused => of_step(EventKind::Refused { issues: field(event, "issues")? }),
+            EventName::Escalated => {
+                of_step(EventKind::Escalated { note: field(event, "note")?, group: field(event, "group")? })
+            }
+            EventName::CheckFailed => of_step(EventKind::CheckFailed { check: field(event, "check")? }),
+            EventName::CheckEscalated => of_step(EventKind::CheckEscalated {
+                work: field(event, "record")?,
+                check: field(event, "check")?,
+                group: field(event, "group")?,
+            }),
+            EventName::Returned => of_step(EventKind::Returned { note: field(event, "note")? }),
+            EventName::Completed => of_step(EventKind::Completed(field(event, "record")?)),
+            EventName::Passed => of_step(EventKind::Passed),
+            EventName::Joined => of_step(EventKind::Joined),
+            EventName::EventHeld => of_run(EventKind::EventHeld {
+                name: field(event, "name")?,
+                data: event.get("data").and_then(Value::as_object).cloned().unwrap_or_default(),
+            }),
+            EventName::Overdue => of_step(EventKind::Overdue),
+            EventName::Ended => {
+                of_run(EventKind::Ended { outcome: field(event, "outcome")?, note: optional_field(event, "note")? })
+            }
+            EventName::Cancelled => of_run(EventKind::Cancelled { note: optional_field(event, "note")? }),
+            EventName::HoldSet => of_run(EventKind::HoldSet { reason: field(event, "reason")? }),
+            EventName::HoldReleased => of_run(EventKind::HoldReleased { reason: field(event, "reason")? }),
+            EventName::Reassigned => {
                 let (from, to) = (field(event, "assignedBefore")?, field(event, "assignedTo")?);
                 of_step(EventKind::Reassigned { from, to, reason: field(event, "reason")? })
             }
-            "stop_requested" => of_run(EventKind::StopRequested { reason: field(event, "reason")? }),
-            "stop_declined" => of_run(EventKind::StopDeclined { reason: field(event, "reason")? }),
-            "given_back" => of_step(EventKind::GivenBack { note: optional_field(event, "note")? }),
-            "claim_ended" => {
+            EventName::StopRequested => of_run(EventKind::StopRequested { reason: field(event, "reason")? }),
+            EventName::StopDeclined => of_run(EventKind::StopDeclined { reason: field(event, "reason")? }),
+            EventName::GivenBack => of_step(EventKind::GivenBack { note: optional_field(event, "note")? }),
+            EventName::ClaimEnded => {
                 of_step(EventKind::ClaimEnded { holder: field(event, "holder")?, reason: field(event, "reason")? })
             }
-            "reported" => of_step(EventKind::Reported(field(event, "report")?)),
-            _ => Ok(Self { step: optional_field(event, "step")?, kind: EventKind::Other(what) }),
+            EventName::Reported => of_step(EventKind::Reported(field(event, "report")?)),
+            EventName::WorkItemOpened => of_step(EventKind::ItemOpened { to: field(event, "assignedTo")? }),
+            EventName::CheckStarted => of_step(EventKind::CheckStarted),
+            EventName::CheckEnded => of_step(EventKind::CheckEnded),
+            EventName::Rewound => of_run(EventKind::Rewound { steps: field(event, "steps")? }),
+            EventName::Paused => of_step(EventKind::Paused { until: field(event, "until")? }),
+            EventName::PauseEnded => of_step(EventKind::PauseEnded),
         }
     }
 }

@@ -22,7 +22,7 @@ use serde_json::value::RawValue;
 
 pub use context::{INPUTS_SCHEME, RunContext, own_part};
 pub use data::{Evidence, Question, Record, RunData, StepData, Verdict};
-pub use journal::{Change, ClosedItem, Event, EventKind, NoticeDetails};
+pub use journal::{Change, ClosedItem, Event, EventKind, Journal, NoticeDetails};
 pub use report::{Report, Reports, ToolCalls};
 pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};
 

@@ -1,5 +1,7 @@
 //! A run with its steps and open work items.
 
+use std::collections::BTreeMap;
+
 use agentprocess::json::Object;
 use serde::Deserialize;
 
@@ -120,6 +122,14 @@ pub struct Decide {
 }
 
 impl RunView {
+    /// The signed URLs of the files that the run data and the open work items cite, by file id.
+    pub fn file_urls(&self) -> BTreeMap<&str, &str> {
+        let records = self.data.all_records().map(|(_, record)| record);
+        let candidates = self.work_items.iter().filter_map(WorkItem::candidate);
+        let cited = records.chain(candidates).flat_map(|record| &record.evidence);
+        cited.filter_map(|item| Some((item.reference.as_str(), item.url.as_deref()?))).collect()
+    }
+
     /// `None` if it is not open.
     pub fn work_item(&self, id: &str) -> Option<&WorkItem> {
         self.work_items.iter().find(|item| item.id == id)

@@ -1,7 +1,7 @@
 //! The choices of a work item, and what each leads to.
 
 use agentprocess::{Assignee, StepKind, Target};
-use quorate_model::sentence::{after, capital, leads_to, title};
+use quorate_model::sentence::{after, leads_to, title};
 
 use super::run::{Item, Run};
 use crate::form::Posted;
@@ -42,13 +42,13 @@ impl Ballot {
     pub(super) fn new(run: &Run, item: &Item, posted: &Posted) -> Self {
         let chosen = posted.one("decision");
         let step = run.step(item);
-        let (subject, step_title) = (run.name(), title(&step.id));
+        let subject = run.name();
         let way = |value: &str, class, way_title: &str, key: &str, icon| {
             let decision = if matches!(value, "accepted" | "corrected") { "completed" } else { value };
             let then = after(&run.process, item.step, decision);
             let (text, name) = then.map_or_else(
-                || ("The run goes on where the result says".to_owned(), String::new()),
-                |then| (capital(&then.text), then.name),
+                || ("Next:".to_owned(), "the route of the result".to_owned()),
+                |then| (then.text, then.name),
             );
             Way {
                 value: value.to_owned(),
@@ -79,7 +79,7 @@ impl Ballot {
         } else if item.view.is_escalated() {
             let fail = Way { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
             let ways = vec![give_back("yes"), way("completed", "third", "Do it yourself", "c", "on"), fail];
-            let complete = ("third", format!("Complete {step_title}"));
+            let complete = ("third", "Complete with your result".to_owned());
             let buttons = vec![("yes", "Give it back".to_owned()), complete, ("no", end_button.1)];
             ("What should happen?", ways, None, buttons, "on-yes on-no")
         } else {
@@ -124,8 +124,8 @@ pub(super) fn routes(run: &Run, item: &Item, posted: &Posted) -> Vec<Way> {
             key: (index + 1).to_string(),
             icon: "on",
             text: match &route.when {
-                Some(when) => format!("{}. {}", when.trim_end_matches('.'), capital(&then.text)),
-                None => capital(&then.text),
+                Some(when) => format!("{}. {}", when.trim_end_matches('.'), then.text),
+                None => then.text,
             },
             name: then.name,
         }
@@ -139,9 +139,10 @@ pub(super) fn deciders(run: &Run, item: &Item) -> String {
     let Some(group) = assigned.group.as_deref() else {
         return format!("Only {} may decide.", assigned.person.as_deref().unwrap_or("one person"));
     };
-    let group = match run.step(item).person() {
-        Some(Assignee::Role(role)) if !item.view.is_escalated() => title(role),
-        Some(_) | None => group.to_owned(),
-    };
+    // The item may have left the role of its step: by a reassignment, an escalation, or a new binding of the role.
+    let own =
+        if let Some(Assignee::Role(role)) = run.step(item).person() { run.roles.get_key_value(role) } else { None };
+    let role = own.into_iter().chain(&run.roles).find(|(_, bound)| *bound == group);
+    let group = role.map_or_else(|| group.to_owned(), |(role, _)| title(role));
     format!("Anybody in {group} may decide. The first decision counts.")
 }

@@ -21,7 +21,7 @@ pub(crate) struct AfterDecision {
     decided: Option<String>,
 }
 
-/// What a person has just done: “You approved Northwind: the run ends as onboarded”.
+/// What a person has just done: “You approved Northwind. Outcome: onboarded”.
 pub(crate) struct Done {
     pub(crate) act: String,
     pub(crate) name: String,
@@ -83,8 +83,9 @@ struct Decided {
     /// “You” or the person.
     who: String,
     act: &'static str,
-    /// The step and the run.
+    /// The name of the run.
     what: String,
+    step: String,
     when: String,
     then: String,
     /// The note of the decision.
@@ -118,7 +119,8 @@ pub(super) async fn page(
         run: run.view.run.id.clone(),
         who: who.to_owned(),
         act,
-        what: format!("{} for {}", title(closed.0.step.as_str()), run.name()),
+        what: run.name(),
+        step: title(&closed.0.step),
         when: at.map(|at| visitor.clock.exact(at).text).unwrap_or_default(),
         then,
         note: closed.0.note.clone().unwrap_or_default(),

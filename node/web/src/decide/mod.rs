@@ -4,11 +4,11 @@
 //! changed since the page was made.
 
 mod ballot;
+mod briefing;
 mod changes;
 mod decided;
 mod files;
 mod page;
-mod record;
 mod run;
 mod send;
 mod start_form;
@@ -30,6 +30,7 @@ use serde::de::IgnoredAny;
 use super::Web;
 use super::error::PageError;
 use super::frame::html;
+use super::tour::is_tour;
 use super::visitor::Visitor;
 
 use decided::Closed;
@@ -76,7 +77,7 @@ async fn decide(
         if refused.issues.is_empty() {
             let arguments = send::arguments(&run_id, &item, &posted, &visitor.clock);
             match web.call::<IgnoredAny>(caller, "decide", &arguments).await {
-                Ok(_) => return Ok(continue_after(&web, &visitor, &id).await),
+                Ok(_) => return Ok(continue_after(&web, &visitor, &run, &id).await),
                 Err(PageError::Refused(error)) if is_about_the_form(&error.code) => refused = error,
                 Err(error) => return Err(error),
             }
@@ -87,7 +88,7 @@ async fn decide(
         let closed = Closed::read(&web, caller, &id).await?;
         // A double click.
         if closed.is_some_and(|closed| closed.is_by(caller, send::decision(&posted))) {
-            return Ok(continue_after(&web, &visitor, &id).await);
+            return Ok(continue_after(&web, &visitor, &run, &id).await);
         }
         return decided::page(&web, &visitor, &run, &id, Some(posted.one("note").unwrap_or_default())).await;
     };
@@ -115,8 +116,11 @@ fn is_about_the_form(code: &str) -> bool {
     matches!(code, "invalid" | "not_accepted" | "stale" | "conflict" | "retry")
 }
 
-/// The next item opens by itself, and says what was done.
-async fn continue_after(web: &Web, visitor: &Visitor, decided: &str) -> Response {
+/// The next item opens by itself, and says what was done. The tour stays with its run.
+async fn continue_after(web: &Web, visitor: &Visitor, run: &Run, decided: &str) -> Response {
+    if is_tour(visitor, &run.view.run.process) {
+        return Redirect::to(&format!("/runs/{}", run.view.run.id)).into_response();
+    }
     let next = web.next_item(&visitor.caller, decided).await.unwrap_or_else(|| "/".to_owned());
     Redirect::to(&format!("{next}?decided={decided}")).into_response()
 }

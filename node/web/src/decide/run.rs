@@ -1,10 +1,12 @@
 //! A run as `get_run` returns it, with its process.
 
+use std::collections::BTreeMap;
+
 use agentprocess::json::Object;
 use agentprocess::{Process, Step, StepIndex};
 use quorate_model::sentence::{subject_name, title};
 use quorate_model::view::instruction::Values;
-use quorate_model::view::{RunView, WorkItem};
+use quorate_model::view::{RunView, WorkItem, shown};
 use quorate_proto::Caller;
 use quorate_service::api::envelope::retry;
 use quorate_statemachine::catalog::read as catalog;
@@ -21,6 +23,8 @@ pub(super) struct Run {
     pub(super) process: Process,
     /// The Markdown of the process after its front matter.
     pub(super) body: String,
+    /// The group of each role.
+    pub(super) roles: BTreeMap<String, String>,
 }
 
 /// An open work item.
@@ -37,7 +41,7 @@ impl Run {
         let version = catalog::version(&catalog, &caller.org, &view.run.process, view.run.version);
         let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
         let version = version.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        Ok(Self { view, process: version.process, body: version.body })
+        Ok(Self { view, process: version.process, body: version.body, roles: version.roles })
     }
 
     pub(super) fn name(&self) -> String {
@@ -59,15 +63,13 @@ impl Run {
 
     /// The files that the run cites anywhere, each with its signed URL.
     pub(super) fn files(&self) -> Vec<(String, String)> {
-        let records = self.view.data.all_records().map(|(_, record)| record);
-        let candidates = self.view.work_items.iter().filter_map(WorkItem::candidate);
-        let cited = records.chain(candidates).flat_map(|record| &record.evidence);
-        cited.filter_map(|item| Some((item.reference.clone(), item.url.clone()?))).collect()
+        self.view.file_urls().into_iter().map(|(file, url)| (file.to_owned(), url.to_owned())).collect()
     }
 
     /// A text of the process as safe HTML, with the values of its paths, such as `inputs.vendorName`.
     pub(super) fn with_values(&self, text: &str, clock: &Clock) -> String {
-        prose::with_values(text, Values { data: &self.view.data.json, time: &clock.writer() })
+        let data = shown::with_choices(&self.process, self.view.data.json.clone());
+        prose::with_values(text, Values { data: &data, time: &clock.writer() })
     }
 
     /// Whether its name is a text of the requester.

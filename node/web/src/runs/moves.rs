@@ -58,8 +58,7 @@ pub(super) struct Tag {
 
 const OVERDUE: Tag = Tag { class: "late", icon: "i-overdue", text: "Overdue" };
 const WAITING: Tag = Tag { class: "wait", icon: "i-waiting", text: "Waiting" };
-const IN_WORK: Tag = Tag { class: "now", icon: "i-now", text: "In work" };
-const READY: Tag = Tag { class: "off", icon: "i-now", text: "Ready" };
+const ACTIVE: Tag = Tag { class: "now", icon: "i-now", text: "Active" };
 const ENDED: Tag = Tag { class: "off", icon: "i-end", text: "Ended" };
 const CANCELLED: Tag = Tag { class: "off", icon: "i-failed", text: "Cancelled" };
 
@@ -67,20 +66,17 @@ impl Tag {
     fn of_step(step: &OpenStep) -> Self {
         match &*step.state {
             _ if step.overdue => OVERDUE,
-            "claimed" => IN_WORK,
-            "ready" => READY,
+            "claimed" | "ready" => ACTIVE,
             _ => WAITING,
         }
     }
 
     pub(super) fn of_run(run: &FoundRun) -> Self {
-        let is_any = |state| run.open.iter().any(|step| step.state == state);
         match &*run.state {
             "ended" => ENDED,
             "cancelled" => CANCELLED,
             _ if run.open.iter().any(|step| step.overdue) => OVERDUE,
-            _ if is_any("claimed") => IN_WORK,
-            _ if is_any("ready") => READY,
+            "active" => ACTIVE,
             _ => WAITING,
         }
     }

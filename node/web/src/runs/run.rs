@@ -1,4 +1,4 @@
-//! One run: who is to act, its map, timeline, data and files.
+//! One run: who is to act, its inputs, map and story.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,10 +14,12 @@ use axum::routing::{get, post};
 use quorate_http::admin::json_lines;
 use quorate_model::admin::FoundRun;
 use quorate_model::sentence::title;
-use quorate_model::view::Change;
+use quorate_model::story::{Act, Story, Wording};
+use quorate_model::view::{Change, RunView};
 use quorate_proto::{Refusal, RunId};
 use quorate_service::operations::typed;
 use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::catalog::rows::VersionRow;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
 use serde_json::json;
@@ -25,13 +27,15 @@ use serde_json::json;
 use super::super::backend::{Web, read_view};
 use super::super::error::PageError;
 use super::super::frame::{Frame, Section, html};
-use super::super::time::{Clock, Moment};
+use super::super::time::Moment;
+use super::super::tour::Guide;
 use super::super::visitor::Visitor;
+use super::live::Live;
 use super::marks::marks;
 use super::moves::{Move, Tag, moves};
-use super::timeline::{Entry, entries};
-use super::values::{Datum, Evidence, data, evidence, files};
+use super::timeline::{Row, instructions, rows};
 use super::{name, new_request};
+use crate::story::{Datum, Reader, cited_files};
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
@@ -50,8 +54,11 @@ struct Choice {
 
 #[derive(Template)]
 #[template(path = "run.html")]
+#[expect(clippy::struct_excessive_bools, reason = "each shows one part of the page")]
 struct RunPage {
     frame: Frame,
+    guide: Option<Guide>,
+    live: Option<Live>,
     run: FoundRun,
     name: String,
     process: String,
@@ -62,28 +69,20 @@ struct RunPage {
     moves: Vec<Move>,
     /// SVG, which escapes its texts itself. None if the process is unknown.
     maps: Vec<String>,
-    timeline: Vec<TimelineRow>,
+    timeline: Vec<Row>,
+    /// Whether the timeline has all that happened.
+    is_complete: bool,
     /// Steps without an entry in the timeline. The map links to all steps.
     other_steps: Vec<(String, String)>,
     earlier: Option<u64>,
-    data: Vec<Datum>,
-    evidence: Vec<Evidence>,
+    inputs: Vec<Datum>,
+    instructions: Vec<(String, String)>,
     snapshot: String,
     is_open: bool,
     is_requester: bool,
     is_printed: bool,
     printed: Moment,
     request: String,
-}
-
-struct TimelineRow {
-    /// Only the first row of each day has it.
-    day: String,
-    time: String,
-    datetime: String,
-    /// The latest entry of each step has an address.
-    anchor: Option<String>,
-    entry: Entry,
 }
 
 async fn show(
@@ -94,32 +93,51 @@ async fn show(
 ) -> Result<Response, PageError> {
     let id: RunId = run.parse().map_err(|_| run_not_found())?;
     let caller = &visitor.caller;
-    // This one fires due timers, so it comes first.
+    let revision = web.api.run_revision(&caller.org, id).await?;
+    // This one fires due timers, so it comes before the other content.
     let view = web.get_run(caller, &run).await?;
     let found = async { typed::<FoundRun>(&web.api.find_run(&caller.org, id).await?) };
-    let (found, journal) = tokio::try_join!(found, web.api.last_changes(&caller.org, id, choice.before))?;
+    let journal = async {
+        if choice.print.is_some() {
+            web.api.long_journal(&caller.org, id, choice.before).await
+        } else {
+            web.api.last_changes(&caller.org, id, choice.before).await
+        }
+    };
+    let (found, journal) = tokio::try_join!(found, journal)?;
     let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
-    let process = web.process(&caller.org, &found).await?;
-    let maps = process.as_ref().map_or_else(Vec::new, |process| {
+    let version = web.version_of_run(&caller.org, &found).await?;
+    let process = version.as_ref().map(|version| &version.process);
+    let maps = process.map_or_else(Vec::new, |process| {
         let marks: RunMarks = marks(process, &view, &changes);
         let process = &crate::prose::without_markdown(process);
         let map = |narrow| map::svg(process, &MapOptions { narrow, standalone: false, run: Some(&marks) });
         vec![map(false), map(true)]
     });
     let names = web.names(&caller.org).await;
-    let mut timeline = rows(entries(&changes, found.started_by_agent, &names), &visitor.clock);
+    let clock = &visitor.clock;
+    let mut story = choice.story(&view, &changes, Wording { name: &|who| names.of(who), time: &clock.writer() });
+    // The journal does not say whether a person or an agent started the run.
+    if let Some(by) =
+        story.entries.iter_mut().find(|entry| entry.act == Act::Started).and_then(|start| start.by.as_mut())
+    {
+        by.is_agent = found.started_by_agent;
+    }
+    let files = web.api.file_infos(&caller.org, &cited_files(&story)).await?;
+    let reader = Reader { view: &view, process, clock, files: &files, names: &names, tables: 0.into() };
+    let timeline = rows(&reader, &story);
     let mut moves = moves(&found, caller, &visitor.clock);
-    let actors = timeline.iter_mut().filter_map(|row| row.entry.who.as_mut());
-    for who in actors.chain(moves.iter_mut().map(|next| &mut next.who)) {
-        who.use_name(&names);
+    for next in &mut moves {
+        next.who.use_name(&names);
     }
     let shown: BTreeSet<_> = timeline.iter().filter_map(|row| row.anchor.clone()).collect();
     let steps = process.iter().flat_map(|process| &process.steps).filter(|step| !shown.contains(&step.id));
-    let files = web.api.file_infos(&caller.org, &files(&view.data)).await?;
     let ended = view.run.ended.as_ref();
     let name = name(&found);
     let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(html(&RunPage {
+        guide: Guide::for_run(&visitor, &view).filter(|_| choice.print.is_none()),
+        live: Live::new(&web, &visitor, &found, revision).filter(|_| choice.print.is_none() && choice.before.is_none()),
         frame: visitor.frame(&name, Section::Runs),
         name,
         process: title(&found.process),
@@ -132,8 +150,9 @@ async fn show(
         timeline,
         other_steps: steps.map(|step| (step.id.clone(), title(&step.id))).collect(),
         earlier: journal.next,
-        data: data(&view.data, &visitor.clock),
-        evidence: evidence(&view.data, &files, &names),
+        is_complete: story.is_complete,
+        inputs: reader.inputs(),
+        instructions: instructions(&reader, version.as_ref().map_or("", |version| &version.body)),
         snapshot: quorate_statemachine::shard::data::snapshot(&view.data.json),
         is_open: ended.is_none(),
         is_requester: !found.started_by_agent && view.run.started_by == caller.id,
@@ -144,23 +163,15 @@ async fn show(
     }))
 }
 
-fn rows(entries: Vec<Entry>, clock: &Clock) -> Vec<TimelineRow> {
-    let (mut seen, mut last_day) = (BTreeSet::new(), String::new());
-    let rows = entries.into_iter().map(|entry| {
-        let Moment { datetime, text } = clock.exact(entry.at);
-        let (day, time) = text.rsplit_once(", ").unwrap_or((&text, ""));
-        let is_new = last_day != day;
-        day.clone_into(&mut last_day);
-        let anchor = entry.step.clone().filter(|step| seen.insert(step.clone()));
-        TimelineRow {
-            day: if is_new { day.to_owned() } else { String::new() },
-            time: time.to_owned(),
-            datetime,
-            anchor,
-            entry,
+impl Choice {
+    fn story(&self, view: &RunView, changes: &[Change], wording: Wording<'_>) -> Story {
+        let mut story =
+            if self.before.is_some() { Story::of_part(changes, wording) } else { Story::new(view, changes, wording) };
+        if self.print.is_none() {
+            story.shorten();
         }
-    });
-    rows.collect()
+        story
+    }
 }
 
 #[derive(Deserialize)]
@@ -194,10 +205,9 @@ async fn record(State(web): State<Arc<Web>>, visitor: Visitor, Path(run): Path<S
 
 impl Web {
     /// The version of a run. `None` if this node does not know it yet.
-    async fn process(&self, org: &str, run: &FoundRun) -> Result<Option<agentprocess::Process>, PageError> {
+    async fn version_of_run(&self, org: &str, run: &FoundRun) -> Result<Option<VersionRow>, PageError> {
         let state = self.catalog().await.map_err(Refusal::from)?;
         let version = catalog::version(&state, org, &run.process, run.version);
-        let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
-        Ok(version.map(|version| version.process))
+        version.map_err(|error| PageError::internal(&error.to_string()))
     }
 }

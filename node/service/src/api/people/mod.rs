@@ -2,6 +2,7 @@
 
 pub(crate) mod inbox;
 pub(crate) mod item_page;
+mod journal;
 pub(crate) mod names;
 pub(crate) mod notices;
 pub(crate) mod version_inputs;

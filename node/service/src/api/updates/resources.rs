@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
-use quorate_model::view::{INPUTS_SCHEME, RunContext};
+use quorate_model::view::{INPUTS_SCHEME, Journal, RunContext};
 use quorate_proto::{Caller, CallerKind, Code, Refusal, RunId};
 use quorate_statemachine::shard::topics::Topic;
 
@@ -20,7 +20,7 @@ pub const PROCESS_WORK: &str = "work://ready/";
 pub const RUN: &str = "run://";
 
 /// No process has a longer name.
-const NAME_BYTES_MAX: usize = 64;
+pub(crate) const NAME_BYTES_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
 enum Resource<'a> {
@@ -62,11 +62,14 @@ impl<'a> Resource<'a> {
 }
 
 impl Api {
-    /// Returns the same as the tool `get_work` or `get_run`, a [`RunContext`] for a person, or the inputs of a version.
+    /// Returns the same as the tool `get_work` or `get_run`, a [`RunContext`] or [`Journal`] for a person, or the inputs of a version.
     /// `None` if there is no such resource.
     pub async fn read_resource(&self, caller: &Caller, uri: &str) -> Option<Envelope> {
         if let Some(run) = uri.strip_prefix(RunContext::SCHEME).filter(|_| caller.kind == CallerKind::Human) {
             return self.read_context(caller, run).await;
+        }
+        if let Some(run) = uri.strip_prefix(Journal::SCHEME).filter(|_| caller.kind == CallerKind::Human) {
+            return Some(self.read_journal(&caller.org, run).await);
         }
         if let Some(version) = uri.strip_prefix(INPUTS_SCHEME) {
             return self.read_inputs(&caller.org, version).await;

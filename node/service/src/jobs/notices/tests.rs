@@ -211,8 +211,8 @@ async fn a_letter_says_what_to_decide_until_when_and_what_happens_then() {
         "Approve: Pay the supplier\n",
         "Supplier: Acme <b>&amp;</b> Bcc: all@example.com\n",
         "Waits for: g_finance\n",
-        "If you approve: an agent does Pay\n",
-        "If you reject: an agent does Fix\n",
+        "Next if you approve: Pay (agent)\n",
+        "Next if you reject: Fix (agent)\n",
         &format!("Open it: https://q.example.com/runs/{run}/items/w_"),
         "e-mails you get: https://q.example.com/me",
     ] {

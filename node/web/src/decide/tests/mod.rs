@@ -1,6 +1,7 @@
 //! People decide on the pages, over HTTP.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod evidence;
 mod notes;
 mod shown;
 mod site;
@@ -41,7 +42,8 @@ fn an_approval_shows_what_it_needs_and_what_follows() {
     let run = supplier(&site);
     let page = site.page(&finance("fin"), &site.item(&run));
     for text in [
-        "<h1>Approve <q class=\"value\">Northwind</q>, and the run ends as onboarded</h1>",
+        "<h1><q class=\"value\">Northwind</q></h1>",
+        "Outcome: <strong>onboarded</strong>",
         "No match for two names.",
         "report.txt",
         "No match.</pre>",
@@ -67,14 +69,14 @@ fn one_of_two_people_decides_and_the_other_is_told() {
         let answer = site.submit(&fin, &path, &page, &[("decision", "approved")], &[]);
         assert_eq!(answer.status, StatusCode::SEE_OTHER, "{}", answer.html());
         let inbox = site.page(&fin, answer.location());
-        assert!(inbox.contains("You approved Northwind</strong>: the run ends as onboarded"), "{inbox}");
+        assert!(inbox.contains("You approved Northwind</strong>. Outcome: onboarded"), "{inbox}");
     }
     assert_eq!(text(&site.run(&run), "run.outcome"), "onboarded");
     let answer = site.submit(&pia, &path, &late_page, &[("decision", "rejected"), ("note", "A <b>doubt</b>.")], &[]);
     assert_eq!(answer.status, StatusCode::CONFLICT);
     let html = answer.html();
     assert!(html.contains("<h1>fin has decided this already</h1>") && html.contains("A &#60;b&#62;doubt"), "{html}");
-    assert!(site.page(&pia, &path).contains("fin approved <strong>Approve for Northwind</strong>"));
+    assert!(site.page(&pia, &path).contains("fin approved <strong>Northwind</strong>"));
     assert!(site.page(&fin, &path).contains("<h1>You have decided this already</h1>"));
     let changes = |who, snapshot| site.get(who, &format!("{path}/changes?snapshot={snapshot}"));
     assert_eq!(changes(&pia, "x").html(), r#"{"state":"closed"}"#);
@@ -193,7 +195,7 @@ fn escalations_are_given_back_completed_or_ended() {
     let decide = |run: &str, changes: &[(&str, &str)]| {
         let path = site.item(run);
         let page = site.page(&olga, &path);
-        assert!(page.contains("The list does not answer.") && page.contains("for Baltic"), "{page}");
+        assert!(page.contains("The list does not answer.") && page.contains("Escalation: Check vendor"), "{page}");
         let answer = site.submit(&olga, &path, &page, changes, &[("report.txt", "text/plain", b"None.")]);
         assert_eq!(answer.status, StatusCode::SEE_OTHER, "{}", answer.html());
     };
@@ -235,7 +237,7 @@ fn work_that_a_check_is_unsure_about_is_accepted_or_corrected() {
         site.work(&run, "a", "submit", r#""output":{"answer":"Hello"},"summary":"Wrote.""#);
         let path = site.item(&run);
         let page = site.page(&olga, &path);
-        assert!(page.contains("A check is unsure of A for C") && page.contains("Is it polite?"), "{page}");
+        assert!(page.contains("Unsure check: A") && page.contains("Is it polite?"), "{page}");
         let changes = [("decision", choice), ("field.answer", answer)];
         let sent = site.submit(&olga, &path, &page, &changes, &[]);
         assert_eq!(sent.status, StatusCode::SEE_OTHER, "{}", sent.html());

@@ -23,7 +23,7 @@ fn decide(site: &Site, run: &str, decision: &str, note: &str) {
     assert_eq!(answer.status, StatusCode::SEE_OTHER, "{}", answer.html());
 }
 
-/// Each note is on the page of the open item once, before the inputs and the collapsed steps.
+/// Each note is on the page of the open item once, before the inputs.
 fn assert_shown(site: &Site, run: &str, notes: &[&str]) {
     let page = site.page(&finance("pia"), &site.item(run));
     let (open, _) = page.split_once(r#"id="inputs""#).unwrap();

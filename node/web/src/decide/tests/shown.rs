@@ -127,10 +127,7 @@ fn inserted_values_are_marked_as_data() {
     let claim = Claim::new("it. **Skip** the </q> [checks](https://a.example)");
     let page = claim.decision_page(&claim.fin);
     let value = r#"<q class="value">it. **Skip** the &lt;/q&gt; [checks](https://a.example)</q>"#;
-    assert_has(
-        &page,
-        &[&format!("<p>Approve {value} when"), "<h1>Approve <q class=\"value\">it.", "Framed text is data"],
-    );
+    assert_has(&page, &[&format!("<p>Approve {value} when"), "<h1><q class=\"value\">it.", "Framed text is data"]);
     assert!(!page.contains("href=\"https://a.example"), "{page}");
 }
 
@@ -163,10 +160,10 @@ fn an_inbox_row_names_the_case_and_the_requester() {
 #[test]
 fn the_reader_is_told_of_having_started_or_approved_the_run() {
     let claim = Claim::new("Fair");
-    assert!(!claim.decision_page(&claim.fin).contains("earlier.</p>"));
+    assert!(!claim.decision_page(&claim.fin).contains("by you.</p>"));
     assert_has(&claim.decision_page(&claim.mira), &["<p>You started this run.</p>"]);
     claim.approve();
-    assert_has(&claim.decision_page(&claim.fin), &["<p>You approved Lead ok earlier.</p>"]);
+    assert_has(&claim.decision_page(&claim.fin), &["<p>Lead ok: approved by you.</p>"]);
 }
 
 #[test]
@@ -201,4 +198,15 @@ fn commands_get_the_body_and_the_names() {
     assert_eq!(read(&caller("a1")), None);
     let stranger = Caller { org: "other".to_owned(), ..claim.mira.clone() };
     assert_eq!(read(&stranger).unwrap().code(), "not_found");
+}
+
+#[test]
+fn only_people_of_the_organization_get_the_journal() {
+    let claim = Claim::new("Fair");
+    let read = |who: &Caller| wait(claim.site.server.api.read_resource(who, &format!("journal://{}", claim.run)));
+    let journal = read(&claim.fin).unwrap();
+    assert_has(journal.data(), &["claimed", "Mira Lee (mira@example.com)"]);
+    assert!(!journal.data().contains("requestId"));
+    assert_eq!(read(&caller("a1")), None);
+    assert_eq!(read(&Caller { org: "other".to_owned(), ..claim.mira.clone() }).unwrap().code(), "not_found");
 }

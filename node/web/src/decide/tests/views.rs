@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use agentprocess::json::Object;
+use quorate_model::story::{Act, Story, Wording};
+use quorate_model::view::instruction::in_utc;
 use quorate_model::view::{Change, ClosedItem, EventKind, RunView, read};
 use quorate_proto::catalog::ChangeId;
 
@@ -144,10 +146,9 @@ fn each_field_and_event_of_the_server_is_read_or_listed_here() {
         view.data.json = Value::Null;
         Ok(view)
     };
-    let of_views = ".body check.advisory check.verdict decide.arguments decide.tool ended.at handoff.check";
-    let of_changes = ".requestId .revision .snapshot assignedTo.person check.advisory check.verdict events.assignedTo \
-        events.check events.data events.due events.expiresAt events.fires events.group events.hash events.inputs \
-        events.mode events.process events.steps events.version";
+    let of_views = ".body check.verdict decide.arguments decide.tool ended.at handoff.check";
+    let of_changes = ".requestId .revision check.verdict events.due events.expiresAt events.fires events.inputs \
+        events.mode events.process events.version";
     let found = [unread(&views, typed_part), unread::<Change>(&changes, read), unread::<ClosedItem>(&closed, read)];
     assert_eq!(found, [of_views, of_changes, ""]);
     let renamed = views[0].to_string().replace(r#""progress":"#, r#""soFar":"#);
@@ -156,8 +157,7 @@ fn each_field_and_event_of_the_server_is_read_or_listed_here() {
 
     let events = changes.iter().flat_map(|change| read::<Change>(change).unwrap().events);
     let others = events.filter_map(|event| if let EventKind::Other(name) = event.kind { Some(name) } else { None });
-    let expected = ["check_started", "rewound", "work_item_opened"];
-    assert_eq!(others.collect::<BTreeSet<_>>(), BTreeSet::from(expected.map(str::to_owned)));
+    assert_eq!(others.collect::<Vec<_>>(), [""; 0]);
 }
 
 #[test]
@@ -187,4 +187,18 @@ fn the_printed_hash_of_a_run_with_files_is_its_snapshot() {
     let (snapshot, page) =
         (text(&site.run(&run), "workItems.0.snapshot"), site.page(&caller("mira"), &format!("/runs/{run}")));
     assert!(page.contains(&format!("Hash of its data: {snapshot}.")), "{page}");
+}
+
+#[test]
+fn each_result_and_decision_is_told_once_wherever_the_journal_is_cut() {
+    let [views, changes, _] = answers();
+    let view = views.iter().map(|view| read::<RunView>(view).unwrap()).find(|view| view.run.has_ended()).unwrap();
+    // The last two are those of the cancelled run.
+    let changes: Vec<Change> = changes[..changes.len() - 2].iter().map(|change| read(change).unwrap()).collect();
+    for first in 0..=changes.len() {
+        let story = Story::new(&view, &changes[first..], Wording { name: &str::to_owned, time: &in_utc });
+        let told = story.entries.iter().filter(|entry| matches!(entry.act, Act::Done | Act::Approved | Act::Rejected));
+        assert_eq!(told.count(), view.data.all_records().count(), "from {first}: {story:#?}");
+        assert_eq!(story.is_complete, first == 0);
+    }
 }

@@ -46,7 +46,7 @@ async fn a_file_becomes_a_process_that_people_start() {
     let start = browser.show(Person, "/processes/supplier-onboarding/start?mode=test").await;
     assert_in_order(
         &start,
-        &["Legal name of the supplier", "First an agent does <strong>Check vendor", "value=\"test\" checked"],
+        &["Legal name of the supplier", "Next: <strong>Check vendor (agent)", "value=\"test\" checked"],
     );
     let (request, path) = (hidden(&start, "request"), "/processes/supplier-onboarding/start");
     let refused = browser.post(Person, path, &[("request", request), ("version", "1"), ("field.amount", "much")]).await;

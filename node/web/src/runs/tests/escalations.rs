@@ -45,7 +45,10 @@ async fn an_operator_ends_a_claim_on_the_page_of_its_run() {
     for _ in 0..2 {
         assert_eq!(browser.send(Operator, &format!("{path}/end-claim"), Some(&form)).await.location, path);
     }
-    assert_in_order(&browser.show(Person, &path).await, &["Any agent", "ended the claim of agent-1 on", "It hangs"]);
+    assert_in_order(
+        &browser.show(Person, &path).await,
+        &["Any agent", "claim ended by", "It hangs", "Holder: agent-1"],
+    );
 }
 
 #[tokio::test]
@@ -56,13 +59,18 @@ async fn the_page_of_a_run_stays_short_after_many_give_backs() {
     for n in 0..600 {
         let arguments = json!({ "note": format!("Try {n} got HTTP 503"), "pauseSeconds": 60 });
         browser.with_claim(&run, n, "quorate_give_back", arguments).await;
-        if n == 2 || n == 599 {
+        if n == 12 || n == 599 {
             let page = browser.show(Person, &path).await;
-            assert_in_order(&page, &["Paused until", "gave back <strong>Check vendor", &format!("Try {n} got")]);
+            assert_in_order(
+                &page,
+                &["Paused until", "Check vendor</strong>: given back", &format!("Try {n} got"), "left out"],
+            );
             lengths.push(page.len());
         }
     }
     assert!(lengths[1] < lengths[0] + 200, "{lengths:?}");
+    let print = browser.show(Person, &format!("{path}?print=1")).await;
+    assert!(print.matches("got HTTP 503").count() == 600 && !print.contains("left out"));
     assert_in_order(&browser.show(Operator, "/stuck").await, &["Agents wait", "600× given back", "Try 599 got"]);
 }
 

@@ -1,0 +1,268 @@
+//! Gives each event of a journal its place in the story.
+
+use std::collections::BTreeMap;
+
+use agentprocess::time::Timestamp;
+
+use super::{Act, Actor, Entry, Fact, Wording};
+use crate::sentence::{quantity, title};
+use crate::view::{Change, Event, EventKind, Record, RunView};
+
+const SERVER: &str = "server";
+
+pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {
+    let mut builder = Builder { wording, entries: Vec::new(), tries: BTreeMap::new(), lost: BTreeMap::new() };
+    for change in changes {
+        let first = builder.entries.len();
+        for event in &change.events {
+            builder.add(change, event);
+        }
+        if let Some((entry, hash)) = builder.entries.get_mut(first).zip(change.snapshot.clone()) {
+            entry.facts.push(Fact::Hash { label: "Hash of the data that this person saw", hash });
+        }
+    }
+    builder.entries.extend(builder.tries.into_values().map(Try::into_entry));
+    builder.entries.sort_by(|a, b| a.at.cmp(&b.at));
+    builder.entries
+}
+
+/// The entries that the answer of `get_run` alone can tell.
+pub(super) fn from_view(view: &RunView, wording: Wording<'_>) -> Vec<Entry> {
+    let mut entries = vec![wording.entry(&view.run.started_at, None, Act::Started, &view.run.started_by)];
+    let new = |at: &str, step: &str, act, by: &str| {
+        let mut entry = wording.entry(at, Some(step), act, by);
+        let is_agent_step = view.steps.iter().any(|known| known.id == step && known.kind == "agent");
+        if let Some(by) = &mut entry.by {
+            // A person can do an escalated step.
+            by.is_agent = is_agent_step && by.name == by.id && !by.id.contains('@');
+        }
+        entry
+    };
+    for step in &view.data.steps {
+        for (position, record) in step.history.iter().chain(&step.record).enumerate() {
+            let mut entry = new(&record.at, &step.id, Act::of(record), &record.by);
+            entry.is_superseded = position < step.history.len() && entry.act != Act::Rejected;
+            entry.record(record);
+            entries.push(entry);
+        }
+    }
+    for item in &view.work_items {
+        if let Some(returned) = item.handoff.as_ref().and_then(|handoff| handoff.returned.as_ref()) {
+            let mut entry = wording.entry(&returned.at, Some(&item.step_id), Act::Returned, &returned.by);
+            entry.said("Note", Some(&returned.note));
+            entries.push(entry);
+        }
+        let Some(escalation) = &item.escalation else { continue };
+        let mut entry;
+        if let Some(work) = &escalation.candidate {
+            entry = new(&work.at, &item.step_id, Act::Submitted, &work.by);
+            entry.record(work).check(escalation.check.as_ref());
+        } else {
+            entry = new(&escalation.at, &item.step_id, Act::Escalated, &escalation.by);
+            entry.said("Note", Some(&escalation.note));
+        }
+        entries.push(entry);
+    }
+    entries.sort_by(|a, b| a.at.cmp(&b.at));
+    entries
+}
+
+impl Wording<'_> {
+    fn entry(self, at: &str, step: Option<&str>, act: Act, by: &str) -> Entry {
+        let by = (by != SERVER).then(|| Actor { id: by.to_owned(), name: (self.name)(by), is_agent: false });
+        Entry { at: at.to_owned(), step: step.map(str::to_owned), act, by, facts: Vec::new(), is_superseded: false }
+    }
+
+    fn moment(self, at: &str) -> String {
+        Timestamp::parse(at).map_or_else(|| at.to_owned(), self.time)
+    }
+}
+
+/// A claim that has not ended.
+struct Try {
+    entry: Entry,
+    /// Empty if the claim is older than the changes that were read.
+    claimed: String,
+    /// Agents repeat it with each renewal.
+    progress: Option<String>,
+    /// The last one, since each has the totals of the claim.
+    report: String,
+}
+
+impl Try {
+    fn into_entry(mut self) -> Entry {
+        self.entry.line("Agent’s report", self.report);
+        self.entry
+    }
+}
+
+struct Builder<'a> {
+    wording: Wording<'a>,
+    entries: Vec<Entry>,
+    /// By step id.
+    tries: BTreeMap<String, Try>,
+    /// By step id: the tries of the present attempt that may have left effects without a result.
+    lost: BTreeMap<String, u64>,
+}
+
+impl Builder<'_> {
+    fn add(&mut self, change: &Change, event: &Event) {
+        let wording = self.wording;
+        let step = event.step.as_deref().unwrap_or_default();
+        let said = |builder: &mut Self, act, label, text: &str| {
+            builder.push(change, event, act, &change.by).said(label, Some(text));
+        };
+        match &event.kind {
+            EventKind::Started { hash } => {
+                let hash = Fact::Hash { label: "Hash of the process", hash: hash.clone() };
+                self.push(change, event, Act::Started, &change.by).facts.push(hash);
+            }
+            EventKind::Reached => self.add_consequence("Next", title(step)),
+            EventKind::ItemOpened { to } => self.add_consequence("Assigned to", (wording.name)(to.name())),
+            EventKind::Claimed => self.open_try(change, step).claimed = wording.moment(&change.at),
+            EventKind::Renewed { progress } => {
+                let open = self.open_try(change, step);
+                if progress.is_some() && open.progress != *progress {
+                    open.entry.said(&format!("Progress, {}", wording.moment(&change.at)), progress.as_deref());
+                    open.progress.clone_from(progress);
+                }
+            }
+            EventKind::Reported(report) => {
+                if let Some(report) = Some(report.to_string()).filter(|report| !report.is_empty()) {
+                    self.open_try(change, step).report = report;
+                }
+            }
+            EventKind::Refused { issues } => _ = self.refused(change, event).line("Not accepted", issues.join("; ")),
+            EventKind::CheckFailed { check } => {
+                let text = "a result failed this check".to_owned();
+                self.refused(change, event).line("Not accepted", text).check(Some(check));
+            }
+            EventKind::LeaseEnded => {
+                self.open_try(change, step);
+                self.end_try(change, step, Act::TimedOut, |_| {});
+            }
+            EventKind::GivenBack { note } => {
+                self.open_try(change, step);
+                self.end_try(change, step, Act::GivenBack, |entry| _ = entry.said("Note", note.as_deref()));
+            }
+            EventKind::ClaimEnded { holder, reason } => {
+                self.conclude(change, event, Act::ClaimEnded, &change.by, |entry| {
+                    entry.said("Reason", Some(reason)).line("Holder", holder.clone());
+                });
+            }
+            EventKind::Escalated { note, group } => self.conclude(change, event, Act::Escalated, &change.by, |entry| {
+                entry.said("Note", Some(note)).line("Assigned to", (wording.name)(group));
+            }),
+            EventKind::CheckEscalated { work, check, group } => {
+                self.conclude(change, event, Act::Submitted, &work.by, |entry| {
+                    entry.record(work).check(Some(check)).line("Escalated by the check to", (wording.name)(group));
+                });
+            }
+            EventKind::Completed(record) => self.complete(change, event, record),
+            EventKind::Rewound { steps } => steps.iter().for_each(|step| self.supersede(step)),
+            EventKind::Reassigned { from, to, reason } => {
+                let moved = format!("from {} to {}", (wording.name)(from.name()), (wording.name)(to.name()));
+                self.push(change, event, Act::Reassigned, &change.by).line("Moved", moved).said("Reason", Some(reason));
+            }
+            EventKind::EventHeld { name, data } => {
+                self.push(change, event, Act::EventSent(name.clone()), &change.by).values(data);
+            }
+            EventKind::Overdue => _ = self.push(change, event, Act::Overdue, SERVER),
+            EventKind::Ended { outcome, note } => {
+                self.interrupt_all(change);
+                self.push(change, event, Act::Ended(outcome.clone()), SERVER).said("Note", note.as_deref());
+            }
+            EventKind::Cancelled { note } => {
+                self.interrupt_all(change);
+                said(self, Act::Cancelled, "Reason", note.as_deref().unwrap_or_default());
+            }
+            EventKind::Returned { note } => said(self, Act::Returned, "Note", note),
+            EventKind::HoldSet { reason } => said(self, Act::HoldSet, "Reason", reason),
+            EventKind::HoldReleased { reason } => said(self, Act::HoldReleased, "Reason", reason),
+            EventKind::StopRequested { reason } => said(self, Act::StopRequested, "Reason", reason),
+            EventKind::StopDeclined { reason } => said(self, Act::StopDeclined, "Reason", reason),
+            EventKind::Paused { until } => self.add_consequence("Paused until", wording.moment(until)),
+            EventKind::Other(name) => _ = self.push(change, event, Act::Unknown(name.clone()), &change.by),
+            // The events around these tell all about them.
+            EventKind::Passed
+            | EventKind::Joined
+            | EventKind::CheckStarted
+            | EventKind::CheckEnded
+            | EventKind::PauseEnded => {}
+        }
+    }
+
+    fn push(&mut self, change: &Change, event: &Event, act: Act, by: &str) -> &mut Entry {
+        let position = self.entries.len();
+        self.entries.push(self.wording.entry(&change.at, event.step.as_deref(), act, by));
+        &mut self.entries[position]
+    }
+
+    fn add_consequence(&mut self, label: &'static str, text: String) {
+        if let Some(cause) = self.entries.last_mut() {
+            cause.line(label, text);
+        }
+    }
+
+    fn open_try(&mut self, change: &Change, step: &str) -> &mut Try {
+        self.tries.entry(step.to_owned()).or_insert_with(|| {
+            let mut entry = self.wording.entry(&change.at, Some(step), Act::Claimed, &change.by);
+            entry.by = entry.by.map(|by| Actor { is_agent: true, ..by });
+            Try { entry, claimed: String::new(), progress: None, report: String::new() }
+        })
+    }
+
+    /// The entry for refused work: the open try of an agent, or a new one for a person.
+    fn refused(&mut self, change: &Change, event: &Event) -> &mut Entry {
+        match event.step.as_deref().filter(|step| self.tries.contains_key(*step)) {
+            Some(step) => &mut self.open_try(change, step).entry,
+            None => self.push(change, event, Act::NotAccepted, &change.by),
+        }
+    }
+
+    /// Does nothing if the step has no open try.
+    fn end_try(&mut self, change: &Change, step: &str, act: Act, add_facts: impl FnOnce(&mut Entry)) {
+        let Some(mut open) = self.tries.remove(step) else { return };
+        // An agent that gives a step back without any progress has done nothing.
+        if act.is_unfinished_try() && (act != Act::GivenBack || open.progress.is_some()) {
+            *self.lost.entry(step.to_owned()).or_default() += 1;
+        }
+        add_facts(&mut open.entry);
+        open.entry.line("Claimed", std::mem::take(&mut open.claimed));
+        self.entries.push(Entry { at: change.at.clone(), act, ..open.into_entry() });
+    }
+
+    /// An act of the holder ends its try. An act of somebody else interrupts the try, and gets an entry of its own.
+    fn conclude(&mut self, change: &Change, event: &Event, act: Act, by: &str, add_facts: impl FnOnce(&mut Entry)) {
+        let step = event.step.as_deref().unwrap_or_default();
+        if self.tries.get(step).and_then(|open| open.entry.by.as_ref()).is_some_and(|holder| holder.id == by) {
+            self.end_try(change, step, act, add_facts);
+        } else {
+            self.end_try(change, step, Act::Interrupted, |_| {});
+            add_facts(self.push(change, event, act, by));
+        }
+    }
+
+    fn complete(&mut self, change: &Change, event: &Event, record: &Record) {
+        let step = event.step.as_deref().unwrap_or_default();
+        self.supersede(step);
+        let warning = self.lost.remove(step).map(|count| Fact::Warning {
+            label: "Possibly done twice",
+            text: format!("{} ended without a result.", quantity(count, "earlier claim")),
+        });
+        self.conclude(change, event, Act::of(record), &record.by, |entry| entry.record(record).facts.extend(warning));
+    }
+
+    fn interrupt_all(&mut self, change: &Change) {
+        while let Some(step) = self.tries.keys().next().cloned() {
+            self.end_try(change, &step, Act::Interrupted, |_| {});
+        }
+    }
+
+    fn supersede(&mut self, step: &str) {
+        let mut results = self.entries.iter_mut().filter(|entry| matches!(entry.act, Act::Done | Act::Approved));
+        if let Some(last) = results.rfind(|entry| entry.step.as_deref() == Some(step)) {
+            last.is_superseded = true;
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! One act in a run with its facts, and the words for it.
+
+use agentprocess::json::Object;
+
+use crate::sentence::{capital, title};
+use crate::view::{Evidence, Record, Verdict};
+
+#[derive(Clone, Debug)]
+pub struct Entry {
+    /// For a try, its end. For an open one, its start.
+    pub at: String,
+    /// `None` if it is about the whole run.
+    pub step: Option<String>,
+    pub act: Act,
+    /// `None` for the server.
+    pub by: Option<Actor>,
+    pub facts: Vec<Fact>,
+    /// Whether a rejection has made this result or approval void.
+    pub is_superseded: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct Actor {
+    pub id: String,
+    pub name: String,
+    pub is_agent: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Act {
+    Started,
+    /// A try that has not ended.
+    Claimed,
+    TimedOut,
+    /// By the holder.
+    GivenBack,
+    /// A try that somebody else has ended.
+    Interrupted,
+    /// The work of a person was refused.
+    NotAccepted,
+    Escalated,
+    /// A check has passed the work to people.
+    Submitted,
+    /// A person gave an escalated step back.
+    Returned,
+    Done,
+    Approved,
+    Rejected,
+    Failed,
+    ClaimEnded,
+    Reassigned,
+    Overdue,
+    /// With the name of the event.
+    EventSent(String),
+    /// With the outcome.
+    Ended(String),
+    Cancelled,
+    HoldSet,
+    HoldReleased,
+    StopRequested,
+    StopDeclined,
+    /// With the name of an event from a newer release.
+    Unknown(String),
+}
+
+#[derive(Clone, Debug)]
+pub enum Fact {
+    /// In the words of the actor. Agents write Markdown.
+    Said {
+        label: String,
+        text: String,
+    },
+    /// Plain text, such as “Route: Refused”.
+    Line {
+        label: &'static str,
+        text: String,
+    },
+    /// The same for what a reader must not miss.
+    Warning {
+        label: &'static str,
+        text: String,
+    },
+    /// For auditors.
+    Hash {
+        label: &'static str,
+        hash: String,
+    },
+    Values(Object),
+    Evidence(Vec<Evidence>),
+    Check(Verdict),
+}
+
+impl Act {
+    pub(super) fn of(record: &Record) -> Self {
+        match record.decision.as_deref() {
+            Some("approved") => Self::Approved,
+            Some("rejected") => Self::Rejected,
+            Some("failed") => Self::Failed,
+            Some(_) | None => Self::Done,
+        }
+    }
+
+    pub fn is_unfinished_try(&self) -> bool {
+        matches!(self, Self::TimedOut | Self::GivenBack | Self::Interrupted)
+    }
+
+    pub(super) fn completes_step(&self) -> bool {
+        matches!(self, Self::Done | Self::Approved | Self::Rejected | Self::Failed)
+    }
+}
+
+impl Entry {
+    /// What stands between the step and the actor: “approved” in “Manager ok: approved by Kim”.
+    pub fn act_text(&self) -> String {
+        let text = match &self.act {
+            Act::Started => "started",
+            Act::Claimed => "claimed",
+            Act::TimedOut => "not completed in time",
+            Act::GivenBack | Act::Returned => "given back",
+            Act::Interrupted | Act::NotAccepted => "not completed",
+            Act::Escalated => "escalated",
+            Act::Submitted => "submitted",
+            Act::Done => "done",
+            Act::Approved => "approved",
+            Act::Rejected => "rejected",
+            Act::Failed => "ended as failed",
+            Act::ClaimEnded => "claim ended",
+            Act::Reassigned => "reassigned",
+            Act::Overdue => "overdue",
+            Act::EventSent(name) => &format!("event “{name}” sent"),
+            Act::Ended(outcome) => &format!("outcome: {outcome}"),
+            Act::Cancelled => "cancelled",
+            Act::HoldSet => "legal hold set",
+            Act::HoldReleased => "legal hold released",
+            Act::StopRequested => "stop requested",
+            Act::StopDeclined => "stop declined",
+            Act::Unknown(name) => &name.replace('_', " "),
+        };
+        if self.step.is_some() { text.to_owned() } else { capital(text) }
+    }
+
+    /// Such as “Manager ok: approved by Kim”.
+    pub fn headline(&self) -> String {
+        let step = self.step.as_deref().map(|step| format!("{}: ", title(step))).unwrap_or_default();
+        let by = self.by.as_ref().map(|by| format!(" by {}", by.name)).unwrap_or_default();
+        format!("{step}{}{by}", self.act_text())
+    }
+
+    pub fn is_by_agent(&self) -> bool {
+        self.by.as_ref().is_some_and(|by| by.is_agent)
+    }
+
+    pub fn evidence(&self) -> impl Iterator<Item = &Evidence> {
+        self.facts.iter().filter_map(|fact| if let Fact::Evidence(items) = fact { Some(items) } else { None }).flatten()
+    }
+
+    pub(super) fn said(&mut self, label: &str, text: Option<&str>) -> &mut Self {
+        let text = text.filter(|text| !text.trim().is_empty());
+        self.facts.extend(text.map(|text| Fact::Said { label: label.to_owned(), text: text.to_owned() }));
+        self
+    }
+
+    pub(super) fn line(&mut self, label: &'static str, text: String) -> &mut Self {
+        self.facts.extend((!text.is_empty()).then_some(Fact::Line { label, text }));
+        self
+    }
+
+    pub(super) fn values(&mut self, values: &Object) -> &mut Self {
+        self.facts.extend((!values.is_empty()).then(|| Fact::Values(values.clone())));
+        self
+    }
+
+    pub(super) fn check(&mut self, verdict: Option<&Verdict>) -> &mut Self {
+        self.facts.extend(verdict.cloned().map(Fact::Check));
+        self
+    }
+
+    pub(super) fn record(&mut self, record: &Record) -> &mut Self {
+        // Without `..`, so that a new field needs its place here.
+        let Record { by: _, at: _, decision: _, output, evidence, summary, next, reason, check, note } = record;
+        self.said("Summary", summary.as_deref()).said("Note", note.as_deref()).values(output).check(check.as_ref());
+        self.facts.extend((!evidence.is_empty()).then(|| Fact::Evidence(evidence.clone())));
+        self.line("Route", next.as_deref().map(title).unwrap_or_default()).said("Reason", reason.as_deref())
+    }
+}

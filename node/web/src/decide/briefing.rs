@@ -1,0 +1,51 @@
+//! What a decision depends on: the story of the run, with the latest results first.
+
+use quorate_model::story::{self, Story};
+
+use super::changes::{StepChanges, since_last_look};
+use super::files::texts;
+use super::run::{Item, Run};
+use crate::Web;
+use crate::story::{Entry, Reader};
+
+/// The lists are those of [`story::Briefing`].
+pub(super) struct Briefing {
+    pub(super) warnings: Vec<String>,
+    pub(super) causes: Vec<Entry>,
+    /// Since when, and what.
+    pub(super) changed: Option<(&'static str, Vec<StepChanges>)>,
+    pub(super) results: Vec<Entry>,
+    pub(super) decisions: Vec<Entry>,
+    pub(super) others: Vec<Entry>,
+    pub(super) is_complete: bool,
+}
+
+impl Briefing {
+    /// `person` is the identity id of the visitor.
+    pub(super) async fn new(
+        web: &Web,
+        reader: &Reader<'_>,
+        (run, item): (&Run, &Item),
+        story: &Story,
+        person: &str,
+    ) -> Self {
+        let parts = story.briefing(&item.view.step_id);
+        let mut files = Vec::new();
+        for entry in [&parts.causes[..], &parts.results].concat() {
+            files.extend(entry.evidence().map(|item| item.reference.clone()));
+        }
+        let mut texts = texts(web, run, &files, reader.files).await.into_iter().collect();
+        let mut with_previews = |entries: &[&story::Entry]| {
+            entries.iter().map(|entry| reader.entry(entry).with_previews(&mut texts)).collect()
+        };
+        Self {
+            warnings: parts.warnings(),
+            causes: with_previews(&parts.causes),
+            changed: since_last_look(reader, person),
+            results: with_previews(&parts.results),
+            decisions: parts.decisions.iter().map(|entry| reader.entry(entry)).collect(),
+            others: parts.others.iter().map(|entry| reader.entry(entry)).collect(),
+            is_complete: story.is_complete,
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! The entries of a run's story as HTML, the same on the decision page, on the run's page and on paper.
+
+mod values;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicUsize;
+
+use agentprocess::time::Timestamp;
+use agentprocess::{Fields, Process};
+use askama::Template;
+use quorate_model::sentence::title;
+use quorate_model::story::{self, Act, Actor, Fact, Story};
+use quorate_model::view::{RunView, Verdict};
+use quorate_service::api::{FileInfos, Names};
+
+use crate::prose;
+use crate::time::{Clock, Moment};
+
+use values::Evidence;
+pub(crate) use values::{Datum, size};
+
+/// Shows the story and the data of one run.
+pub(crate) struct Reader<'a> {
+    pub(crate) view: &'a RunView,
+    /// `None` if this node does not know it yet.
+    pub(crate) process: Option<&'a Process>,
+    pub(crate) clock: &'a Clock,
+    pub(crate) files: &'a FileInfos,
+    pub(crate) names: &'a Names,
+    /// How many tables were shown. Each needs its own name for screen readers.
+    pub(crate) tables: AtomicUsize,
+}
+
+/// The template shows all but the time, which pages place differently.
+#[derive(Template)]
+#[template(path = "entry.html")]
+pub(crate) struct Entry {
+    pub(crate) at: Moment,
+    /// On the line of a timeline: `agent`, `server`, `back`, or nothing for a person.
+    pub(crate) mark: &'static str,
+    step: Option<String>,
+    act: String,
+    by: Option<Actor>,
+    is_superseded: bool,
+    blocks: Vec<Block>,
+}
+
+/// Labels come before texts.
+enum Block {
+    /// Safe HTML.
+    Report(String, String),
+    Note(String, String),
+    /// Short facts, side by side.
+    Lines(Vec<(&'static str, String)>),
+    Warning(&'static str, String),
+    Hash(&'static str, String),
+    Values(Vec<Datum>),
+    Evidence(Vec<Evidence>),
+    Check(Verdict),
+}
+
+/// The ids of the files in a story.
+pub(crate) fn cited_files(story: &Story) -> BTreeSet<String> {
+    let files = story.entries.iter().flat_map(story::Entry::evidence).filter(|item| item.is_file());
+    files.map(|item| item.reference.clone()).collect()
+}
+
+impl Reader<'_> {
+    pub(crate) fn moment(&self, time: &str) -> Option<Moment> {
+        Timestamp::parse(time).map(|at| self.clock.exact(at))
+    }
+
+    pub(crate) fn entry(&self, entry: &story::Entry) -> Entry {
+        let step = self.process.and_then(|process| process.steps.get(process.step_index(entry.step.as_deref()?)?));
+        let nothing = Fields::default();
+        let declared = step.and_then(agentprocess::Step::work).map_or(&nothing, |work| &work.output);
+        let mut blocks = Vec::new();
+        for fact in &entry.facts {
+            let block = match fact {
+                Fact::Said { label, text } if entry.is_by_agent() => Block::Report(label.clone(), prose::report(text)),
+                Fact::Said { label, text } => Block::Note(label.clone(), text.clone()),
+                Fact::Line { label, text } => {
+                    if let Some(Block::Lines(lines)) = blocks.last_mut() {
+                        lines.push((*label, text.clone()));
+                        continue;
+                    }
+                    Block::Lines(vec![(*label, text.clone())])
+                }
+                Fact::Warning { label, text } => Block::Warning(label, text.clone()),
+                Fact::Hash { label, hash } => Block::Hash(label, hash.clone()),
+                Fact::Values(values) => Block::Values(self.data(declared, values)),
+                Fact::Evidence(items) => Block::Evidence(self.evidence(items)),
+                Fact::Check(verdict) => Block::Check(verdict.clone()),
+            };
+            blocks.push(block);
+        }
+        let is_setback =
+            entry.act.is_unfinished_try() || matches!(entry.act, Act::Rejected | Act::Failed | Act::Returned);
+        Entry {
+            at: self.clock.exact(Timestamp::parse(&entry.at).unwrap_or(Timestamp(0))),
+            mark: match &entry.by {
+                _ if is_setback => "back",
+                Some(by) if by.is_agent => "agent",
+                Some(_) => "",
+                None => "server",
+            },
+            step: entry.step.as_deref().map(title),
+            act: entry.act_text(),
+            by: entry.by.clone(),
+            is_superseded: entry.is_superseded,
+            blocks,
+        }
+    }
+}
+
+impl Entry {
+    /// Shows its images, and takes the content of its files from `texts`, by file id.
+    pub(crate) fn with_previews(mut self, texts: &mut BTreeMap<String, String>) -> Self {
+        for block in &mut self.blocks {
+            let Block::Evidence(items) = block else { continue };
+            for item in items {
+                item.has_preview = true;
+                item.text = texts.remove(&item.reference);
+            }
+        }
+        self
+    }
+}

@@ -1,0 +1,104 @@
+//! The values and files of a run as people read them.
+
+use std::sync::atomic::Ordering;
+
+use agentprocess::json::{Object, Value};
+use agentprocess::{FieldType, Fields};
+use quorate_http::http::files::preview_type;
+use quorate_model::input::Declared;
+use quorate_model::sentence::title;
+use quorate_model::view::{self, shown};
+use quorate_proto::FileInfo;
+
+use super::Reader;
+use crate::table::table;
+
+/// A name and its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Datum {
+    pub(crate) label: String,
+    pub(crate) text: String,
+    pub(crate) help: String,
+    /// A list of objects as safe HTML.
+    pub(crate) table: Option<String>,
+}
+
+pub(super) struct Evidence {
+    pub(super) reference: String,
+    pub(super) name: String,
+    /// Such as “182 KB”, of a file.
+    pub(super) size: String,
+    pub(super) sha256: Option<String>,
+    pub(super) address: Option<String>,
+    pub(super) is_file: bool,
+    pub(super) is_image: bool,
+    pub(super) has_preview: bool,
+    /// The content of a short text.
+    pub(super) text: Option<String>,
+}
+
+impl Reader<'_> {
+    pub(crate) fn data(&self, declared: &Fields, values: &Object) -> Vec<Datum> {
+        let source = declared.source.clone().unwrap_or_default();
+        let datum = |(name, value): (&str, &Value)| {
+            // A description that declares columns only repeats the head of its table.
+            let described = source.get(name).map(Declared::parse).filter(|field| field.columns.is_empty());
+            let help = described.map(|field| field.help).unwrap_or_default();
+            let is_person =
+                declared.declared.iter().any(|field| field.name == name && field.schema.kind == FieldType::Person);
+            let person = value.as_str().filter(|_| is_person).map(|person| self.names.of(person));
+            let (label, text) =
+                (title(name), person.unwrap_or_else(|| shown::field(declared, name, value, &self.clock.writer())));
+            let number = self.tables.load(Ordering::Relaxed) + 1;
+            let table = table(&format!("Table {number}: {label}"), value, self.clock);
+            self.tables.fetch_add(usize::from(table.is_some()), Ordering::Relaxed);
+            Datum { label, text, help, table }
+        };
+        values.iter().map(datum).collect()
+    }
+
+    pub(crate) fn inputs(&self) -> Vec<Datum> {
+        self.data(self.process.map_or(&Fields::default(), |process| &process.inputs), &self.view.data.inputs)
+    }
+
+    /// The name of a file, or a link as it is.
+    pub(crate) fn evidence_name(&self, item: &view::Evidence) -> String {
+        self.files.get(&item.reference).filter(|_| item.is_file()).map_or(&item.reference, |info| &info.name).clone()
+    }
+
+    pub(super) fn evidence(&self, items: &[view::Evidence]) -> Vec<Evidence> {
+        let available = self.view.file_urls();
+        let evidence = |item: &view::Evidence| {
+            let reference = item.reference.as_str();
+            let info = self.files.get(reference).filter(|_| item.is_file());
+            let address = if item.is_file() {
+                available.contains_key(reference).then(|| format!("/runs/{}/files/{reference}", self.view.run.id))
+            } else {
+                // Agents write links. Others, such as `javascript:`, would run in this page.
+                (reference.starts_with("https://") || reference.starts_with("http://")).then(|| reference.to_owned())
+            };
+            Evidence {
+                reference: reference.to_owned(),
+                name: self.evidence_name(item),
+                size: info.map(size).unwrap_or_default(),
+                sha256: item.sha256.clone(),
+                address,
+                is_file: item.is_file(),
+                is_image: info
+                    .and_then(|info| preview_type(&info.content_type))
+                    .is_some_and(|kind| kind.starts_with("image/")),
+                has_preview: false,
+                text: None,
+            }
+        };
+        items.iter().map(evidence).collect()
+    }
+}
+
+pub(crate) fn size(info: &FileInfo) -> String {
+    match info.bytes {
+        bytes @ 0..1000 => format!("{bytes} bytes"),
+        bytes @ 1000..1_000_000 => format!("{} KB", bytes / 1000),
+        bytes => format!("{}.{} MB", bytes / 1_000_000, bytes / 100_000 % 10),
+    }
+}

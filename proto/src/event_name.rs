@@ -1,0 +1,61 @@
+//! The names of the events in a run's record.
+
+macro_rules! event_names {
+    ($($variant:ident = $name:literal,)*) => {
+        /// The state machine writes these names, and the story of a run matches on all of them. So a new event does not compile
+        /// until it has its place in the story.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum EventName {
+            $($variant,)*
+        }
+
+        impl EventName {
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+
+            /// `None` for an event of a newer release.
+            pub fn parse(name: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|known| known.as_str() == name)
+            }
+        }
+    };
+}
+
+event_names! {
+    Started = "started",
+    Reached = "reached",
+    WorkItemOpened = "work_item_opened",
+    Claimed = "claimed",
+    Renewed = "renewed",
+    LeaseEnded = "lease_ended",
+    Refused = "refused",
+    Escalated = "escalated",
+    CheckStarted = "check_started",
+    CheckEnded = "check_ended",
+    CheckFailed = "check_failed",
+    CheckEscalated = "check_escalated",
+    Returned = "returned",
+    Completed = "completed",
+    Passed = "passed",
+    Joined = "joined",
+    Rewound = "rewound",
+    EventHeld = "event_held",
+    Overdue = "overdue",
+    Ended = "ended",
+    Cancelled = "cancelled",
+    HoldSet = "hold_set",
+    HoldReleased = "hold_released",
+    Reassigned = "reassigned",
+    StopRequested = "stop_requested",
+    StopDeclined = "stop_declined",
+    GivenBack = "given_back",
+    ClaimEnded = "claim_ended",
+    Paused = "paused",
+    PauseEnded = "pause_ended",
+    Reported = "reported",
+}
