@@ -41,9 +41,7 @@ impl Reader<'_> {
     pub(crate) fn data(&self, declared: &Fields, values: &Object) -> Vec<Datum> {
         let source = declared.source.clone().unwrap_or_default();
         let datum = |(name, value): (&str, &Value)| {
-            // A description that declares columns only repeats the head of its table.
-            let described = source.get(name).map(Declared::parse).filter(|field| field.columns.is_empty());
-            let help = described.map(|field| field.help).unwrap_or_default();
+            let help = source.get(name).map(|source| Declared::parse(source).help).unwrap_or_default();
             let is_person =
                 declared.declared.iter().any(|field| field.name == name && field.schema.kind == FieldType::Person);
             let person = value.as_str().filter(|_| is_person).map(|person| self.names.of(person));
