@@ -125,7 +125,14 @@ fn destroy() -> (&'static Machine, Vec<Hold>) {
     world.record.with(|record| record.is_closed = true);
     world.cluster.set(None);
     world.release.set(FeatureLevels::SUPPORTED);
-    (world.machines.get()[0], holds)
+    let first = world.machines.get()[0];
+    world.join_list.with(|list| {
+        // The other machines must find the new cluster.
+        if !list.is_empty() && !list.contains(&first.number) {
+            list[0] = first.number;
+        }
+    });
+    (first, holds)
 }
 
 async fn open(disks: &[Disk]) -> anyhow::Result<Vec<StoppedNode>> {

@@ -42,7 +42,10 @@ pub async fn wait_until_serving(machines: &[&Machine]) {
     for machine in machines {
         wait_until(async || {
             let node = machine.node().ok_or_else(|| format!("m{} does not run", machine.number))?;
-            node.groups.ready()?;
+            // A stopped node cannot report the new id of a store that was emptied.
+            if let Some(why) = node.groups.ready().err().filter(|why| !why.starts_with("its setting backup.url")) {
+                return Err(why);
+            }
             start_run(&node).await.map(drop)
         })
         .await;
