@@ -53,9 +53,10 @@ enum Location {
 pub fn open(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
     match locate(url).map_err(|error| anyhow!("{url}: {error}"))? {
         Location::Folder(folder) => {
+            // Backups and exports contain data of all organizations.
+            let created = DirBuilder::new().mode(0o700).create(&folder);
+            // Another node can create it at the same moment.
             if !folder.is_dir() {
-                // Backups and exports contain data of all organizations.
-                let created = DirBuilder::new().mode(0o700).create(&folder);
                 created.with_context(|| format!("cannot create the folder {}", folder.display()))?;
             }
             let store = LocalFileSystem::new_with_prefix(folder)?;
@@ -138,6 +139,17 @@ mod tests {
 
     use super::*;
     use quorate_testing::Folder;
+
+    #[test]
+    fn nodes_can_open_a_new_folder_at_the_same_time() {
+        let folder = Folder::new();
+        let url = |number| format!("file://{}/{number}", folder.0.display());
+        std::thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| (0..300).for_each(|number| drop(open(&url(number)).unwrap())));
+            }
+        });
+    }
 
     #[test]
     fn urls_lead_to_a_folder_or_a_bucket() {
