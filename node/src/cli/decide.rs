@@ -96,9 +96,9 @@ impl Decide {
         let decision = self.choose(item, is_asked)?;
         self.refuse_unused_options(decision)?;
         let mut output = values(&item.output, &self.outputs)?;
-        let candidate = item.candidate().filter(|_| decision == Decision::Completed);
+        let candidate = item.candidate().filter(|_| decision == Decision::Completed && self.outputs.is_empty());
         if let Some(candidate) = candidate {
-            output = self.accept(candidate, &output);
+            output = self.accept(candidate);
         }
         if is_asked {
             self.ask_for_rest(decision, item, &mut output)?;
@@ -129,18 +129,14 @@ impl Decide {
     }
 
     /// Takes all that the options do not correct from the work that a check was unsure about. Returns the output.
-    fn accept(&mut self, candidate: &Record, corrections: &Object) -> Object {
+    fn accept(&mut self, candidate: &Record) -> Object {
         self.summary = self.summary.take().or_else(|| candidate.summary.clone());
         self.next = self.next.take().or_else(|| candidate.next.clone());
         // The agent's reason is none for another route.
         if self.next == candidate.next {
             self.reason = self.reason.take().or_else(|| candidate.reason.clone());
         }
-        let mut output = candidate.output.clone();
-        for (name, value) in corrections.iter() {
-            output.set(name, value.clone());
-        }
-        output
+        candidate.output.clone()
     }
 
     /// The tool never sees these without `completed`, so it could not refuse them.

@@ -314,9 +314,10 @@ async fn completed_accepts_the_work_that_a_check_was_unsure_about() {
     let work = json!({ "output": { "sum": 605.72, "remark": "Hotel" }, "evidence": [link("A-1")], "summary": "[unsure]", "next": "paid", "reason": "Fits" });
     for (options, changed) in [
         ("", json!({})),
+        ("--link A-2", json!({ "evidence": [link("A-1"), link("A-2")] })),
         (
-            "--output sum=600 --link A-2",
-            json!({ "output": { "sum": 600, "remark": "Hotel" }, "evidence": [link("A-1"), link("A-2")] }),
+            "--output sum=600 --link A-2 --summary Mine --next paid --reason Fits",
+            json!({ "output": { "sum": 600 }, "evidence": [link("A-2")], "summary": "Mine" }),
         ),
         (
             "--next refused --reason Late --summary Seen",
