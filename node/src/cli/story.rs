@@ -35,9 +35,8 @@ impl StoryText<'_> {
     pub(super) fn timeline(&self) -> String {
         let story = self.story();
         let entries: Vec<_> = story.entries.iter().collect();
-        let rest =
-            if story.is_complete { "" } else { "\n\nEarlier tries are left out. The signed record has all of them." };
-        [&self.inputs(), &self.entries("Timeline", &entries), rest].concat()
+        let rest = self.omission(&story, "The signed record has all of them.");
+        [&self.inputs(), &self.entries("Timeline", &entries), rest.as_str()].concat()
     }
 
     /// In the order of the decision page.
@@ -57,8 +56,14 @@ impl StoryText<'_> {
             self.inputs(),
             self.entries("Other events", &parts.others),
         ];
-        sections.concat()
-            + if story.is_complete { "" } else { "\n\nEarlier tries are left out. For more, use runs show." }
+        sections.concat() + &self.omission(&story, "For more, use runs show.")
+    }
+
+    fn omission(&self, story: &Story, advice: &str) -> String {
+        if self.journal.changes.is_empty() {
+            return "\n\nThe server sent no journal, so tries without a result are not shown.".to_owned();
+        }
+        if story.is_complete { String::new() } else { format!("\n\nEarlier tries are left out. {advice}") }
     }
 
     fn story(&self) -> Story {

@@ -87,6 +87,7 @@ struct Try {
     progress: Option<String>,
     /// The last one, since each has the totals of the claim.
     report: String,
+    has_called_tools: bool,
 }
 
 impl Try {
@@ -128,8 +129,10 @@ impl Builder<'_> {
                 }
             }
             EventKind::Reported(report) => {
-                if let Some(report) = Some(report.to_string()).filter(|report| !report.is_empty()) {
-                    self.open_try(change, step).report = report;
+                if let Some(text) = Some(report.to_string()).filter(|text| !text.is_empty()) {
+                    let open = self.open_try(change, step);
+                    open.report = text;
+                    open.has_called_tools |= !report.tools.is_empty();
                 }
             }
             EventKind::Refused { issues } => _ = self.refused(change, event).line("Not accepted", issues.join("; ")),
@@ -208,7 +211,7 @@ impl Builder<'_> {
         self.tries.entry(step.to_owned()).or_insert_with(|| {
             let mut entry = self.wording.entry(&change.at, Some(step), Act::Claimed, &change.by);
             entry.by = entry.by.map(|by| Actor { is_agent: true, ..by });
-            Try { entry, claimed: String::new(), progress: None, report: String::new() }
+            Try { entry, claimed: String::new(), progress: None, report: String::new(), has_called_tools: false }
         })
     }
 
@@ -223,8 +226,11 @@ impl Builder<'_> {
     /// Does nothing if the step has no open try.
     fn end_try(&mut self, change: &Change, step: &str, act: Act, add_facts: impl FnOnce(&mut Entry)) {
         let Some(mut open) = self.tries.remove(step) else { return };
-        // An agent that gives a step back without any progress has done nothing.
-        if act.is_unfinished_try() && (act != Act::GivenBack || open.progress.is_some()) {
+        // An agent that gives up by itself can say what it has done.
+        let gave_up = matches!(act, Act::GivenBack | Act::Escalated);
+        let may_have_acted =
+            if gave_up { open.progress.is_some() || open.has_called_tools } else { act.is_unfinished_try() };
+        if may_have_acted {
             *self.lost.entry(step.to_owned()).or_default() += 1;
         }
         add_facts(&mut open.entry);

@@ -43,6 +43,19 @@ async fn a_double_payment_is_visible() {
 }
 
 #[tokio::test]
+async fn a_step_that_was_given_back_after_a_tool_call_may_be_done_twice() {
+    let player = reviewed("fine", "Fine.").await;
+    player.decide("approved", json!({})).await;
+    player.decide("approved", json!({})).await;
+    let mut claim = player.claim("agent-1", "pay").await;
+    player.as_holder(&mut claim, "quorate_report", json!({ "tools": [{ "name": "transfer", "calls": 1 }] })).await;
+    player.as_holder(&mut claim, "quorate_give_back", json!({})).await;
+    player.submit(&mut player.claim("agent-2", "pay").await, "paid", "Transfer 4712 is sent").await;
+    player.call(OPS, "send_event", json!({ "runId": player.run, "name": "news", "data": {} })).await;
+    player.assert_told(&["Possibly done twice"]).await;
+}
+
+#[tokio::test]
 async fn the_record_has_route_reason_instructions_and_hashes() {
     let player = reviewed("fine", "Fine.").await;
     let snapshot = player.item().await["snapshot"].take();

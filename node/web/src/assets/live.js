@@ -2,6 +2,7 @@
 "use strict";
 {
 const PAUSE_MS = 500, RETRY_MS = 5000, REQUEST_MS = 90000;
+const INBOX_LINK = ".top [data-key='g i']";
 const FOCUSABLE = "a, button, summary, [tabindex]";
 /** @param {string} selector */
 const inMain = selector => /** @type {HTMLElement[]} */ ([...document.querySelectorAll(`main :is(${selector})`)]);
@@ -53,7 +54,8 @@ const follow = async stop => {
         while (isTypingOrSelecting() || document.querySelector("main:active, dialog[open]")) await wait(PAUSE_MS);
         const next = page.querySelector("main");
         if (next && !stop.aborted) replaceMain(next);
-        document.querySelector(".top .count")?.replaceWith(page.querySelector(".top .count") ?? "");
+        const inbox = page.querySelector(INBOX_LINK);
+        if (inbox) document.querySelector(INBOX_LINK)?.replaceChildren(...inbox.childNodes);
       }
       hasFailed = false;
       await wait(PAUSE_MS);

@@ -66,9 +66,14 @@ fn worker_command(web: &Web, visitor: &Visitor, run: &FoundRun) -> String {
         return format!("quorate worker --server {}/mcp --token-file FILE {filter} {model}", web.public_url);
     }
     // In a clone, the program is not on the PATH.
-    let program = std::env::args_os().next().unwrap_or_else(|| "quorate".into());
-    let executor = if run.process == "supplier-onboarding" { "-- examples/screen" } else { model };
-    format!("{} worker {filter} {executor}", program.display())
+    let mut program =
+        std::env::args_os().next().and_then(|path| path.into_string().ok()).unwrap_or_else(|| "quorate".into());
+    if !program.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        program = format!("'{}'", program.replace('\'', r"'\''"));
+    }
+    let has_script = run.process == "supplier-onboarding" && std::path::Path::new("examples/screen").exists();
+    let executor = if has_script { "-- examples/screen" } else { model };
+    format!("{program} worker {filter} {executor}")
 }
 
 #[derive(Deserialize)]
