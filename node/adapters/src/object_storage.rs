@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn nodes_can_open_a_new_folder_at_the_same_time() {
         let folder = Folder::new();
-        let url = |number| format!("file://{}/{number}", folder.0.display());
+        let url = |number| format!("file://{}/{number}", folder.path().display());
         std::thread::scope(|scope| {
             for _ in 0..3 {
                 scope.spawn(|| (0..300).for_each(|number| drop(open(&url(number)).unwrap())));
