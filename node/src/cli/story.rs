@@ -168,7 +168,7 @@ mod tests {
         let view = serde_json::from_str(view).unwrap();
         let text = StoryText { view: &view, context: &context, journal: &Journal::default() }.timeline();
         let table = "    Taxi      95\n    Ship  12 000";
-        for part in ["2 750 000", "73000", "Fine\n    | Route", "Ok: done by Fin Berg", table, "left out"] {
+        for part in ["2 750 000", "73000", "Fine\n    | Route", "Ok: done by Fin Berg", table, "sent no journal"] {
             assert!(text.contains(part), "{part}\n{text}");
         }
     }
