@@ -52,6 +52,8 @@ impl FeatureLevels {
     pub const OPEN_WORK: u32 = 3;
     /// The first level at which shards tell the names and numbers of runs, and count the runs of a search.
     pub const CASES: u32 = 3;
+    /// The first level with the bindings of processes, agent keys, and tasks that a member of a group takes.
+    pub const BINDINGS: u32 = 3;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.
     pub fn check(self, level: u32, node: &str) -> Result<(), String> {

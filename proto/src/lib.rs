@@ -1,6 +1,7 @@
 //! The data types of log entries, replies and messages between nodes, and their encoding.
 
 pub mod assignment;
+pub mod bindings;
 pub mod caller;
 pub mod catalog;
 pub mod check;

@@ -1,0 +1,115 @@
+//! What an organization adds to a process besides its roles (BINDINGS). Since feature level 3.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::Object;
+use serde::{Deserialize, Serialize};
+
+/// The bindings of a process, for all its versions. The default changes nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bindings {
+    pub rules: RunRules,
+    /// By name, like the webhooks.
+    pub schedules: BTreeMap<String, Schedule>,
+    pub inbound: BTreeMap<String, InboundWebhook>,
+}
+
+/// The part of the bindings that shards apply.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunRules {
+    /// The input whose value only one open run may have (RUN-KEY).
+    pub key: Option<String>,
+    /// The inputs whose values are ids of uploads (FILE-INPUT).
+    pub files: BTreeSet<String>,
+    pub outbound: BTreeMap<String, OutboundWebhook>,
+    pub access: Access,
+    /// Who may not give an approval, by its step id (FOUR-EYES).
+    pub four_eyes: BTreeMap<String, Exclusion>,
+}
+
+/// Starts runs at the times of a cron expression.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schedule {
+    pub cron: String,
+    /// Such as `Europe/Berlin`.
+    pub zone: String,
+    pub inputs: Object,
+    /// Whether a run starts while the previous one is open.
+    pub overlap: bool,
+}
+
+/// Turns signed requests of another system into runs or events.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InboundWebhook {
+    /// The name of a secret in the settings.
+    pub secret: String,
+    pub signature: Signature,
+    pub action: InboundAction,
+    /// The inputs or the event's data: a JSON pointer into the body, by field name.
+    pub fields: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Signature {
+    /// Standard Webhooks.
+    Standard,
+    /// `header` has the HMAC-SHA256 of the body. `id` finds the delivery id: a header's name, or a JSON pointer.
+    Hmac { header: String, id: String },
+}
+
+/// `key` and `run` are JSON pointers into the body.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum InboundAction {
+    Start,
+    EventByKey { name: String, key: String },
+    EventByRun { name: String, run: String },
+}
+
+/// Reports changes of runs to another system.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutboundWebhook {
+    pub url: String,
+    /// The name of a secret in the settings.
+    pub secret: String,
+    pub on: BTreeSet<Occasion>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Occasion {
+    RunEnded,
+    StepEscalated,
+    WorkOpened,
+}
+
+/// Who may do what with a process (ACCESS).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Access {
+    /// `None`: everybody in the organization.
+    pub starters: Option<BTreeSet<Principal>>,
+    /// People who count as operators for this process.
+    pub owners: BTreeSet<Principal>,
+    /// `None`: everybody in the organization. Otherwise the runs are restricted.
+    pub readers: Option<BTreeSet<Principal>>,
+    /// Who works an agent step, by its id. `*` stands for all other steps.
+    pub agents: BTreeMap<String, BTreeSet<Principal>>,
+}
+
+/// Somebody who has a right.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Principal {
+    Group(String),
+    /// An e-mail address in lower case.
+    Person(String),
+    /// The identity id of a person.
+    Identity(String),
+    /// The identity id of an agent.
+    Agent(String),
+}
+
+/// Who may not give an approval.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exclusion {
+    pub requester: bool,
+    /// Those who gave the approvals with these step ids.
+    pub approvers_of: BTreeSet<String>,
+}
