@@ -39,6 +39,8 @@ enum Step {
     /// To the shard for which another call reserved the id: did that call take effect? If not, prevent that it ever
     /// does.
     Fence(Reservation),
+    /// The same for an earlier try of this call, for which a business key led to another shard.
+    FenceEarlierTry(Reservation),
     /// To the home shard: free the id from an attempt that can no longer take effect. Then refuse the call, or start
     /// over.
     Release(Attempt, Option<Refusal>),
@@ -86,7 +88,9 @@ impl Coordinator {
             Step::Write(id_status) => {
                 (self.target, ShardCommand::Write { id_status: *id_status, write: Box::new(self.write.clone()) })
             }
-            Step::Fence(held) => (held.target, self.request(RequestCommand::Fence(held.attempt))),
+            Step::Fence(held) | Step::FenceEarlierTry(held) => {
+                (held.target, self.request(RequestCommand::Fence(held.attempt)))
+            }
             Step::Release(attempt, _) => (self.home, self.request(RequestCommand::Release(*attempt))),
             Step::Evaluate(_, revision, step) => return NextAction::Evaluate(*revision, *step),
             Step::RetryInShard(target) => return NextAction::RetryInShard(*target),
@@ -103,6 +107,7 @@ impl Coordinator {
             | Step::Write(_)
             | Step::Evaluate(..)
             | Step::Fence(_)
+            | Step::FenceEarlierTry(_)
             | Step::RetryInShard(_)
             | Step::Done(_) => None,
         }
@@ -142,6 +147,8 @@ impl Coordinator {
                     Step::Fence(reservation)
                 } else if reservation.target == self.target {
                     Step::Write(RequestIdStatus::Reserved(reservation.attempt))
+                } else if self.follows_key() {
+                    Step::FenceEarlierTry(reservation)
                 } else {
                     Step::RetryInShard(reservation.target)
                 }
@@ -154,9 +161,15 @@ impl Coordinator {
                 self.target = held.target;
                 Step::Write(RequestIdStatus::Used)
             }
+            (Step::FenceEarlierTry(held), Ok(Reply::Request(Used))) => {
+                self.target = held.target;
+                Step::Write(RequestIdStatus::Used)
+            }
             // Do not refuse the call here: the target shard may have a refusal that comes earlier in ERR-ORDER.
             (Step::Reserve | Step::Fence(_), Ok(Reply::Request(Used))) => Step::Write(RequestIdStatus::Used),
-            (Step::Fence(held), Ok(Reply::Request(Fenced))) => Step::Release(held.attempt, None),
+            (Step::Fence(held) | Step::FenceEarlierTry(held), Ok(Reply::Request(Fenced))) => {
+                Step::Release(held.attempt, None)
+            }
             (Step::Write(RequestIdStatus::Reserved(attempt)), Ok(Reply::Request(Stale { .. }))) => {
                 Step::Release(attempt, None)
             }
@@ -185,6 +198,13 @@ impl Coordinator {
     /// An upload takes effect only in the home of its id, since the row of a file names no reservation that retention could release.
     fn is_upload(&self) -> bool {
         matches!(self.write.action, Action::Upload { .. })
+    }
+
+    /// Whether a business key determines the target, so that the write cannot take effect in the shard of an earlier try.
+    fn follows_key(&self) -> bool {
+        let action = &self.write.action;
+        matches!(action, Action::SendEventByKey { .. })
+            || matches!(action, Action::StartBound(start) if start.key.is_some())
     }
 
     fn first_step(&self) -> Step {

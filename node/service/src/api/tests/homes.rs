@@ -16,17 +16,19 @@ use super::server::{TestGroups, TestServer, caller, simple, test_clock, text, wa
 use crate::jobs::homes::move_homes;
 use crate::jobs::retention::{Retention, RetentionMetrics, Rules};
 
-const SHARDS: u16 = 6;
+pub(super) const SHARDS: u16 = 6;
 const NONE: u16 = u16::MAX;
 
-struct GrowingGroups {
-    groups: MemoryGroups,
+pub(super) struct GrowingGroups {
+    pub(super) groups: MemoryGroups,
     total: AtomicU16,
     /// This shard does not answer.
     lost: AtomicU16,
     /// After this many proposals, none is answered.
-    left: AtomicUsize,
+    pub(super) left: AtomicUsize,
     proposed_to: Mutex<Vec<GroupId>>,
+    /// All proposals, including those without an answer.
+    pub(super) sent: Mutex<Vec<(GroupId, Command)>>,
 }
 
 #[async_trait]
@@ -36,6 +38,7 @@ impl Groups for GrowingGroups {
     }
 
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
+        self.sent.lock().unwrap().push((group, command.clone()));
         if group == GroupId::Shard(self.lost.load(Relaxed)) || self.left.load(Relaxed) == 0 {
             return Err(Unavailable("lost".to_owned()));
         }
@@ -55,9 +58,9 @@ impl TestGroups for GrowingGroups {
     }
 }
 
-type Server = TestServer<GrowingGroups>;
+pub(super) type Server = TestServer<GrowingGroups>;
 
-fn with_one_shard() -> Server {
+pub(super) fn with_one_shard() -> Server {
     let clock = Arc::new(test_clock());
     let groups = GrowingGroups {
         groups: MemoryGroups::new(SHARDS, Arc::clone(&clock)),
@@ -65,6 +68,7 @@ fn with_one_shard() -> Server {
         lost: NONE.into(),
         left: usize::MAX.into(),
         proposed_to: Mutex::default(),
+        sent: Mutex::default(),
     };
     let server = TestServer::over(Arc::new(groups), clock);
     server.publish(&simple("p"));
@@ -72,7 +76,7 @@ fn with_one_shard() -> Server {
 }
 
 /// Adds the shards, and continues the move with at most this many proposals. Returns whether it has ended.
-fn grow(server: &Server, proposals: usize) -> bool {
+pub(super) fn grow(server: &Server, proposals: usize) -> bool {
     let (groups, read) = (&*server.groups, || home_move(&server.groups.groups.store(GroupId::Catalog)).unwrap());
     groups.total.store(SHARDS, Relaxed);
     groups.left.store(proposals, Relaxed);
