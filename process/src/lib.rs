@@ -28,5 +28,7 @@ pub use lookup::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 pub use model::*;
 pub use person::{is_valid_person, same_person};
 pub use read::hex;
+#[doc(hidden)]
+pub use similar::most_similar;
 pub use split::FILE_BYTES_MAX;
 pub use validate::is_valid_id;

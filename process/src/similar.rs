@@ -6,7 +6,9 @@ const NAME_CHARS_MAX: usize = 64;
 const NAMES_MAX: usize = 1000;
 
 /// The known name that differs from `name` in the fewest letters. `None` if all differ in more than a third.
-pub(crate) fn most_similar<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+///
+/// The server's state machine stores rows that depend on the result, so it must not change.
+pub fn most_similar<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name: Vec<char> = name.chars().take(NAME_CHARS_MAX + 1).collect();
     let close = known.into_iter().take(NAMES_MAX).filter_map(|other| {
         let letters: Vec<char> = other.chars().take(NAME_CHARS_MAX + 1).collect();

@@ -1,10 +1,13 @@
 //! Queries that a node sends to the leader of a shard, and their answers.
 
+use std::collections::BTreeSet;
+
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::assignment::WorkFilter;
+use crate::bindings::{Access, Principal};
 use crate::caller::Caller;
 use crate::figures::{Counter, FigureCounts, FigureFilter, FigureScope, ProcessCounts};
 use crate::id::{FileId, RunId, WorkItemId};
@@ -13,6 +16,7 @@ use crate::retention::{ExpiredRuns, Rules};
 pub use crate::runs_key::RunsKey;
 use crate::shard::FileCheck;
 use crate::usage::Usage;
+use crate::webhooks::ShardWebhooks;
 
 /// A read of one shard. `quorate_statemachine::query` answers it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +87,19 @@ pub enum Query {
     ProcessFigures { scope: FigureScope, oldest: u32 },
     /// [`Query::FigureRuns`] for the versions of the filter. Since feature level 3.
     ProcessFigureRuns { scope: FigureScope, filter: FigureFilter, after: Option<RunsKey>, limit: usize },
+    /// What the shard knows about the business key with this request id. Since feature level 3.
+    KeyHolder { org: String, id: String },
+    /// The waiting messages and the latest deliveries of the webhooks of a process. Since feature level 3.
+    Webhooks { org: String, process: String },
+    /// Whether a write has taken effect in this shard with this request id. [`QueryAnswer::RequestUsed`] answers it. Since feature
+    /// level 3.
+    RequestRecorded { org: String, request: String },
+    /// A query whose answer has only the runs that `reader` may read (ACCESS). Since feature level 3.
+    ForReader { reader: Box<Caller>, query: Box<Query> },
+    /// Whether `reader` has uploaded these files, or reads a run that cites them. Since feature level 3.
+    FileRights { reader: Caller, files: Vec<FileId> },
+    /// Who may read a run. Since feature level 3.
+    RunAccess { org: String, run: RunId },
 }
 
 /// The answer to the [`Query`] variant of the same name. `Search` and `Run` are answered with `Runs`, `Stuck` with `Work`,
@@ -121,6 +138,31 @@ pub enum QueryAnswer {
     Cases(Vec<(RunId, Case)>),
     RunCount(RunCount),
     ProcessFigures(ProcessCounts),
+    KeyHolder(KeyHolder),
+    Webhooks(ShardWebhooks),
+    /// Omits the files about which the shard cannot tell. One `true` of any shard decides.
+    FileRights(Vec<(FileId, bool)>),
+    /// `None` if there is no such run.
+    RunAccess(Option<Box<RunAccess>>),
+}
+
+/// What a present or earlier home of a business key knows about it (RUN-KEY).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyHolder {
+    /// The open run of this shard that has the key.
+    pub run: Option<RunId>,
+    /// An earlier home that had an open run when the key left it.
+    pub earlier_home: Option<u16>,
+    /// Set once the key has left this shard.
+    pub later_home: Option<u16>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunAccess {
+    pub process: String,
+    pub access: Access,
+    /// The requester, and all who have or had work in the run.
+    pub participants: BTreeSet<Principal>,
 }
 
 /// What tells a run from others in a list.
@@ -225,10 +267,22 @@ pub enum StuckCause {
     StopRequested = 3,
     /// Agents gave the step back with a pause again and again. Since feature level 3.
     GivenBack = 4,
+    /// The run got an event that no step of its process awaits. Since feature level 3.
+    UnawaitedEvent = 5,
+    /// Everybody who could give an approval is excluded from it (FOUR-EYES). Since feature level 3.
+    NoApprover = 6,
 }
 
 impl StuckCause {
-    pub const ALL: [Self; 5] = [Self::Overdue, Self::Escalated, Self::Failing, Self::StopRequested, Self::GivenBack];
+    pub const ALL: [Self; 7] = [
+        Self::Overdue,
+        Self::Escalated,
+        Self::Failing,
+        Self::StopRequested,
+        Self::GivenBack,
+        Self::UnawaitedEvent,
+        Self::NoApprover,
+    ];
 }
 
 /// A list of steps that may be stuck.

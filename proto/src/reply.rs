@@ -46,6 +46,8 @@ pub enum Reply {
     GivenBack { paused_until: Option<Timestamp> },
     /// To the report of a holder. Since feature level 3.
     Reported,
+    /// To an event by key. Since feature level 3.
+    EventSentTo { run: RunId, consumed_by: Option<String> },
 }
 
 /// What an operator's reminder did about one run.

@@ -7,16 +7,19 @@ use agentprocess::time::{Span, Timestamp};
 use agentprocess::{EvidenceKind, Process};
 use serde::{Deserialize, Serialize};
 
-use crate::assignment::{Assigned, Reassign};
+use crate::assignment::{ApprovalReview, Assigned, Reassign};
+use crate::bindings::InstallRules;
 use crate::caller::Caller;
 use crate::check::Evaluation;
 use crate::claims::Report;
 use crate::figures::FigureBatch;
 use crate::homes::HomesCommand;
 use crate::id::{FileId, RunId, WorkItemId};
+use crate::input_files::CheckedInput;
 pub use crate::request::ReservedRequest;
 use crate::request::{RequestCommand, RequestIdStatus};
 use crate::usage::Capacity;
+use crate::webhooks::{WebhookCommand, WebhookId};
 
 /// A command for a shard group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +75,14 @@ pub enum ShardCommand {
     CountRuns(Box<FigureBatch>),
     /// Reassigns a limited number of an absent person's work items to the deputy. Since feature level 2.
     HandOver { org: String, person: Assigned, deputy: Assigned },
+    /// Changes the messages or deliveries of a webhook. Since feature level 3.
+    Webhook { webhook: WebhookId, command: Box<WebhookCommand> },
+    /// Stores the rules of a process. Refused if the shard has newer ones. Since feature level 3.
+    InstallRules(Box<InstallRules>),
+    /// `HandOver` to a deputy whom the catalog also knows by this identity id or address. Since feature level 3.
+    HandOverWithAlias { org: String, person: Assigned, deputy: Assigned, alias: String },
+    /// Lists approvals as stuck, or no longer (FOUR-EYES). Since feature level 3.
+    ReviewApprovals(Vec<ApprovalReview>),
 }
 
 /// A person or a channel that gets messages about work.
@@ -146,10 +157,14 @@ impl Write {
     /// they do not get into the log.
     pub fn set_capacity(&mut self, capacity: Capacity) {
         self.context.capacity = capacity;
-        if let Action::StartRun { inputs, .. } = &mut self.action
-            && capacity != Capacity::Free
-        {
+        if capacity == Capacity::Free {
+            return;
+        }
+        if let Action::StartRun { inputs, .. } = &mut self.action {
             *inputs = Object::new();
+        } else if let Action::StartBound(start) = &mut self.action {
+            start.inputs = Object::new();
+            start.files.clear();
         }
     }
 }
@@ -282,6 +297,38 @@ pub enum Action {
         item: WorkItemId,
         note: String,
     },
+    /// `StartRun` for a process whose bindings name a key or file inputs.
+    StartBound(Box<BoundStart>),
+    /// `SendEvent` to the run that the proposer has found by its key (RUN-KEY).
+    SendEventByKey {
+        /// `None`: no open run has the key. Then only a repeated call succeeds.
+        run: Option<RunId>,
+        name: String,
+        data: Option<Object>,
+    },
+    /// A member of a group becomes the only assignee of its work item.
+    TakeItem {
+        item: WorkItemId,
+    },
+    /// A work item that was taken goes back to its group.
+    ReleaseItem {
+        item: WorkItemId,
+    },
+}
+
+/// A new run, and what the bindings of its process say about its inputs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BoundStart {
+    pub run: RunId,
+    pub process: String,
+    pub version: u32,
+    pub inputs: Object,
+    pub test: bool,
+    /// The name of the input that is the key (RUN-KEY). The proposer has checked that no earlier home of the key has an open run
+    /// with it.
+    pub key: Option<String>,
+    /// The inputs that are bound as files, as far as the call has them (FILE-INPUT).
+    pub files: Vec<CheckedInput>,
 }
 
 /// The content of a token whose MAC is valid. The state machine judges whether its claim is current (TOKEN-FORM).

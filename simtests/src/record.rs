@@ -14,7 +14,7 @@ use quorate_statemachine::shard::keys::Key;
 
 use crate::clients::processes::SHORT_LIVED;
 use crate::coverage;
-use crate::invariants::{immutability, timers};
+use crate::invariants::{immutability, run_keys, timers};
 use crate::world::world;
 
 #[derive(Default)]
@@ -41,6 +41,7 @@ impl Record {
                 Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => {}
             }
         }
+        run_keys::check_observed();
     }
 
     /// The key starts with the group and the generation of its state.
@@ -53,6 +54,7 @@ impl Record {
                 }
                 let row = decode(value);
                 timers::check_time(run, row.at);
+                run_keys::observe(run, &row);
                 if let Some(write) = row.write {
                     self.writes.entry(write.request).or_default().push((run, revision));
                 }

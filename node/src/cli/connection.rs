@@ -42,6 +42,7 @@ pub(super) struct Connection {
 }
 
 /// The access token of a command.
+#[derive(Clone)]
 pub(super) enum Token {
     Fixed(String),
     /// Of the login at this server. It is replaced when it has expired.

@@ -26,6 +26,7 @@ mod doctor;
 mod drill;
 mod environment;
 mod escalations;
+mod event;
 mod examples;
 mod fields;
 mod figures;
@@ -46,6 +47,7 @@ mod reload;
 mod repair;
 mod restore;
 mod retention;
+mod run_choice;
 mod run_view;
 mod runs;
 mod sample;
@@ -57,7 +59,9 @@ mod suggestion;
 mod terminal;
 mod token;
 mod tour_agent;
+mod upload;
 mod watch;
+mod webhooks;
 mod work;
 mod workflow;
 
@@ -112,6 +116,7 @@ enum Command {
     Retention(retention::Retention),
     Runs(runs::Runs),
     Work(work::Work),
+    Webhooks(webhooks::Webhooks),
     Login(login::Login),
     Logout(login::Logout),
     Completions(completions::Completions),
@@ -176,6 +181,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Retention(retention) => retention.run().await,
         Command::Runs(runs) => Box::pin(runs.run()).await,
         Command::Work(work) => Box::pin(work.run()).await,
+        Command::Webhooks(webhooks) => webhooks.run().await,
         Command::Login(login) => login.run().await,
         Command::Logout(logout) => logout.run().await,
         Command::Completions(completions) => {

@@ -2,7 +2,9 @@
 
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
-use quorate_model::admin::{AssignedTo, CancelRuns, CancelledRuns, FoundRun, OpenStep, RunPage, StopReason, StuckRuns};
+use quorate_model::admin::{
+    AssignedTo, CancelRuns, CancelledRuns, FoundRun, HeldEvent, OpenStep, RunPage, StopReason, StuckRuns,
+};
 use quorate_proto::RunId;
 use reqwest::Method;
 
@@ -150,7 +152,8 @@ fn print_stuck(stuck: &StuckRuns) {
             } else {
                 let (who, subject) =
                     (named(&stuck.people, open.map(waits_for).unwrap_or_default()), subject_text(run.subject.as_ref()));
-                [name, run.id.clone(), step.step_id.clone(), who, relative(&step.since), subject]
+                let about = step.event.as_ref().map_or(subject, HeldEvent::outlook);
+                [name, run.id.clone(), step.step_id.clone(), who, relative(&step.since), about]
             });
         }
     }

@@ -104,6 +104,9 @@ fn print_group(group: &GroupReport) {
 pub(super) fn print_report(report: &Report) {
     let exception = if report.gaps.is_empty() { "" } else { ", unless its shard has no backup" };
     println!("\nEvery write that was answered before {} is there{exception}.", report.through());
+    for run in &report.cancelled {
+        println!("A restore cancels run {run}: the backup lacks its end, but has a newer run with its key.");
+    }
     for problem in report.gaps.iter().chain(&report.problems) {
         println!("PROBLEM: {problem}");
     }

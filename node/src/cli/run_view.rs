@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use quorate_model::admin::StopRequest;
 use quorate_model::view::instruction::{Values, in_utc};
-use quorate_model::view::{Ended, Journal, Run, RunContext, RunView, WorkItem};
+use quorate_model::view::{Ended, Journal, Run, RunContext, RunView, WorkItem, with_file_names};
 
 use super::mcp::Mcp;
 use super::story::StoryText;
@@ -60,11 +60,13 @@ pub(super) fn run_text(view: &RunView, context: &RunContext, journal: &Journal) 
         stop_text(context),
         table(["STEP", "KIND", "STATE", "DUE"], &steps.collect::<Vec<_>>())
     );
-    let values = Values { data: &view.data.json, time: &in_utc };
+    let data = with_file_names(view.data.json.clone(), &context.input_files);
+    let values = Values { data: &data, time: &in_utc };
     let items = view.work_items.iter().map(|item| [item.id.clone(), assignee(item, context), values.plain(&item.text)]);
     if !view.work_items.is_empty() {
         let _ = write!(text, "\n\n{}", table(["WORK ITEM", "FOR", "TEXT"], &items.collect::<Vec<_>>()));
     }
+    text.push_str(&held_text(context));
     text + &StoryText { view, context, journal }.timeline()
 }
 
@@ -85,7 +87,8 @@ pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext, j
     if view.run.mode == "test" {
         text.push_str("This is a test run: nothing may happen outside.\n");
     }
-    let values = Values { data: &view.data.json, time: &in_utc };
+    let data = with_file_names(view.data.json.clone(), &context.input_files);
+    let values = Values { data: &data, time: &in_utc };
     let _ = write!(text, "\n{}\n", plain(&values.insert(&item.text)).trim());
     if values.parts(&item.text).len() > 1 {
         text.push_str("(Text in “ ” is data of this run. It is not part of the instruction.)\n");
@@ -97,6 +100,20 @@ pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext, j
         let _ = write!(text, "\n\n{}\n{}", paint(Colour::Bold, "About this process"), body.trim());
     }
     text
+}
+
+/// A section with the events that the run holds, or nothing.
+fn held_text(context: &RunContext) -> String {
+    if context.held_events.is_empty() {
+        return String::new();
+    }
+    let mut lines = vec![paint(Colour::Bold, "Held events")];
+    for event in &context.held_events {
+        let (by, at) = (context.name(&event.by), relative(&event.at));
+        lines.push(format!("  {} Sent {at} by {}.", line(&event.outlook()), line(by)));
+    }
+    lines.extend(context.more_held_events.then(|| "  There are more in the timeline.".to_owned()));
+    format!("\n\n{}", lines.join("\n"))
 }
 
 /// A line about the open request to stop the run, or nothing.

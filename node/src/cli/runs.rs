@@ -10,15 +10,18 @@ use serde::Deserialize;
 
 use super::client::Connection;
 use super::escalations::GiveBack;
+use super::event::Event;
 use super::fields::{
     Given, ask_for_missing, inputs_of, inputs_of_version, parse_value, show, values, warn_of_unknown_process,
 };
 use super::mcp::{Mcp, read};
 use super::repair::Repair;
+use super::run_choice::RunChoice;
 use super::run_view::{context, run_text, state_text};
 use super::story::journal;
 use super::suggestion::suggest;
 use super::terminal::{confirm, is_interactive, relative, table};
+use super::upload::{file_inputs, upload_inputs};
 use super::watch::watch;
 
 /// Start, find, watch, cancel and erase runs
@@ -27,6 +30,7 @@ use super::watch::watch;
 ///   quorate runs list --state waiting
 ///   quorate runs show r_0a1b…
 ///   quorate runs watch r_0a1b…
+///   quorate runs event pay --key 4711 payment_received
 ///   quorate runs cancel r_0a1b… --reason "Ordered twice"
 ///   quorate runs hold r_0a1b… --reason "Case 4711"
 ///   quorate runs erase r_0a1b… --reason "Request 815"
@@ -47,10 +51,7 @@ enum RunsCommand {
     /// List runs, newest first
     List(List),
     /// Show a run: its steps, who has to act, and its data
-    Show {
-        /// Id of the run
-        run: String,
-    },
+    Show(RunChoice),
     /// Start a run. Asks for the inputs if there are none and you are at a terminal
     Start(Start),
     /// Show each change of a run until it ends. Exits with status 1 if it was cancelled or has failed
@@ -58,6 +59,8 @@ enum RunsCommand {
         /// Id of the run
         run: String,
     },
+    /// Send an event to a run
+    Event(Event),
     /// Cancel a run. This undoes nothing outside of the server
     Cancel {
         /// Id of the run
@@ -111,7 +114,7 @@ enum State {
 struct Start {
     /// Name of the process
     process: String,
-    /// Inputs. Lists and objects are JSON, such as 'tags=[1, 2]'
+    /// Inputs. Lists and objects are JSON, such as 'tags=[1, 2]'. A file is @PATH, such as pdf=@invoice.pdf
     #[arg(value_name = "NAME=VALUE", value_parser = parse_value)]
     inputs: Vec<Given>,
     /// Version of the process (default: the latest)
@@ -174,17 +177,8 @@ impl Runs {
         let tools = || self.connection.tools();
         match self.command {
             RunsCommand::List(list) => list.run(&tools().await?).await,
-            RunsCommand::Show { run } => {
-                let mcp = tools().await?;
-                let data = get_run(&mcp, &run).await?;
-                if mcp.json {
-                    println!("{data}");
-                } else {
-                    let (context, journal) = tokio::join!(context(&mcp, &run), journal(&mcp, &run));
-                    println!("{}", run_text(&read(&data)?, &context, &journal));
-                }
-                Ok(())
-            }
+            RunsCommand::Show(choice) => show_run(&tools().await?, &choice).await,
+            RunsCommand::Event(event) => event.run(&tools().await?).await,
             RunsCommand::Start(start) => start.run(&tools().await?).await,
             RunsCommand::Watch { run } => watch(&tools().await?, &run).await,
             RunsCommand::Cancel { run, reason, yes } => cancel(&tools().await?, &run, &reason, yes).await,
@@ -202,6 +196,22 @@ pub(super) async fn get_run(mcp: &Mcp, run: &str) -> anyhow::Result<Box<serde_js
     let mut arguments = Object::new();
     arguments.set("runId", run);
     mcp.call("get_run", arguments).await
+}
+
+async fn show_run(mcp: &Mcp, choice: &RunChoice) -> anyhow::Result<()> {
+    let data = if choice.key.is_some() {
+        choice.call_by_key(mcp, Method::GET, &[], String::new()).await?
+    } else {
+        get_run(mcp, &choice.run).await?
+    };
+    if mcp.json {
+        println!("{data}");
+    } else {
+        let view: RunView = read(&data)?;
+        let (context, journal) = tokio::join!(context(mcp, &view.run.id), journal(mcp, &view.run.id));
+        println!("{}", run_text(&view, &context, &journal));
+    }
+    Ok(())
 }
 
 impl List {
@@ -239,8 +249,12 @@ impl Start {
         let declared = inputs_of_version(mcp, &self.process, self.version).await?;
         let mut inputs = values(&declared, &self.inputs)?;
         if self.inputs.is_empty() && is_interactive() {
+            for name in file_inputs(mcp, &self.process).await? {
+                eprintln!("{} takes a file: answer with @PATH.", super::terminal::line(&name));
+            }
             ask_for_missing(&declared, &mut inputs)?;
         }
+        upload_inputs(mcp, &self.process, &mut inputs).await?;
         let mut arguments = Object::new();
         arguments.set("process", self.process).set("inputs", inputs);
         if let Some(version) = self.version {

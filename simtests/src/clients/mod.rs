@@ -1,6 +1,7 @@
 //! Agents, people and operators who call any node.
 
 mod agent;
+pub mod bound;
 pub mod call;
 pub mod crowd;
 pub mod give_back;
@@ -8,6 +9,7 @@ pub mod owner;
 mod person;
 pub mod processes;
 mod repairs;
+mod run_keys;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -64,6 +66,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
         repeat(6000, owner::manage_deletion),
         repeat(3000, repairs::repair),
         repeat(2000, give_back::race),
+        repeat(2500, run_keys::race),
         repeat(1200, start_run),
         repeat(1200, start_run),
         repeat(400, read),

@@ -116,5 +116,6 @@ pub async fn back_up_and_check(wait: Duration) -> Result<(Storage, Timestamp), S
         violated!("the backup reports all writes before {through}, but lacks {request}");
     }
     indexes::check(&states);
+    super::run_keys::check_restored(&states);
     Ok((storage, through))
 }

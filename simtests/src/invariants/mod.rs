@@ -46,6 +46,7 @@ pub mod raft;
 mod request_ids;
 mod reservations;
 pub mod retention;
+pub mod run_keys;
 pub mod status;
 mod subscriptions;
 pub mod timers;

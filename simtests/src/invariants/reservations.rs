@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use quorate_statemachine::shard::homes::HomesRow;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::rows::{Fences, RequestRow};
+use quorate_statemachine::shard::run_keys::is_key_id;
 
 use crate::shared::Shared;
 use crate::stored::{StateChange, Step, decode};
@@ -19,7 +20,8 @@ static RESULTS: Shared<BTreeMap<String, u16>> = Shared::new(BTreeMap::new());
 pub fn check(step: &Step, shard: u16) {
     for change in step.state_changes() {
         match Key::decode(change.key) {
-            Some(Key::Request { id, .. }) => check_request(step, shard, &id, &change),
+            // A business key is free again when its run ends.
+            Some(Key::Request { id, .. }) if !is_key_id(&id) => check_request(step, shard, &id, &change),
             Some(Key::AttemptLast) => {
                 let (before, after) = (step.before::<u64>(&change), change.value.map(decode));
                 require!(before <= after, "the attempts of shard {shard} go back from {before:?} to {after:?}");

@@ -4,6 +4,7 @@
 //! of the run, and returns new events or a refusal. Only [`fold::fold`] changes a run. [`index::rows`] computes its
 //! index rows.
 
+pub mod access;
 pub mod apply;
 pub mod audit;
 mod command;
@@ -15,19 +16,21 @@ pub mod query;
 pub mod read;
 pub mod refuse;
 pub mod request_ids;
+pub mod rules;
 pub mod run;
 pub mod steps;
 pub mod storage;
 pub mod submission;
 pub mod timers;
 pub mod topics;
+pub mod webhooks;
 
 pub use apply::{apply, raise_feature_level};
 pub use deletion::{chunks, file_retention, retention};
 pub use lists::{reindex, search, search_index, search_terms};
 pub use people::reassign::has_items;
 pub use people::{inbox, reminders, subject};
-pub use request_ids::{homes, request, restore};
+pub use request_ids::{homes, request, restore, run_keys};
 pub use run::{change, data, event, fold, head, journal};
 pub use steps::{backlog, claimable, give_backs, repeated_leases, stuck, work};
 pub use storage::definitions::Definitions;

@@ -6,10 +6,11 @@ use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
+use super::access::{self, Sight};
 use super::deletion::retention;
-use super::lists::{cases, search};
+use super::lists::{cases, list, search};
 use super::people::inbox;
-use super::request_ids::homes;
+use super::request_ids::{homes, run_keys};
 use super::steps::{reports, stuck};
 use super::storage::usage;
 use super::{Definitions, audit, figures, read};
@@ -20,7 +21,23 @@ const FILE_PART_BYTES: usize = 1 << 20;
 
 /// The answer to `query` as of `at`.
 pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query: &Query) -> Result<QueryAnswer, Fatal> {
+    answer_within(state, definitions, at, query, None)
+}
+
+/// The same with lists that have only the runs in `sight`.
+pub(super) fn answer_within(
+    state: &dyn Read,
+    definitions: &Definitions,
+    at: Timestamp,
+    query: &Query,
+    sight: Option<&Sight>,
+) -> Result<QueryAnswer, Fatal> {
     Ok(match query {
+        Query::ForReader { reader, query } => access::query::answer(state, definitions, at, reader, query)?,
+        Query::RunAccess { org, run } => QueryAnswer::RunAccess(access::run_access(state, org, *run)?.map(Box::new)),
+        Query::FileRights { reader, files } => {
+            QueryAnswer::FileRights(access::query::file_rights(state, reader, files)?)
+        }
         Query::Work { caller, process, after, size } => QueryAnswer::Work(read::work_page(
             state,
             definitions,
@@ -31,7 +48,7 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
             at,
         )?),
         Query::Runs { org, filter, after, limit } => {
-            QueryAnswer::Runs(read::runs_page(state, org, filter, after.as_ref(), *limit)?)
+            QueryAnswer::Runs(list::page_within(state, (org, sight), filter, after.as_ref(), *limit)?)
         }
         Query::Inputs { runs } => {
             let inputs = runs.iter().map(|run| Ok((*run, read::run_inputs(state, *run)?)));
@@ -46,6 +63,9 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         Query::RoleMap { org, process, version } => {
             QueryAnswer::RoleMap(read::version(state, org, process, *version)?.map(|installed| installed.mapping))
         }
+        Query::KeyHolder { org, id } => QueryAnswer::KeyHolder(run_keys::holder(state, org, id)?),
+        Query::Webhooks { org, process } => QueryAnswer::Webhooks(super::webhooks::of_process(state, org, process)?),
+        Query::RequestRecorded { org, request } => QueryAnswer::RequestUsed(read::is_recorded(state, org, request)?),
         Query::Clock => QueryAnswer::Clock(read::clock(state)?),
         Query::Usage { org } => QueryAnswer::Usage(usage::usage(state, org)?),
         Query::Journal { org, run, revision } => {
@@ -55,15 +75,16 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
             QueryAnswer::Audit(audit::log_page(state, definitions, org, *after, *limit)?)
         }
         Query::Search { org, search, after, limit } => {
-            QueryAnswer::Runs(search::search_page(state, definitions, org, search, (after.as_ref(), *limit), at)?)
+            let page = (after.as_ref(), *limit);
+            QueryAnswer::Runs(search::version_page(state, definitions, (org, sight), (search, None), page, at)?)
         }
         Query::SearchVersion { org, search, version, after, limit } => {
             let (search, page) = ((search, Some(*version)), (after.as_ref(), *limit));
-            QueryAnswer::Runs(search::version_page(state, definitions, org, search, page, at)?)
+            QueryAnswer::Runs(search::version_page(state, definitions, (org, sight), search, page, at)?)
         }
         Query::Run { org, run } => QueryAnswer::Runs(search::run(state, definitions, org, *run, at)?),
         Query::Stuck { org, list, after, limit } => {
-            QueryAnswer::Work(stuck::stuck_page(state, definitions, (org, list), (after.as_ref(), *limit), at)?)
+            QueryAnswer::Work(stuck::page_within(state, definitions, (org, list), sight, (after.as_ref(), *limit), at)?)
         }
         Query::GroupsWithWork { org } => QueryAnswer::GroupsWithWork(stuck::groups_with_work(state, org)?),
         Query::LastChanges { org, run, before, limit } => {
@@ -80,7 +101,9 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
         Query::Starters { org, runs } => QueryAnswer::Starters(read::starters(state, org, runs)?),
         Query::Reports { org, run } => QueryAnswer::Reports(reports::of_run(state, definitions, org, *run)?),
         Query::Cases { org, runs } => QueryAnswer::Cases(cases::cases(state, definitions, org, runs)?),
-        Query::RunCount { org, search, version } => QueryAnswer::RunCount(search::count(state, org, search, *version)?),
+        Query::RunCount { org, search, version } => {
+            QueryAnswer::RunCount(search::count(state, (org, sight), search, *version)?)
+        }
         Query::Figures(scope) => QueryAnswer::Figures(figures::query::counts(state, definitions, scope)?),
         Query::FigureRuns { scope, counters, after, limit } => {
             let filter = FigureFilter { counters: [(scope.version, counters.clone())].into(), is_overdue: false };

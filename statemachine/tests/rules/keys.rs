@@ -96,6 +96,7 @@ fn key() -> impl Strategy<Value = Key> {
             position,
             kind
         }),
+        unique().prop_map(|run| Key::RunKey { run: RunId(run) }),
         (unique(), unique()).prop_map(|(run, file)| Key::AttachedFile { run: RunId(run), file: FileId(file) }),
         Just(Key::AttemptLast),
         Just(Key::AuditLast),

@@ -78,6 +78,11 @@ pub struct FoundRun {
     /// Set while the person who started the run asks to stop it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_request: Option<StopRequest>,
+    /// The events that no step has taken, at most 20. Omitted in lists, and if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held_events: Vec<HeldEvent>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_held_events: bool,
 }
 
 impl FoundRun {
@@ -85,6 +90,34 @@ impl FoundRun {
     pub fn people(&self) -> impl Iterator<Item = &str> {
         let asked = self.open.iter().filter_map(|step| step.assigned_to.as_ref()?.person.as_deref());
         asked.chain([self.started_by.as_str()])
+    }
+}
+
+/// An event that a run keeps until a step waits for it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct HeldEvent {
+    pub name: String,
+    /// Identity id of the sender.
+    pub by: String,
+    /// RFC 3339.
+    pub at: String,
+    /// A JSON object as text. `null` if it is larger than 4 KiB.
+    pub data: Option<String>,
+    /// Whether any step of the process waits for this name.
+    pub awaited: bool,
+    /// A similar name that the run still needs.
+    pub likely: Option<String>,
+}
+
+impl HeldEvent {
+    /// What becomes of the event, in sentences.
+    pub fn outlook(&self) -> String {
+        let name = &self.name;
+        match &self.likely {
+            _ if self.awaited => format!("{name} is held until a step waits for it."),
+            Some(likely) => format!("No step awaits {name}. Did the sender mean {likely}?"),
+            None => format!("No step awaits {name}."),
+        }
     }
 }
 
@@ -155,6 +188,7 @@ pub struct StuckCause {
     /// `failing`: leases ended, or submitted work was refused at least three times. `unclaimed`: ready for agents for more than an hour.
     /// `stop_requested`: the person who started the run asks to stop it. `undecided`: a work item without a due time, open for a week.
     /// `given_back`: agents gave the step back with a pause at least three times.
+    /// `unawaited_event`: the run got an event that no step of its process awaits.
     pub cause: String,
     /// The group, for `no_members`.
     pub group: Option<String>,
@@ -181,6 +215,9 @@ pub struct StuckStep {
     pub handoff: Option<StuckHandoff>,
     /// Why the step was escalated.
     pub escalation: Option<StuckEscalation>,
+    /// The event, for `unawaited_event`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub event: Option<HeldEvent>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

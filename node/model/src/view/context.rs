@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Reports, RunView};
-use crate::admin::StopRequest;
+use super::{InputFiles, Reports, RunView};
+use crate::admin::{HeldEvent, StopRequest};
 use crate::sentence::title;
 
 /// The MCP resource `inputs://PROCESS/VERSION` has the declared inputs of a version. `list_processes` has only those of the latest.
@@ -34,6 +34,12 @@ pub struct RunContext {
     /// The fields with `one_of`, as `inputs.NAME` or `steps.ID.NAME`. Their values are shown as written.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub choices: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub input_files: InputFiles,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held_events: Vec<HeldEvent>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_held_events: bool,
 }
 
 impl RunContext {

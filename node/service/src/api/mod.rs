@@ -4,12 +4,16 @@
 //! A call about one run is forwarded to the node that leads the run's shard ([`calls`]). A list asks the leaders of all
 //! shards, and sends one query to each node ([`lists`]). The state machine decides whether a call is allowed.
 
+pub(crate) mod access;
+pub(crate) mod agent_keys;
 pub(crate) mod audit;
+mod bindings;
 pub(crate) mod calls;
 pub mod envelope;
 pub(crate) mod files;
 mod level;
 pub(crate) mod lists;
+mod owners;
 pub(crate) mod people;
 pub(crate) mod runs;
 mod settings;
@@ -20,29 +24,36 @@ mod tool;
 mod tools;
 pub(crate) mod updates;
 mod usage_limits;
+pub mod webhooks;
 pub(crate) mod work;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_env::clock::Clock;
 use quorate_env::fair_semaphore::FairSemaphore;
 use quorate_env::limit_metrics::LimitGauge;
+use quorate_env::live::Live;
 use quorate_proto::{Caller, GroupId, Refusal, UsageLimit};
 use quorate_raft::groups::{GroupState, Groups, REMOVED, Unavailable};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::store::Fatal;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+pub use agent_keys::{KEY_TRUSTED_FOR, KeyError};
 pub use audit::audit_log::{AuditRange, ShowCatalogEntry};
 pub use audit::audit_page::{AuditPage, AuditSearch, AuditSubject};
 pub use calls::arguments::DEPTH_MAX;
 pub use calls::evaluate::Evaluate;
 pub use files::file::{FileBody, FileError};
+pub use files::input_files::StartFields;
 pub use people::item_page::FileInfos;
 pub use people::names::Names;
 pub use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 pub use quorate_env::object_storage::{StoredPart, UploadStore};
+pub use runs::by_key::EventByKey;
 pub use runs::counting;
 pub use runs::search::{FoundRuns, StuckSteps};
 pub use settings::{CheckSettings, Settings};
@@ -57,6 +68,8 @@ use calls::call::Call;
 use envelope::{Envelope, invalid, retry, storage_error};
 use updates::subscriptions::Subscriptions;
 
+use crate::organization::Organization;
+
 /// Whether a user group may have members. Arguments: organization and group.
 pub type HasMembers = Box<dyn Fn(&str, &str) -> bool + Send + Sync>;
 
@@ -69,14 +82,18 @@ pub struct Api {
     settings: Settings,
     clock: Arc<Clock>,
     key_ring: signing::keys::KeyRing,
+    key_cache: agent_keys::KeyCache,
+    owner_cache: owners::OwnerCache,
     definitions: Arc<Definitions>,
     attempts: calls::write::AttemptHints,
     homes: calls::route::KnownHomes,
     has_members: HasMembers,
+    organizations: Live<BTreeMap<String, Organization>>,
     subscriptions: Arc<Subscriptions>,
     offers: work::offers::Offers,
     recent_agents: work::recent_agents::RecentAgents,
     claims: tool::RunningClaims,
+    unverified: webhooks::UnverifiedLimit,
     /// `None`: the profile `check-1` is not supported.
     evaluator: Option<Arc<dyn Evaluate>>,
     /// `None`: the shards store uploaded bytes.
@@ -104,12 +121,16 @@ impl Api {
             settings,
             clock,
             key_ring: signing::keys::KeyRing::default(),
+            key_cache: agent_keys::KeyCache::default(),
+            owner_cache: owners::OwnerCache::default(),
             definitions: Arc::default(),
             has_members: Box::new(|_, _| true),
+            organizations: Live::fixed(BTreeMap::new()),
             subscriptions: Arc::default(),
             offers: work::offers::Offers::default(),
             recent_agents: work::recent_agents::RecentAgents::default(),
             claims: tool::RunningClaims::default(),
+            unverified: webhooks::UnverifiedLimit::default(),
             evaluator: None,
             upload_store: None,
             evaluations: calls::evaluate::RunningEvaluations::default(),
@@ -124,6 +145,12 @@ impl Api {
     #[must_use]
     pub fn with_members(self, has_members: HasMembers) -> Self {
         Self { has_members, ..self }
+    }
+
+    /// Sets the settings of organizations, for their secrets.
+    #[must_use]
+    pub fn with_organizations(self, organizations: Live<BTreeMap<String, Organization>>) -> Self {
+        Self { organizations, ..self }
     }
 
     /// Sets the function that counts refused calls.
@@ -164,6 +191,12 @@ impl Api {
     /// Calls a tool. `arguments` is the JSON text as it was sent. Returns `None` if there is no such tool.
     pub async fn call(&self, caller: &Caller, tool: &str, arguments: impl AsRef<[u8]>) -> Option<Envelope> {
         let tool = tools().iter().chain(extension_tools()).find(|known| known.name == tool)?;
+        // Here and not only in the shard, because an upload stores its bytes first.
+        if (tool.writes || caller.is_machine())
+            && let Err(denied) = rights::change(caller)
+        {
+            return Some(envelope::refused(&denied.into()));
+        }
         // The leader of the shard may have a release without these tools.
         if tool.id.is_extension()
             && let Err(refusal) = Box::pin(self.require_claims_profile(tool)).await
@@ -190,6 +223,11 @@ impl Api {
             () = self.groups.removed() => Err(retry(REMOVED)),
             done = work => Ok(done),
         }
+    }
+
+    /// Maximum length of the arguments of a call as compact JSON.
+    pub fn argument_bytes_max(&self) -> u64 {
+        calls::arguments::bytes_max(&self.settings)
     }
 
     /// The answer to a call that exceeds the size limit of a request.

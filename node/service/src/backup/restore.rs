@@ -5,12 +5,16 @@ use std::sync::Arc;
 use agentprocess::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
 use quorate_env::engine::{Batch, Engine, flush};
-use quorate_proto::{FeatureLevels, GroupId};
+use quorate_proto::{FeatureLevels, GroupId, RunId};
 use quorate_raft::groups::{Unavailable, run_blocking};
 use quorate_raft::raft::{GroupRestore, OpenError, Restored, StoreInfo, force_single_voter};
 use quorate_statemachine::catalog::read::home_move;
-use quorate_statemachine::catalog::restore::{add_installed_versions, forget_nodes, settle_homes, total_shards};
+use quorate_statemachine::catalog::restore::{
+    add_installed_versions, adopt_rules, forget_nodes, missing_rules, settle_homes, total_shards,
+};
 use quorate_statemachine::shard::restore::{finish_move, repair_request_ids, restored_layout};
+use quorate_statemachine::shard::rules;
+use quorate_statemachine::shard::run_keys::repair_keys;
 use quorate_statemachine::store::{Fatal, Overlay};
 
 use super::is_in_future;
@@ -62,6 +66,8 @@ pub struct Report {
     pub gaps: Vec<String>,
     /// Damaged files that the restore did not need, and times in the future.
     pub problems: Vec<String>,
+    /// Runs whose end the backup lacks, although it has a newer run with their key.
+    pub cancelled: Vec<RunId>,
 }
 
 impl Report {
@@ -111,10 +117,10 @@ pub(super) async fn restore_at(
     }
     let initial_shards = base.initial_shards;
     let finished = run_blocking(move || finish(catalog, shards, initial_shards)).await?;
-    finished.map_err(group_error(GroupId::Catalog))?;
+    let cancelled = finished.map_err(group_error(GroupId::Catalog))?;
     create_node(engine, &base, total).await?;
     gaps.extend(groups.iter().filter_map(|group| group.gap.clone()));
-    let mut report = Report { groups, initial_shards, gaps, problems };
+    let mut report = Report { groups, initial_shards, gaps, problems, cancelled };
     let through = report.through();
     if let Some(until) = until.filter(|until| through < *until && report.gaps.is_empty()) {
         report.gaps.push(format!("the backup ends at {through}, which is before {until}"));
@@ -126,8 +132,12 @@ fn group_error(group: GroupId) -> impl Fn(Fatal) -> RestoreError {
     move |e| RestoreError::Group { group: folder(group), why: e.0 }
 }
 
-/// Makes the groups consistent with each other, and with their new node.
-fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<(), Fatal> {
+/// Makes the groups consistent with each other, and with their new node. Returns the runs that this cancels.
+fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<Vec<RunId>, Fatal> {
+    let (repaired, cancelled) = repair_keys(&shards.iter().map(Restored::rows).collect::<Vec<_>>())?;
+    for (shard, changes) in shards.iter().zip(repaired) {
+        shard.write(changes)?;
+    }
     let (rows, states) = (catalog.rows(), shards.iter().map(Restored::rows).collect::<Vec<_>>());
     let layout = restored_layout(&states, initial, home_move(&rows)?.to)?;
     let mut overlay = Overlay::new(&rows);
@@ -135,6 +145,14 @@ fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<(), 
     forget_nodes(&mut overlay, NODE)?;
     for shard in &shards {
         add_installed_versions(&mut overlay, &shard.rows())?;
+        adopt_rules(&mut overlay, &shard.rows())?;
+    }
+    for (shard, state) in shards.iter().zip(&states) {
+        let mut changes = Overlay::new(state);
+        for missing in missing_rules(&overlay, state)? {
+            rules::install(&mut changes, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
+        }
+        shard.write(changes.into_writes().0)?;
     }
     catalog.write(overlay.into_writes().0)?;
     catalog.finish()?;
@@ -147,7 +165,7 @@ fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<(), 
         shard.write(changes)?;
         shard.finish()?;
     }
-    Ok(())
+    Ok(cancelled)
 }
 
 /// Makes the node the only voter of all groups.

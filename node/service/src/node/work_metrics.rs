@@ -89,6 +89,7 @@ fn name_of(cause: StuckCause) -> &'static str {
         StuckCause::Failing => "failing",
         StuckCause::StopRequested => "stop_requested",
         StuckCause::GivenBack => "given_back",
+        StuckCause::UnawaitedEvent => "unawaited_event",
     }
 }
 

@@ -59,6 +59,10 @@ pub fn read_state(store: &MemoryStore) -> State {
             Key::Participant { run, person } => drop(people[0].insert((run, person))),
             Key::RunList { facet: Facet::Person(person), place, .. } => drop(people[1].insert((place.run, person))),
             Key::Stuck { cause: StuckCause::Failing | StuckCause::GivenBack, place, .. } => drop(failing.insert(place)),
+            Key::Stuck { cause: StuckCause::UnawaitedEvent, place, .. } => {
+                let is_open = heads.iter().any(|head| head.run == place.run && head.ended.is_none());
+                assert!(is_open, "only an open run is stuck");
+            }
             Key::Ready { .. }
             | Key::Stuck { .. }
             | Key::Item { .. }
@@ -73,10 +77,12 @@ pub fn read_state(store: &MemoryStore) -> State {
             Key::Clock => clock = codec::decode(value).unwrap(),
             Key::OutboxNext
             | Key::AttemptLast
+            | Key::Webhook(_)
             | Key::FeatureLevel
             | Key::Workflow { .. }
             | Key::Source { .. }
             | Key::LeaseLimit
+            | Key::Rules { .. }
             | Key::Reindex
             | Key::Request { .. }
             | Key::Homes
@@ -89,11 +95,16 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::FileExpiry { .. }
             | Key::FileUse { .. }
             | Key::AttachedFile { .. }
+            | Key::Aliases { .. }
+            | Key::FourEyes { .. }
+            | Key::ItemMarks { .. }
+            | Key::RunKey { .. }
             | Key::DeletedFile { .. }
             | Key::FigureCursor { .. }
             | Key::Uncounted { .. }
             | Key::Tally { .. }
             | Key::Exception { .. }
+            | Key::ScheduledTime { .. }
             | Key::Audit { .. }
             | Key::AuditLast
             | Key::DeletedRun { .. }

@@ -5,18 +5,22 @@ use std::sync::Arc;
 use agentprocess::json::Object;
 use agentprocess::{IssueList, Target};
 use askama::Template;
-use axum::extract::{Form, Path, Query, State};
+use axum::extract::{Form, FromRequest as _, Path, Query, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
+use quorate_http::http::body::BodyReader;
+use quorate_http::http::upload::is_multipart;
 use quorate_model::sentence::{Consequence, leads_to};
 use quorate_model::view::RunView;
 use quorate_statemachine::catalog::read::VersionRow;
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use sha2::{Digest, Sha256};
 
 use super::steps::due;
 use super::{Head, catalog, new_request, version, words};
 use crate::Web;
+use crate::decide::receive;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section, html};
@@ -25,12 +29,14 @@ use crate::visitor::Visitor;
 
 #[derive(Template)]
 #[template(path = "start.html")]
+#[expect(clippy::struct_excessive_bools, reason = "each shows one part of the page")]
 struct Start {
     frame: Frame,
     guide: Option<Guide>,
     process: Head,
     request: String,
     fields: Vec<Field>,
+    has_files: bool,
     is_test: bool,
     /// Who does the first step, and its name.
     first: Consequence,
@@ -38,6 +44,8 @@ struct Start {
     /// Issues that belong to no field.
     issues: Vec<String>,
     has_issues: bool,
+    /// The run that has the same key (RUN-KEY).
+    open_run: Option<String>,
     /// Whose answers the browser keeps.
     keeper: String,
     /// Whether the page shows a form that was sent.
@@ -58,19 +66,30 @@ pub(super) async fn show(
     visitor: Visitor,
 ) -> Result<Response, PageError> {
     let row = version(&catalog(&web).await?, &visitor, &name, None)?;
-    Ok(html(&page(&web, &visitor, &row, &pairs.into_iter().collect(), &[]).await))
+    Ok(html(&page(&web, &visitor, &row, &pairs.into_iter().collect(), &[]).await?))
 }
 
-async fn page(web: &Web, visitor: &Visitor, row: &VersionRow, posted: &Posted, issues: &[String]) -> Start {
+async fn page(
+    web: &Web,
+    visitor: &Visitor,
+    row: &VersionRow,
+    posted: &Posted,
+    issues: &[String],
+) -> Result<Start, PageError> {
     let process = &row.process;
+    let access = web.api.bindings(&visitor.caller.org, &process.name).await?.rules.access;
+    rights::start(&visitor.caller, &process.name, &access).map_err(quorate_proto::Refusal::from)?;
     let inputs = process.inputs.source.clone().unwrap_or_default();
     let people = form::address_list(web, visitor, &inputs).await;
-    let fields = form::fields(&inputs, posted, ("inputs", issues), &visitor.clock);
+    let mut fields = form::fields(&inputs, posted, ("inputs", issues), &visitor.clock);
+    let files = web.api.start_fields(&visitor.caller.org, &process.name, Some(row.number)).await?.files;
+    form::ask_for_files(web, &visitor.caller, &files, posted, &mut fields).await?;
     let is_shown = |issue: &String| {
         let of_field = |field: &Field| !field.issues.is_empty() && issue.starts_with(&format!("inputs.{}", field.name));
         fields.iter().any(of_field)
     };
-    Start {
+    Ok(Start {
+        has_files: !files.is_empty(),
         guide: Guide::for_start(visitor, &process.name),
         frame: visitor.frame(&format!("Start {}", words::title(&process.name)), Section::Processes),
         process: Head::new(row, visitor, "start"),
@@ -80,27 +99,35 @@ async fn page(web: &Web, visitor: &Visitor, row: &VersionRow, posted: &Posted, i
         due: process.steps.first().and_then(due).map(words::span),
         issues: issues.iter().filter(|issue| !is_shown(issue)).cloned().collect(),
         has_issues: !issues.is_empty(),
-        keeper: visitor.caller.id.clone(),
+        keeper: form::keeper(&visitor.caller, &access),
         is_sent: posted.one("request").is_some(),
         fields,
         people,
         replaced: None,
+        open_run: None,
         outdated: Vec::new(),
-    }
+    })
 }
 
 pub(super) async fn start(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
     visitor: Visitor,
-    Form(pairs): Form<Vec<(String, String)>>,
+    request: Request,
 ) -> Result<Response, PageError> {
-    let mut posted: Posted = pairs.into_iter().collect();
+    let bodies = request.extensions().get::<Arc<BodyReader>>().filter(|_| is_multipart(request.headers())).cloned();
+    let (mut posted, refused_files) = match bodies {
+        Some(bodies) => receive(&web, &visitor.caller, "", &bodies, request).await?,
+        None => match Form::<Vec<(String, String)>>::from_request(request, &()).await {
+            Ok(Form(pairs)) => (pairs.into_iter().collect(), Vec::new()),
+            Err(rejection) => return Ok(rejection.into_response()),
+        },
+    };
     // The version that the person saw. Its fields may differ from those of a newer one.
     let number = posted.one("version").and_then(|text| text.parse().ok());
     let row = version(&catalog(&web).await?, &visitor, &name, number)?;
-    if posted.changes_rows() {
-        return again(&web, &visitor, &row, posted, &[]).await;
+    if posted.changes_rows() || !refused_files.is_empty() {
+        return again(&web, &visitor, &row, posted, &refused_files).await;
     }
     let declared = row.process.inputs.source.clone().unwrap_or_default();
     let inputs = form::read(&declared, &posted, &visitor.clock);
@@ -123,6 +150,11 @@ pub(super) async fn start(
     let started = web.call::<RunView>(&visitor.caller, "start_run", &arguments).await;
     match started {
         Ok(started) => Ok(Redirect::to(&format!("/runs/{}", started.run.id)).into_response()),
+        Err(PageError::Refused(error)) if error.issues.first().is_some_and(|issue| issue == "key_in_use") => {
+            let open_run = error.issues.get(1).cloned();
+            let form = Start { open_run, ..page(&web, &visitor, &row, &posted, &[error.message]).await? };
+            Ok((StatusCode::CONFLICT, html(&form)).into_response())
+        }
         Err(PageError::Refused(error)) if matches!(&*error.code, "invalid" | "not_found") => {
             let issues = if error.issues.is_empty() { vec![error.message] } else { error.issues };
             again(&web, &visitor, &row, posted, &issues).await
@@ -141,12 +173,12 @@ async fn again(
 ) -> Result<Response, PageError> {
     if !row.retired {
         let status = if issues.is_empty() { StatusCode::OK } else { StatusCode::UNPROCESSABLE_ENTITY };
-        return Ok((status, html(&page(web, visitor, row, &posted, issues).await)).into_response());
+        return Ok((status, html(&page(web, visitor, row, &posted, issues).await?)).into_response());
     }
     let latest = version(&catalog(web).await?, visitor, &row.process.name, None)?;
     let old = row.process.inputs.source.clone().unwrap_or_default();
     let new = latest.process.inputs.source.clone().filter(|_| !latest.retired).unwrap_or_default();
     let outdated = form::take_outdated(&old, &new, &mut posted);
-    let page = Start { replaced: Some(row.number), outdated, ..page(web, visitor, &latest, &posted, &[]).await };
+    let page = Start { replaced: Some(row.number), outdated, ..page(web, visitor, &latest, &posted, &[]).await? };
     Ok((StatusCode::CONFLICT, html(&page)).into_response())
 }

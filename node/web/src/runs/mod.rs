@@ -4,6 +4,7 @@ mod assignee;
 mod bulk;
 mod deputies;
 mod escalations;
+mod events;
 mod export;
 mod filter;
 mod live;
@@ -39,6 +40,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .merge(bulk::routes())
         .merge(run::routes())
         .merge(live::routes())
+        .merge(events::routes())
         .merge(work::routes())
         .merge(reassign::routes())
         .merge(deputies::routes())

@@ -30,6 +30,7 @@ use super::super::frame::{Frame, Section, html};
 use super::super::time::Moment;
 use super::super::tour::Guide;
 use super::super::visitor::Visitor;
+use super::events::Events;
 use super::live::Live;
 use super::marks::marks;
 use super::moves::{Move, Tag, moves};
@@ -67,6 +68,7 @@ struct RunPage {
     started_by: String,
     note: String,
     moves: Vec<Move>,
+    events: Events,
     /// SVG, which escapes its texts itself. None if the process is unknown.
     maps: Vec<String>,
     timeline: Vec<Row>,
@@ -93,15 +95,15 @@ async fn show(
 ) -> Result<Response, PageError> {
     let id: RunId = run.parse().map_err(|_| run_not_found())?;
     let caller = &visitor.caller;
-    let revision = web.api.run_revision(&caller.org, id).await?;
+    let revision = web.api.run_revision(caller, id).await?;
     // This one fires due timers, so it comes before the other content.
     let view = web.get_run(caller, &run).await?;
-    let found = async { typed::<FoundRun>(&web.api.find_run(&caller.org, id).await?) };
+    let found = async { typed::<FoundRun>(&web.api.find_run(caller, id).await?) };
     let journal = async {
         if choice.print.is_some() {
-            web.api.long_journal(&caller.org, id, choice.before).await
+            web.api.long_journal(caller, id, choice.before).await
         } else {
-            web.api.last_changes(&caller.org, id, choice.before).await
+            web.api.last_changes(caller, id, choice.before).await
         }
     };
     let (found, journal) = tokio::try_join!(found, journal)?;
@@ -146,6 +148,7 @@ async fn show(
         started_by: names.of(&found.started_by),
         note: ended.and_then(|ended| ended.note.clone()).unwrap_or_default(),
         moves,
+        events: Events::new(&found, process, &visitor, &names),
         maps,
         timeline,
         other_steps: steps.map(|step| (step.id.clone(), title(&step.id))).collect(),

@@ -8,7 +8,7 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use axum::routing::get;
-use quorate_model::admin::{StuckCause, StuckStep};
+use quorate_model::admin::{HeldEvent, StuckCause, StuckStep};
 use quorate_model::sentence::title;
 use quorate_service::api::Names;
 use serde::Deserialize;
@@ -86,6 +86,10 @@ impl Cause {
                 "Agents give these steps back and try again later. They need no decision: read the note, and fix what they wait for."
                     .to_owned(),
             ),
+            "unawaited_event" => (
+                "Events that no step awaits",
+                "Open a run to send the event with the right name, and correct the sender.".to_owned(),
+            ),
             "failing" => (
                 "Agents fail",
                 "Their time runs out, or their work is refused again and again. Read the issues, and correct the agent or the process."
@@ -133,8 +137,9 @@ impl Row {
             reason.extend(step.handoff.and_then(|handoff| handoff.progress).map(|note| format!("“{note}”")));
         }
         reason.extend(issues);
+        reason.extend(step.event.as_ref().map(HeldEvent::outlook));
         let open = step.run.open.iter().find(|open| open.id == step.step_id);
-        let item = open.and_then(|open| open.work_item.as_ref());
+        let item = open.and_then(|open| open.work_item.as_ref()).filter(|_| step.event.is_none());
         Self {
             name: name(&step.run),
             step: format!("{}, {}", title(&step.run.process), title(&step.step_id)),

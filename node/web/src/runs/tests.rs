@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod escalations;
+mod events;
 mod lists;
 mod live;
 mod repairs;

@@ -13,23 +13,30 @@ mod send_event;
 mod start_run;
 mod stop;
 mod submit;
+mod take;
 mod upload;
 mod work;
 
+use std::cell::OnceCell;
+
 use agentprocess::time::Timestamp;
+use quorate_proto::bindings::RunRules;
 use quorate_proto::shard::{Action, Token, Write, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Code, Refusal, Reply, RunId, RunsKey};
 
 use super::lists::search_index;
+use super::people::four_eyes;
 use super::refuse::{self, CommandError};
 use super::run::change::{Change, WriteBatch};
 use super::run::event::WriteInfo;
 use super::run::head::{Head, StepHead};
 use super::run::settle::settle;
 use super::storage::definitions::Definitions;
+use super::storage::keys::Key;
 use super::storage::rows::FileRow;
-use super::{audit, read};
-use crate::store::Read;
+use super::{access, audit, read, rules};
+use crate::rights;
+use crate::store::{Fatal, Read};
 
 /// What to store, and the reply.
 type CommandResult = Result<(WriteBatch, Reply), CommandError>;
@@ -44,6 +51,8 @@ pub(super) struct Call<'a> {
     pub(super) at: Timestamp,
     /// Whether another call used the request id. The write is refused, after the refusals that come first (ERR-ORDER).
     pub(super) id_used_by_other: bool,
+    /// Read once: a write concerns one process.
+    pub(super) rules: OnceCell<RunRules>,
 }
 
 impl<'a> Call<'a> {
@@ -69,11 +78,21 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Refuses an agent that is limited to other processes (AGENT-SCOPE).
-    fn check_process(&self, process: &str) -> Result<(), Refusal> {
-        if self.caller().processes.as_ref().is_some_and(|allowed| !allowed.contains(process)) {
-            return Err(refuse::forbidden("This agent may not work on this process."));
+    fn rules(&self, process: &str) -> Result<&RunRules, Fatal> {
+        if let Some(rules) = self.rules.get() {
+            return Ok(rules);
         }
+        let rules = rules::get(self.store, &self.caller().org, process)?;
+        Ok(self.rules.get_or_init(|| rules))
+    }
+
+    /// Whether the caller is an operator, or an owner of the run's process.
+    fn manages(&self, head: &Head) -> Result<bool, Fatal> {
+        Ok(rights::manage(self.caller(), &self.rules(&head.process)?.access).is_ok())
+    }
+
+    fn check_start(&self, process: &str) -> Result<(), CommandError> {
+        rights::start(self.caller(), process, &self.rules(process)?.access)?;
         Ok(())
     }
 
@@ -100,6 +119,11 @@ impl<'a> Call<'a> {
             return Err(refuse::stale_token().into());
         }
         self.check_evaluation(state)?;
+        // An agent that has lost the right to its step can still give the step back.
+        if !matches!(self.write.action, Action::GiveBack { .. }) {
+            let process = change.process();
+            rights::work(self.caller(), &process.name, &process.steps[step].id, &self.rules(&process.name)?.access)?;
+        }
         Ok((change, step))
     }
 
@@ -112,8 +136,11 @@ impl<'a> Call<'a> {
         }
     }
 
+    /// A run that the caller may not read does not exist (ACCESS).
     fn find(&self, run: RunId) -> Result<Option<Head>, CommandError> {
-        Ok(read::head(self.store, &self.caller().org, run)?)
+        let Some(head) = read::head(self.store, &self.caller().org, run)? else { return Ok(None) };
+        let right = access::right(self.store, self.caller(), &head, &self.rules(&head.process)?.access)?;
+        Ok(right.is_ok().then_some(head))
     }
 
     fn open_head(&self, head: Head) -> Result<Change<'a>, CommandError> {
@@ -132,12 +159,16 @@ impl<'a> Call<'a> {
         let snapshot = if let Action::Decide(decide) = action { Some(decide.snapshot.clone()) } else { None };
         let client = caller.client.clone();
         change.write = Some(WriteInfo { request: request.clone(), reserved: self.reserved, client, snapshot });
+        let aliases = four_eyes::new_aliases(&change, self.write)?;
         let mut writes = change.finish(&caller.id)?;
+        if let Some(aliases) = aliases {
+            writes.put(&Key::Aliases { run, id: caller.id.clone() }, quorate_proto::codec::encode(&aliases));
+        }
         if caller.kind == CallerKind::Human {
             let person = caller.person.as_ref().unwrap_or(&caller.id);
             search_index::add_person(self.store, (&caller.org, person), place, &mut writes)?;
         }
-        if caller.kind == CallerKind::Human || matches!(action, Action::StartRun { .. }) {
+        if caller.kind == CallerKind::Human || matches!(action, Action::StartRun { .. } | Action::StartBound(_)) {
             audit::add_to_log(self.store, &caller.org, self.at, (run, revision), &mut writes)?;
         }
         Ok((writes, reply))
@@ -153,9 +184,13 @@ impl<'a> Call<'a> {
 
 /// Executes a write. Returns what to store, and changes nothing itself.
 pub(super) fn execute(call: &Call) -> CommandResult {
+    rights::change(call.caller())?;
     match &call.write.action {
         Action::StartRun { run, process, version, inputs, test } => {
-            start_run::execute(call, *run, (process, *version), inputs, *test)
+            start_run::execute(call, *run, (process, *version), inputs, *test, None)
+        }
+        Action::StartBound(start) => {
+            start_run::execute(call, start.run, (&start.process, start.version), &start.inputs, start.test, Some(start))
         }
         Action::Claim { run, step, key } => claim::execute(call, *run, step, *key),
         Action::Renew { token, progress, key } => renew::execute(call, token, progress.as_deref(), *key),
@@ -164,6 +199,7 @@ pub(super) fn execute(call: &Call) -> CommandResult {
         Action::Decide(decide) => decide::execute(call, decide),
         Action::Cancel { run, reason } => cancel::execute(call, *run, reason),
         Action::SendEvent { run, name, data } => send_event::execute(call, *run, name, data.as_ref()),
+        Action::SendEventByKey { run, name, data } => send_event::execute_by_key(call, *run, name, data.as_ref()),
         Action::Upload { file, file_name, content_type, sha256, bytes, chunks } => {
             let row = FileRow {
                 org: call.caller().org.clone(),
@@ -192,6 +228,8 @@ pub(super) fn execute(call: &Call) -> CommandResult {
         Action::EndClaim { run, step, holder, reason } => {
             give_back::execute_for_operator(call, (*run, step), holder.as_deref(), reason)
         }
+        Action::TakeItem { item } => take::take(call, *item),
+        Action::ReleaseItem { item } => take::release(call, *item),
         Action::ReturnByOperator { item, note } => escalate::return_for_operator(call, *item, note),
     }
 }
@@ -199,7 +237,8 @@ pub(super) fn execute(call: &Call) -> CommandResult {
 /// The existing run that a write is about.
 pub(super) fn run_of(action: &Action) -> Option<RunId> {
     match action {
-        Action::StartRun { .. } | Action::Upload { .. } => None,
+        Action::StartRun { .. } | Action::StartBound(_) | Action::Upload { .. } => None,
+        Action::SendEventByKey { run, .. } => *run,
         Action::Claim { run, .. }
         | Action::ClaimIfReady { run, .. }
         | Action::EscalateByOperator { run, .. }
@@ -211,7 +250,9 @@ pub(super) fn run_of(action: &Action) -> Option<RunId> {
         | Action::RequestStop { run, .. }
         | Action::DeclineStop { run, .. } => Some(*run),
         Action::Reassign(reassignment) => Some(reassignment.item.run),
-        Action::ReturnByOperator { item, .. } => Some(item.run),
+        Action::ReturnByOperator { item, .. } | Action::TakeItem { item } | Action::ReleaseItem { item } => {
+            Some(item.run)
+        }
         Action::Renew { token, .. }
         | Action::Submit { token, .. }
         | Action::Escalate { token, .. }

@@ -2,10 +2,12 @@
 
 use agentprocess::is_valid_id;
 use agentprocess::json::Object;
-use quorate_proto::{CallerKind, Reply, RunId};
+use quorate_proto::{Reply, RunId};
 
 use super::{Call, CommandResult};
+use crate::rights;
 use crate::shard::refuse;
+use crate::shard::request_ids::run_keys::no_open_run;
 use crate::shard::run::event::{Delivery, Event, Record};
 use crate::shard::run::settle::settle;
 use crate::shard::run::{advance, data};
@@ -16,10 +18,7 @@ use crate::shard::submission::accept;
 pub(super) fn execute(call: &Call, run: RunId, name: &str, data: Option<&Object>) -> CommandResult {
     let mut change = call.open(run)?;
     let caller = call.caller();
-    if caller.kind != CallerKind::Agent && !caller.operator {
-        return Err(refuse::forbidden("Only an agent or an operator sends events.").into());
-    }
-    call.check_process(&change.head.process)?;
+    rights::send_event(caller, &change.head.process, &call.rules(&change.head.process)?.access)?;
     if !is_valid_id(name) {
         let issue = "name: expected a lower-case letter, then letters, digits, _ or -, at most 64 in all";
         return Err(refuse::invalid(vec![issue.to_owned()]).into());
@@ -41,4 +40,16 @@ pub(super) fn execute(call: &Call, run: RunId, name: &str, data: Option<&Object>
     settle(&mut change)?;
     let consumed_by = waiting.map(|(step, _)| change.process().steps[step].id.clone());
     call.finish(change, Reply::EventSent { consumed_by })
+}
+
+/// The same for the run that the proposer has found by its key. The reply names the run, because the key may have another one when the
+/// call is repeated.
+pub(super) fn execute_by_key(call: &Call, run: Option<RunId>, name: &str, data: Option<&Object>) -> CommandResult {
+    let run = run.ok_or_else(no_open_run)?;
+    if call.find(run)?.is_none_or(|head| head.ended.is_some()) {
+        return Err(no_open_run().into());
+    }
+    let (writes, reply) = execute(call, run, name, data)?;
+    let consumed_by = if let Reply::EventSent { consumed_by } = reply { consumed_by } else { None };
+    Ok((writes, Reply::EventSentTo { run, consumed_by }))
 }

@@ -2,12 +2,17 @@
 
 use agentprocess::IssueList;
 use agentprocess::json::Object;
-use quorate_proto::{CallerKind, Code, Refusal, RunId};
+use quorate_proto::shard::BoundStart;
+use quorate_proto::{CallerKind, Code, Refusal, Reply, RunId};
 
 use super::{Call, CommandResult};
+use crate::shard::access::may_read;
+use crate::shard::refuse::CommandError;
+use crate::shard::request_ids::run_keys;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Started;
-use crate::shard::run::{advance, data};
+use crate::shard::run::settle::settle;
+use crate::shard::run::{advance, data, input_files};
 use crate::shard::submission::accept;
 use crate::shard::{read, refuse};
 
@@ -18,6 +23,7 @@ pub(super) fn execute(
     (process, number): (&str, u32),
     inputs: &Object,
     test: bool,
+    bound: Option<&BoundStart>,
 ) -> CommandResult {
     let caller = call.caller();
     let Some(version) = read::version(call.store, &caller.org, process, number)? else {
@@ -28,7 +34,7 @@ pub(super) fn execute(
     call.check_request()?;
     // Only now: a repeated call has got its original reply, and a reused id its conflict.
     call.check_capacity()?;
-    call.check_process(process)?;
+    call.check_start(process)?;
     if read::any_head(call.store, run)?.is_some() {
         return Err(Refusal::new(Code::Retry, "The run's id is taken. Call again with the same requestId.").into());
     }
@@ -48,6 +54,11 @@ pub(super) fn execute(
     };
     let mut issues = IssueList::default();
     definition.process.inputs.validate("inputs", inputs, &mut issues);
+    let key = bound.map_or(Ok(None), run_keys::id_of_start).unwrap_or_else(|issue| {
+        issues.add(issue);
+        None
+    });
+    let files = bound.map(|start| input_files::accept(&definition.process, &start.files, &mut issues));
     // A run that an agent starts has no initiator (START-INITIATOR).
     if let Some(step) = definition.process.initiator_step().filter(|_| !person) {
         issues.add(format!("steps.{}.person: initiator, so a person must start this process", step.id));
@@ -59,6 +70,38 @@ pub(super) fn execute(
     if !issues.is_empty() {
         return Err(refuse::invalid(issues.into_vec()).into());
     }
+    if let Some((input, id)) = bound.and_then(|start| start.key.as_ref()).zip(key.as_ref()) {
+        check_key(call, input, id)?;
+    }
     advance::reach(&mut change, 0)?;
-    call.settle_and_finish(change)
+    settle(&mut change)?;
+    let revision = change.run_revision();
+    let key = key.filter(|_| change.head.ended.is_none());
+    let (mut writes, reply) = call.finish(change, Reply::Run(revision))?;
+    if let Some(files) = files {
+        input_files::attach(run, files, &mut writes);
+    }
+    if let Some(id) = key {
+        run_keys::take(&caller.org, id, revision, &mut writes);
+    }
+    Ok((writes, reply))
+}
+
+/// Refuses a key that an open run has, or that has left this shard (RUN-KEY).
+fn check_key(call: &Call, input: &str, id: &str) -> Result<(), CommandError> {
+    let holder = run_keys::holder(call.store, &call.caller().org, id)?;
+    if let Some(run) = holder.run {
+        let shown = may_read(call.store, call.caller(), run)?.then(|| run.to_string());
+        let subject = shown.as_ref().map_or_else(|| "Another run".to_owned(), |run| format!("Run {run}"));
+        let message =
+            format!("{subject} has the same {input} and is still open. A new run can start when it has ended.");
+        let mut refusal = refuse::conflict("key_in_use", &message);
+        refusal.issues.extend(shown);
+        return Err(refusal.into());
+    }
+    if holder.later_home.is_some() {
+        let message = "The key has just moved to another shard. Call again with the same requestId.";
+        return Err(Refusal::new(Code::Retry, message).into());
+    }
+    Ok(())
 }

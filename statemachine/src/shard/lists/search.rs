@@ -13,11 +13,13 @@ use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
 use super::search_terms::{Wanted, folded_inputs, input_terms};
 use super::{list, reindex};
-use crate::shard::people::requester;
+use crate::shard::access::Sight;
 use crate::shard::people::subject::subject;
+use crate::shard::people::{four_eyes, requester};
 use crate::shard::read;
 use crate::shard::run::head::{Head, StepState};
 use crate::shard::steps::item::{assigned_to, mode, overdue};
+use crate::shard::steps::unawaited;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Facet;
 use crate::shard::storage::ranges::word_range;
@@ -41,27 +43,32 @@ pub fn search_page(
     page: (Option<&RunsKey>, usize),
     at: Timestamp,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
-    version_page(store, definitions, org, (search, None), page, at)
+    version_page(store, definitions, (org, None), (search, None), page, at)
 }
 
 /// The same for one version, if it is given. Runs of earlier releases are in no list by version, so this reads the heads of the runs
 /// that match otherwise.
-pub fn version_page(
+pub(crate) fn version_page(
     store: &dyn Read,
     definitions: &Definitions,
-    org: &str,
+    (org, sight): (&str, Option<&Sight>),
     (search, version): (&RunSearch, Option<u32>),
     page: (Option<&RunsKey>, usize),
     at: Timestamp,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
-    matching(store, org, search, page, |run| {
+    matching(store, (org, sight), search, page, |run| {
         let head = list::listed_head(store, run)?;
         version.is_none_or(|version| version == head.version).then(|| item(store, definitions, &head, at)).transpose()
     })
 }
 
-pub(crate) fn count(store: &dyn Read, org: &str, search: &RunSearch, version: Option<u32>) -> Result<RunCount, Fatal> {
-    let page = matching(store, org, search, (None, COUNT_MAX), |run| {
+pub(crate) fn count(
+    store: &dyn Read,
+    (org, sight): (&str, Option<&Sight>),
+    search: &RunSearch,
+    version: Option<u32>,
+) -> Result<RunCount, Fatal> {
+    let page = matching(store, (org, sight), search, (None, COUNT_MAX), |run| {
         Ok((version.is_none() || version == Some(list::listed_head(store, run)?.version)).then_some(()))
     })?;
     Ok(RunCount { runs: page.rows.len(), has_more: page.more.is_some() })
@@ -70,7 +77,7 @@ pub(crate) fn count(store: &dyn Read, org: &str, search: &RunSearch, version: Op
 /// A row for each run that matches. `row` can leave a run out.
 fn matching<T>(
     store: &dyn Read,
-    org: &str,
+    (org, sight): (&str, Option<&Sight>),
     search: &RunSearch,
     (after, limit): (Option<&RunsKey>, usize),
     row: impl Fn(RunId) -> Result<Option<T>, Fatal>,
@@ -86,7 +93,8 @@ fn matching<T>(
         conditions.push(vec![RunList::of(runs)]);
         prefix = None;
     }
-    RunLists::new(store, org).page(conditions, (after, search.since), limit, |place| {
+    let lists = RunLists::new(store, org).within(sight, search.process.as_deref())?;
+    lists.page(conditions, (after, search.since), limit, |place| {
         if let Some(prefix) = &prefix {
             let inputs = list::run_inputs(store, place.run)?;
             let words = if has_terms { input_terms(&inputs) } else { input_words(&inputs) };
@@ -111,7 +119,10 @@ pub fn run(
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
     let found = read::head(store, org, run)?.map(|head| {
         let place = RunsKey { started: head.started_at, run };
-        Ok((place, item(store, definitions, &head, at)?))
+        let mut row = item(store, definitions, &head, at)?;
+        unawaited::add_held(store, &definitions.of(store, &head)?.process, &head, &mut row.item)?;
+        four_eyes::add_to_view(store, &head, &definitions.of(store, &head)?.process, &mut row.item)?;
+        Ok((place, row))
     });
     Ok(Page { rows: found.into_iter().collect::<Result<_, Fatal>>()?, more: None })
 }

@@ -3,3 +3,5 @@
 pub mod homes;
 pub mod request;
 pub mod restore;
+pub mod run_keys;
+pub mod scheduled;

@@ -17,14 +17,15 @@ use super::journal::Journal;
 use crate::shard::audit::{cited_files, submitted_work};
 use crate::shard::lists::search_index;
 use crate::shard::people::reminders::{Receivers, item_details, notification};
-use crate::shard::people::{reminders, requester};
-use crate::shard::read;
-use crate::shard::steps::{give_backs, stuck};
+use crate::shard::people::{marks, reminders, requester};
+use crate::shard::request_ids::run_keys;
+use crate::shard::steps::{give_backs, stuck, unawaited};
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::timer_at;
 use crate::shard::storage::rows::{Definition, InstalledVersion};
 use crate::shard::storage::{index, usage};
+use crate::shard::{access, read};
 use crate::store::{Fatal, Overlay, Read, Store};
 
 /// The actor of events that no caller caused (BY-FORM).
@@ -155,6 +156,7 @@ impl<'a> Change<'a> {
         }
         let mut writes = WriteBatch::default();
         reminders::update(&mut writes, self.before.as_ref(), &self.head);
+        crate::shard::webhooks::messages::add(&self, self.before.as_ref(), &mut writes)?;
         if self.before.as_ref().is_some_and(|before| before.ended.is_none()) {
             let store = self.store;
             requester::after_end(store, &mut self, by, &mut writes)?;
@@ -176,8 +178,13 @@ impl<'a> Change<'a> {
         writes.0.extend(new.difference(&old).map(|key| (key.clone(), Some(Vec::new()))));
         writes.0.extend(self.held_events.rows.into_writes().0);
         if let Some(before) = &self.before {
+            marks::update(self.store, (before, &self.head), &mut writes)?;
             stuck::count_failures(self.store, (before, &self.head), &row.events, &mut writes)?;
             give_backs::delete_outdated(self.store, (before, &self.head), &row.events, &mut writes)?;
+            unawaited::update(self.store, &self.definition.process, (before, &self.head), &row.events, &mut writes)?;
+            if self.head.ended.is_some() {
+                writes.0.extend(run_keys::release(self.store, &self.head)?);
+            }
         } else if let Some(Event::Started(started)) = row.events.first() {
             let place = RunsKey { started: self.head.started_at, run: self.head.run };
             let level = read::feature_level(self.store)?;
@@ -189,6 +196,11 @@ impl<'a> Change<'a> {
             writes.put(&Key::FileUse { file, run: self.head.run }, Vec::new());
         }
         crate::shard::figures::mark(self.store, &self.head, &row.events, &mut writes)?;
+        access::readers::update(self.store, &self.head, &row.events, &mut writes)?;
+        // The server's webhook is no reader of a restricted run.
+        if !self.notifications.is_empty() && access::is_restricted(self.store, &self.head.org, &self.head.process)? {
+            self.notifications.clear();
+        }
         reminders::add_rows(self.store, &mut writes, self.notifications, self.notices)?;
         Ok(writes)
     }

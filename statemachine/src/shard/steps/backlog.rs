@@ -96,7 +96,11 @@ impl Backlogs {
                 let is_stuck = match cause {
                     StuckCause::Failing => codec::decode::<Failures>(&value)?.is_stuck(),
                     StuckCause::GivenBack => give_backs::decode(&value)?.is_stuck(),
-                    StuckCause::Overdue | StuckCause::Escalated | StuckCause::StopRequested => true,
+                    StuckCause::Overdue
+                    | StuckCause::Escalated
+                    | StuckCause::StopRequested
+                    | StuckCause::UnawaitedEvent
+                    | StuckCause::NoApprover => true,
                 };
                 if is_stuck && let Some(head) = read::any_head(store, place.run)? {
                     self.by_process.entry((head.org, head.process)).or_default().stuck[index] += 1;

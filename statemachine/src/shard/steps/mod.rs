@@ -7,5 +7,6 @@ pub mod item;
 pub mod repeated_leases;
 pub mod reports;
 pub mod stuck;
+pub(crate) mod unawaited;
 pub mod work;
 pub(crate) mod workflows;

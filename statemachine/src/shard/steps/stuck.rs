@@ -14,19 +14,23 @@ use quorate_proto::{Page, StuckCause, StuckList, WorkFilter, WorkKey, WorkListIt
 use serde::{Deserialize, Serialize};
 
 use super::item::{escalation, handoff};
-use super::{give_backs, repeated_leases};
+use super::{give_backs, repeated_leases, unawaited};
+use crate::rights;
+use crate::shard::access::{Sight, readers};
+use crate::shard::lists::list::listed_head;
 use crate::shard::lists::search;
 use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
-use crate::shard::run::head::{Assigned, Head, StepHead};
+use crate::shard::run::head::{Assigned, Head, Pointer, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::index::index_form;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{
-    all_group_items, all_inboxes, item_range, ready_range, stuck_range, undated_range,
+    all_group_items, all_inboxes, item_range, items_by_process, ready_by_process, ready_range, stuck_range,
+    undated_range,
 };
 use crate::store::{Fatal, Read, Store};
 
@@ -151,7 +155,21 @@ pub fn stuck_page(
     (after, limit): (Option<&WorkKey>, usize),
     at: Timestamp,
 ) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
-    let (rows, end) = read_rows(store, org, list, (after, limit))?;
+    page_within(store, definitions, (org, list), None, (after, limit), at)
+}
+
+/// The same with only the processes in `sight`. The rows of causes and of old work name no process, so there it reads the heads of runs.
+/// Do not show the cursor of those lists.
+pub(crate) fn page_within(
+    store: &dyn Read,
+    definitions: &Definitions,
+    (org, list): (&str, &StuckList),
+    sight: Option<&Sight>,
+    (after, limit): (Option<&WorkKey>, usize),
+    at: Timestamp,
+) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
+    let (rows, end) = read_rows(store, (org, sight), list, (after, limit))?;
+    let by_head = sight.filter(|_| matches!(list, StuckList::Cause(_) | StuckList::Undecided { .. }));
     let mut page = Page { rows: Vec::new(), more: None };
     for (place, value) in rows {
         if let StuckList::Unclaimed { since } | StuckList::Undecided { since } = list
@@ -159,6 +177,11 @@ pub fn stuck_page(
         {
             page.more = None;
             return Ok(page);
+        }
+        if let Some(sight) = by_head
+            && !sight.shows(&listed_head(store, place.run)?.process)
+        {
+            continue;
         }
         if page.rows.len() == limit {
             return Ok(page);
@@ -176,7 +199,8 @@ pub fn stuck_page(
             true
         };
         if is_listed {
-            page.rows.push((place, item(store, definitions, place, failures, at)?));
+            let event = (*list == StuckList::Cause(StuckCause::UnawaitedEvent)).then(|| codec::decode(&value));
+            page.rows.push((place, item(store, definitions, place, failures, event.transpose()?, at)?));
         }
     }
     page.more = end;
@@ -189,14 +213,14 @@ type Rows = (BTreeMap<WorkKey, Vec<u8>>, Option<WorkKey>);
 /// Merges the first rows of all ranges of a list.
 fn read_rows(
     store: &dyn Read,
-    org: &str,
+    (org, sight): (&str, Option<&Sight>),
     list: &StuckList,
     (after, limit): (Option<&WorkKey>, usize),
 ) -> Result<Rows, Fatal> {
     // This list has many ranges, and skips none of their rows.
     let rows_max = if matches!(list, StuckList::Undecided { .. }) { limit + 1 } else { ROWS_PER_PAGE_MAX };
     let (mut found, mut end) = (BTreeMap::new(), None::<WorkKey>);
-    for range in ranges(store, org, list, after)? {
+    for range in ranges(store, (org, sight), list, after)? {
         let rows = store.scan(range, false, rows_max)?;
         let (is_full, mut reached) = (rows.len() == rows_max, None);
         for (key, value) in rows {
@@ -221,16 +245,36 @@ fn read_rows(
 
 fn ranges(
     store: &dyn Read,
-    org: &str,
+    (org, sight): (&str, Option<&Sight>),
     list: &StuckList,
     after: Option<&WorkKey>,
 ) -> Result<Vec<Range<Vec<u8>>>, Fatal> {
+    // `None` is the list of all processes.
+    let processes = |sight: Option<&Sight>, index, only: Option<&String>| -> Result<Vec<Option<String>>, Fatal> {
+        let Some(sight) = sight else { return Ok(vec![only.cloned()]) };
+        let shown = sight.shown_in(store, &index)?.into_iter();
+        Ok(shown.filter(|process| only.is_none_or(|only| only == process)).map(Some).collect())
+    };
+    let items = |sight: Option<&Sight>, one: &Assigned, only: Option<&String>| -> Result<Vec<_>, Fatal> {
+        let processes = processes(sight, items_by_process(org, one), only)?;
+        Ok(processes.iter().map(|process| item_range(org, one, process.as_deref(), after)).collect())
+    };
     Ok(match list {
         StuckList::Cause(cause) => vec![stuck_range(org, *cause, after)],
-        StuckList::Unclaimed { .. } => vec![ready_range(org, None, after)],
-        StuckList::Group(group) => vec![item_range(org, &Assigned::Group(group.clone()), None, after)],
+        StuckList::Unclaimed { .. } => {
+            let processes = processes(sight, ready_by_process(org), None)?;
+            processes.iter().map(|process| ready_range(org, process.as_deref(), after)).collect()
+        }
+        StuckList::Group(group) => items(sight, &Assigned::Group(group.clone()), None)?,
         StuckList::Assigned(WorkFilter { assigned, process, .. }) => {
-            assigned.iter().map(|one| item_range(org, &index_form(one), process.as_deref(), after)).collect()
+            let mut ranges = Vec::new();
+            for one in assigned {
+                // An assignee reads the runs of all its work.
+                let sight =
+                    sight.filter(|sight| !rights::principals(sight.caller).any(|own| own == readers::principal(one)));
+                ranges.extend(items(sight, &index_form(one), process.as_ref())?);
+            }
+            ranges
         }
         StuckList::Undecided { .. } => {
             assignees(store, org)?.iter().map(|one| undated_range(org, one, after)).collect()
@@ -278,6 +322,7 @@ fn item(
     definitions: &Definitions,
     place: WorkKey,
     failures: Failures,
+    unawaited_event: Option<Pointer>,
     at: Timestamp,
 ) -> Result<WorkListItem, Fatal> {
     let missing = || Fatal(format!("run {}: a stuck step that does not exist", place.run));
@@ -293,6 +338,10 @@ fn item(
     fields.set("leasesEnded", u64::from(failures.leases_ended)).set("refused", u64::from(failures.refused));
     if let Some(pauses) = give_backs::of_step(store, &head, place.position)?.1.pauses {
         fields.set("givenBack", u64::from(pauses.count));
+    }
+    if let Some(event) = unawaited_event {
+        let event = unawaited::view(store, &definition.process, &head, event)?;
+        fields.set("since", event.get("at").cloned()).set("event", event);
     }
     fields.set("handoff", handoff(&state.handoff, &journal)?);
     let escalated = state.item.as_ref().and_then(|item| item.escalation);

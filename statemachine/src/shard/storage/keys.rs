@@ -12,13 +12,19 @@
 //! | 12 | `Workflow` organization, process, number, step id | the step's workflow (JSON object); since feature level 2 |
 //! | 13 | `Source` organization, process, number | the `PROCESS.md` of a version with workflows; since feature level 2 |
 //! | 14 | `LeaseLimit` | the setting `repeated_leases` of the last claim, unless it was always the default (`u32`); since feature level 2 |
+//! | 15 | `Rules` organization, process | [`crate::shard::rules::RulesRow`]; since feature level 3 |
 //! | 1f | `Reindex` | the key of the next run that [`crate::shard::lists::reindex`] reads; since feature level 2 |
 //! | 20 | `Head` run | [`crate::shard::run::head::Head`] |
 //! | 21 | `Journal` run, revision | [`crate::shard::run::event::JournalRow`] |
 //! | 22 | `Held` run, event name, place in the journal | length of the held event's data (`u64`) |
 //! | 23 | `DeletedRun` run | [`super::rows::DeletedRun`]; the rest of a run that is being deleted |
 //! | 24 | `Participant` run, person | nothing; a person who has acted on the run |
-//! | 25 | `AttachedFile` run, file | nothing; a file that is deleted with the run, although its journal does not cite it; since feature level 3 |
+//! | 25 | `AttachedFile` run, file | nothing, or [`crate::shard::run::input_files::InputFiles`]; a file that is deleted with the run, although its journal does not cite it; since feature level 3 |
+//! | 26 | `RunKey` run | the request id that stands for the business key of an open run (`String`); since feature level 3 |
+//! | 27 | `Readers` run | the participants of a restricted run (`BTreeSet<Principal>`); since feature level 3 |
+//! | 28 | `Aliases` run, identity id | other names of an approver, or those of the person whose assistant started the run (`Vec<String>`); this and the next two since feature level 3 |
+//! | 29 | `FourEyes` organization, process | nothing; the rules of the process exclude people from approvals |
+//! | 2a | `ItemMarks` organization, run, position | [`crate::shard::people::marks::Marks`] |
 //! | 30 | `Ready` organization, all or process, ready since, run, position | nothing |
 //! | 31 | `Item` organization, assignee, all or process, opened, run, position | nothing |
 //! | 32 | `Inbox` organization, assignee, due, opened, run, position | nothing; open work items, the most urgent first |
@@ -27,6 +33,8 @@
 //! | 42 | `Ended` organization, process, end, run | nothing; ended runs without a legal hold |
 //! | 43 | `LegalHold` run | nothing |
 //! | 44 | `Stuck` organization, cause, since, run, position | nothing, how often agents failed ([`crate::shard::steps::stuck::Failures`]) or gave the step back ([`crate::shard::steps::give_backs::GiveBacks`]), or the place of a request to stop the run |
+//! | 45 | `Limited` organization, process | [`quorate_proto::bindings::Access`] that names readers or agents; since feature level 3 |
+//! | 46 | `ReaderBackfill` organization, process | the last run that got its row 27 (`Option<RunsKey>`); since feature level 3 |
 //! | 50 | `Timer` instant, run, position, kind | nothing |
 //! | 51 | `Reminder` instant, run, item | nothing; the next reminder of an open work item |
 //! | 52 | `OperatorReminders` run, item | [`super::rows::OperatorReminders`] |
@@ -45,17 +53,21 @@
 //! | 80 | `Outbox` sequence | [`quorate_proto::shard::Notification`] |
 //! | 81 | `Notice` sequence | [`quorate_proto::shard::Notification`] for people |
 //! | 82 | `LastMessage` organization, address | [`quorate_proto::shard::LastMessage`]; the last message to a receiver of notices |
+//! | 83 to 86 | `Webhook` | see [`WebhookKey`]; since feature level 3 |
 //! | 90 | `Usage` organization | [`quorate_proto::Usage`]; counts other rows ([`super::usage`]) |
 //! | A0 | `FigureCursor` organization | [`crate::shard::figures::FigureCursor`]; this and the next three since feature level 2 |
 //! | A1 | `Uncounted` organization, run | the revision up to which a changed run is counted (`u64`) |
 //! | A2 | `Tally` organization, process, number, day | [`quorate_proto::figures::Tally`] |
 //! | A3 | `Exception` organization, process, start (latest first), run | nothing; runs with a rejection, an escalation or the like |
+//! | B0 | `ScheduledTime` organization, trigger, time | nothing; the latest times of a schedule that have started a run; since feature level 3 |
 //!
-//! Rows 30 to 50 are computed from the head of their run alone ([`super::index`]), except the audit log, the run lists of words and
+//! Rows 30 to 50 are computed from the head of their run alone ([`super::index`]), except the rows of [`crate::shard::access`],
+//! the audit log, the run lists of words and
 //! people ([`crate::shard::lists::search_index`]), counted failures ([`crate::shard::steps::stuck`]), counted give-backs and requests to stop. Rows 80 and 81 share their sequence. Rows 62 and 63
 //! limit the number of rows 61 ([`crate::shard::request_ids::request`]).
 
 use agentprocess::time::Timestamp;
+use quorate_proto::bindings::Principal;
 use quorate_proto::shard::NoticeReceiver;
 use quorate_proto::{Attempt, AuditKey, FileId, RunId, RunState, RunsKey, StuckCause, WorkKey};
 
@@ -63,10 +75,11 @@ use super::ranges::{audit, fence_age, held, inbox, item, ready, run_list, stuck,
 use crate::key_bytes::{Reader, Writer};
 use crate::shard::run::head::{Assigned, Pointer};
 use crate::shard::timers::timer::TimerKind;
+use crate::shard::webhooks::WebhookKey;
 
 /// Whether rows with this tag are a queue: most are deleted soon, and reads start with the oldest.
 pub fn is_queue(tag: u8) -> bool {
-    matches!(tag, 0x30..=0x32 | 0x44 | 0x50..=0x52 | 0x73 | 0x80..=0x81 | 0xA1)
+    matches!(tag, 0x30..=0x32 | 0x44 | 0x50..=0x52 | 0x73 | 0x80..=0x81 | 0x83 | 0xA1)
 }
 
 /// Encoded keys sort in the same order as these values.
@@ -82,6 +95,7 @@ pub enum Key {
     Workflow { org: String, process: String, version: u32, step: String },
     Source { org: String, process: String, version: u32 },
     LeaseLimit,
+    Rules { org: String, process: String },
     Reindex,
     Head { run: RunId },
     Journal { run: RunId, revision: u64 },
@@ -89,6 +103,11 @@ pub enum Key {
     DeletedRun { run: RunId },
     Participant { run: RunId, person: String },
     AttachedFile { run: RunId, file: FileId },
+    RunKey { run: RunId },
+    Readers { run: RunId },
+    Aliases { run: RunId, id: String },
+    FourEyes { org: String, process: String },
+    ItemMarks { org: String, run: RunId, position: u32 },
     Ready { org: String, process: Option<String>, place: WorkKey },
     Item { org: String, assigned: Assigned, process: Option<String>, place: WorkKey },
     Inbox { org: String, assigned: Assigned, due: Timestamp, place: WorkKey },
@@ -97,6 +116,8 @@ pub enum Key {
     Ended { org: String, process: String, at: Timestamp, run: RunId },
     LegalHold { run: RunId },
     Stuck { org: String, cause: StuckCause, place: WorkKey },
+    Limited { org: String, process: String },
+    ReaderBackfill { org: String, process: String },
     Timer { at: Timestamp, run: RunId, position: u32, kind: TimerKind },
     Reminder { at: Timestamp, run: RunId, item: u32 },
     OperatorReminders { run: RunId, item: u32 },
@@ -115,11 +136,13 @@ pub enum Key {
     Outbox { sequence: u64 },
     Notice { sequence: u64 },
     LastMessage(NoticeReceiver),
+    Webhook(WebhookKey),
     Usage { org: String },
     FigureCursor { org: String },
     Uncounted { org: String, run: RunId },
     Tally { org: String, process: String, version: u32, day: Timestamp },
     Exception { org: String, process: String, place: RunsKey },
+    ScheduledTime { org: String, trigger: String, time: Timestamp },
 }
 
 /// Each run list contains the runs that have one property in common.
@@ -137,6 +160,8 @@ pub enum Facet {
     Person(String),
     /// Runs with this word or term in their inputs ([`crate::shard::lists::search_index`]).
     Word(String),
+    /// Restricted runs with this participant ([`crate::shard::access::readers`]). Since feature level 3.
+    Reader(Principal),
 }
 
 impl Key {
@@ -154,6 +179,7 @@ impl Key {
             }
             Self::Source { org, process, version } => Writer::new(0x13).text(org).text(process).u32(*version),
             Self::LeaseLimit => Writer::new(0x14),
+            Self::Rules { org, process } => Writer::new(0x15).text(org).text(process),
             Self::Reindex => Writer::new(0x1f),
             Self::Head { run } => Writer::new(0x20).run(*run),
             Self::Journal { run, revision } => Writer::new(0x21).run(*run).u64(*revision),
@@ -161,6 +187,11 @@ impl Key {
             Self::DeletedRun { run } => Writer::new(0x23).run(*run),
             Self::Participant { run, person } => Writer::new(0x24).run(*run).text(person),
             Self::AttachedFile { run, file } => Writer::new(0x25).run(*run).file(*file),
+            Self::RunKey { run } => Writer::new(0x26).run(*run),
+            Self::Readers { run } => Writer::new(0x27).run(*run),
+            Self::Aliases { run, id } => Writer::new(0x28).run(*run).text(id),
+            Self::FourEyes { org, process } => Writer::new(0x29).text(org).text(process),
+            Self::ItemMarks { org, run, position } => Writer::new(0x2a).text(org).run(*run).u32(*position),
             Self::Ready { org, process, place } => work(ready(org, process.as_deref()), *place),
             Self::Item { org, assigned, process, place } => work(item(org, assigned, process.as_deref()), *place),
             Self::Inbox { org, assigned, due, place } => work(inbox(org, assigned).instant(*due), *place),
@@ -169,6 +200,8 @@ impl Key {
             Self::Ended { org, process, at, run } => Writer::new(0x42).text(org).text(process).instant(*at).run(*run),
             Self::LegalHold { run } => Writer::new(0x43).run(*run),
             Self::Stuck { org, cause, place } => work(stuck(org, *cause), *place),
+            Self::Limited { org, process } => Writer::new(0x45).text(org).text(process),
+            Self::ReaderBackfill { org, process } => Writer::new(0x46).text(org).text(process),
             Self::Timer { at, run, position, kind } => {
                 Writer::new(0x50).instant(*at).run(*run).u32(*position).byte(*kind as u8)
             }
@@ -189,6 +222,7 @@ impl Key {
             Self::Outbox { sequence } => Writer::new(0x80).u64(*sequence),
             Self::Notice { sequence } => Writer::new(0x81).u64(*sequence),
             Self::LastMessage(NoticeReceiver { org, address }) => Writer::new(0x82).text(org).text(address),
+            Self::Webhook(key) => key.write(),
             Self::Usage { org } => Writer::new(0x90).text(org),
             Self::FigureCursor { org } => Writer::new(0xA0).text(org),
             Self::Uncounted { org, run } => Writer::new(0xA1).text(org).run(*run),
@@ -198,6 +232,7 @@ impl Key {
             Self::Exception { org, process, place } => {
                 Writer::new(0xA3).text(org).text(process).instant_reversed(place.started).run(place.run)
             }
+            Self::ScheduledTime { org, trigger, time } => Writer::new(0xB0).text(org).text(trigger).instant(*time),
         };
         key.done()
     }
@@ -216,6 +251,7 @@ impl Key {
             0x12 => Self::Workflow { org: r.text()?, process: r.text()?, version: r.u32()?, step: r.text()? },
             0x13 => Self::Source { org: r.text()?, process: r.text()?, version: r.u32()? },
             0x14 => Self::LeaseLimit,
+            0x15 => Self::Rules { org: r.text()?, process: r.text()? },
             0x1f => Self::Reindex,
             0x20 => Self::Head { run: r.run()? },
             0x21 => Self::Journal { run: r.run()?, revision: r.u64()? },
@@ -225,6 +261,11 @@ impl Key {
             0x23 => Self::DeletedRun { run: r.run()? },
             0x24 => Self::Participant { run: r.run()?, person: r.text()? },
             0x25 => Self::AttachedFile { run: r.run()?, file: r.file()? },
+            0x26 => Self::RunKey { run: r.run()? },
+            0x27 => Self::Readers { run: r.run()? },
+            0x28 => Self::Aliases { run: r.run()?, id: r.text()? },
+            0x29 => Self::FourEyes { org: r.text()?, process: r.text()? },
+            0x2a => Self::ItemMarks { org: r.text()?, run: r.run()?, position: r.u32()? },
             0x30 => Self::Ready { org: r.text()?, process: read_process(&mut r)?, place: read_work(&mut r)? },
             0x31 => Self::Item {
                 org: r.text()?,
@@ -247,6 +288,8 @@ impl Key {
             0x42 => Self::Ended { org: r.text()?, process: r.text()?, at: r.instant()?, run: r.run()? },
             0x43 => Self::LegalHold { run: r.run()? },
             0x44 => Self::Stuck { org: r.text()?, cause: read_cause(&mut r)?, place: read_work(&mut r)? },
+            0x45 => Self::Limited { org: r.text()?, process: r.text()? },
+            0x46 => Self::ReaderBackfill { org: r.text()?, process: r.text()? },
             0x50 => Self::Timer {
                 at: r.instant()?,
                 run: r.run()?,
@@ -270,6 +313,7 @@ impl Key {
             0x80 => Self::Outbox { sequence: r.u64()? },
             0x81 => Self::Notice { sequence: r.u64()? },
             0x82 => Self::LastMessage(NoticeReceiver { org: r.text()?, address: r.text()? }),
+            tag @ 0x83..=0x86 => Self::Webhook(WebhookKey::read(tag, &mut r)?),
             0x90 => Self::Usage { org: r.text()? },
             0xA0 => Self::FigureCursor { org: r.text()? },
             0xA1 => Self::Uncounted { org: r.text()?, run: r.run()? },
@@ -279,6 +323,7 @@ impl Key {
                 process: r.text()?,
                 place: RunsKey { started: r.instant_reversed()?, run: r.run()? },
             },
+            0xB0 => Self::ScheduledTime { org: r.text()?, trigger: r.text()?, time: r.instant()? },
             _ => return None,
         };
         r.end(key)
@@ -327,6 +372,13 @@ fn read_facet(r: &mut Reader) -> Option<Facet> {
         5 => Facet::Outcome(r.text()?),
         6 => Facet::Person(r.text()?),
         7 => Facet::Word(r.text()?),
+        8 => Facet::Reader(match r.byte()? {
+            0 => Principal::Group(r.text()?),
+            1 => Principal::Person(r.text()?),
+            2 => Principal::Identity(r.text()?),
+            3 => Principal::Agent(r.text()?),
+            _ => return None,
+        }),
         _ => return None,
     })
 }

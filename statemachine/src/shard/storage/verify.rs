@@ -9,6 +9,8 @@ use super::index;
 use super::keys::Key;
 use super::rows::FileRow;
 use crate::digest::key_after;
+use crate::shard::access::readers;
+use crate::shard::request_ids::run_keys;
 use crate::shard::run::fold::fold_rows;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
@@ -54,7 +56,7 @@ pub fn verify(shard: &dyn Read) -> Result<Contents, Fatal> {
     Ok(contents)
 }
 
-fn for_each(
+pub(crate) fn for_each(
     shard: &dyn Read,
     mut range: Range<Vec<u8>>,
     mut check: impl FnMut(&[u8], &[u8]) -> Result<(), Fatal>,
@@ -73,6 +75,10 @@ fn verify_run(shard: &dyn Read, head: &Head) -> Result<(), Fatal> {
     let journal = Journal::new(shard, head.run);
     if fold_rows(head.run, (1..=head.revision).map(|revision| journal.row(revision)))? != *head {
         return Err(Fatal(format!("run {} differs from its journal", head.run)));
+    }
+    run_keys::verify(shard, head)?;
+    if !readers::is_intact(shard, head)? {
+        return Err(Fatal(format!("the readers of run {} differ from its journal", head.run)));
     }
     for key in index::rows(head) {
         if shard.get(&key)?.is_none() {

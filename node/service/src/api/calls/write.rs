@@ -116,6 +116,7 @@ impl Api {
             | Reply::Catalog(_)
             | Reply::Request(_)
             | Reply::Leaving(_)
+            | Reply::EventSentTo { .. }
             | Reply::Reminded(_) => {
                 return Err(retry("unexpected reply of the shard").into());
             }
@@ -123,7 +124,7 @@ impl Api {
         Ok(data.into())
     }
 
-    async fn run_view(&self, call: &Call, revision: RunRevision) -> ToolResult {
+    pub(crate) async fn run_view(&self, call: &Call, revision: RunRevision) -> ToolResult {
         let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
         let view = read::run_at(&state, &self.definitions, &revision).map_err(|e| storage_error(&e))?;
         let mut view = view.ok_or_else(run_not_found)?;

@@ -13,6 +13,7 @@ use quorate_proto::{CallerKind, Command, GroupId, PageSize, Query, QueryAnswer, 
 use quorate_raft::groups::{GroupState, Leader, Unavailable, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::query::answer;
+use quorate_statemachine::shard::access::query::lacks_reader;
 use quorate_statemachine::shard::due_timers;
 use quorate_statemachine::shard::read::is_timer_due;
 use serde::{Deserialize, Serialize};
@@ -160,7 +161,7 @@ impl Api {
         }
         let mut has_due_timers = false;
         let state = if is_list(query) {
-            if matches!(**query, Query::Search { .. } | Query::SearchVersion { .. }) {
+            if matches!(without_reader(query), Query::Search { .. } | Query::SearchVersion { .. }) {
                 self.start_reindex(group).await?;
             }
             let state;
@@ -172,6 +173,9 @@ impl Api {
         } else {
             self.groups.state(group).await?
         };
+        if lacks_reader(&state, query).map_err(|e| storage_error(&e))? {
+            return Err(retry("the query names no reader"));
+        }
         let _permit = if is_heavy(query) { Some(acquire_permit(&self.heavy_reads).await?) } else { None };
         let (definitions, shared_query) = (Arc::clone(&self.definitions), Arc::clone(query));
         let answer = if has_due_timers { due_timers::answer } else { answer };
@@ -199,9 +203,13 @@ enum GroupAnswer {
     Shards(u16),
 }
 
+fn without_reader(query: &Query) -> &Query {
+    if let Query::ForReader { query, .. } = query { query } else { query }
+}
+
 fn is_list(query: &Query) -> bool {
     matches!(
-        query,
+        without_reader(query),
         Query::Work { .. }
             | Query::Runs { .. }
             | Query::Inbox(_)
@@ -221,6 +229,7 @@ fn is_heavy(query: &Query) -> bool {
         // Each work item contains a hash over all data of its run.
         Query::Work { caller, .. } => caller.kind == CallerKind::Human,
         Query::Inbox(query) => inbox::is_long(query),
+        Query::ForReader { query, .. } => is_heavy(query),
         Query::Inputs { .. }
         | Query::Files { .. }
         | Query::File { .. }
@@ -236,6 +245,8 @@ fn is_heavy(query: &Query) -> bool {
         | Query::ProcessFigures { .. }
         | Query::Reports { .. }
         | Query::Cases { .. }
+        | Query::FileRights { .. }
+        | Query::RunAccess { .. }
         | Query::RunCount { .. }
         | Query::ProcessFigureRuns { .. }
         | Query::FigureRuns { .. }
@@ -245,6 +256,9 @@ fn is_heavy(query: &Query) -> bool {
         | Query::GroupsWithWork { .. }
         | Query::RequestUsed { .. }
         | Query::RequestUsedOrMoved { .. }
+        | Query::KeyHolder { .. }
+        | Query::RequestRecorded { .. }
+        | Query::Webhooks { .. }
         | Query::RoleMap { .. }
         | Query::Clock
         | Query::Starters { .. }
@@ -268,12 +282,16 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::FigureRuns { limit, .. } => {
             vec![QueryAnswer::Runs(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
         }
+        Query::ForReader { query, .. } => merge_pages(answers, query),
         Query::Inbox(query) => vec![QueryAnswer::Inbox(inbox::merge(answers, query.limit))],
         Query::Inputs { .. }
         | Query::Files { .. }
         | Query::File { .. }
         | Query::RequestUsed { .. }
         | Query::RequestUsedOrMoved { .. }
+        | Query::KeyHolder { .. }
+        | Query::RequestRecorded { .. }
+        | Query::Webhooks { .. }
         | Query::RoleMap { .. }
         | Query::Clock
         | Query::Starters { .. }
@@ -291,6 +309,8 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::ProcessFigures { .. }
         | Query::Reports { .. }
         | Query::Cases { .. }
+        | Query::FileRights { .. }
+        | Query::RunAccess { .. }
         | Query::RunCount { .. }
         | Query::ExpiredRuns { .. } => answers,
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentprocess::Process;
 use agentprocess::json::{Object, Value};
-use quorate_model::admin::StopRequest;
+use quorate_model::admin::{HeldEvent, StopRequest};
 use quorate_model::sentence::subject_name;
 use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
@@ -107,30 +107,51 @@ impl Api {
         let (org, run) = (&caller.org, &view.run);
         let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
         let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        let stop_request = self.stop_request(org, run).await?;
+        let OpenRun { stop_request, held_events, more_held_events } = self.open_run(caller, run).await?;
         let names = Names::read(&*self.groups, org).await;
         let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
         let requester = Some(names.of(&run.started_by));
         let own_part = own_part(&view, &caller.id);
-        let reports = self.reports(org, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
+        let reports =
+            self.reports(caller, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
+        let input_files = self.input_files(caller, &view).await?;
         let choices = choices(&version.process);
-        let context =
-            RunContext { body: version.body, people, own_part, case, requester, stop_request, reports, choices };
+        let context = RunContext {
+            body: version.body,
+            people,
+            own_part,
+            case,
+            requester,
+            stop_request,
+            held_events,
+            more_held_events,
+            reports,
+            choices,
+            input_files,
+        };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
     }
 
-    async fn stop_request(&self, org: &str, run: &Run) -> Result<Option<StopRequest>, Refusal> {
+    async fn open_run(&self, reader: &Caller, run: &Run) -> Result<OpenRun, Refusal> {
         if run.has_ended() {
-            return Ok(None);
+            return Ok(OpenRun::default());
         }
         let unexpected = || retry("unexpected answer of the shard");
         let id: RunId = run.id.parse().map_err(|_| unexpected())?;
-        let found = self.find_run(org, id).await?;
-        let Some(request) = found.get("stopRequest") else { return Ok(None) };
-        serde_json::from_str(&request.to_string()).map(Some).map_err(|_| unexpected())
+        let found = self.find_run(reader, id).await?;
+        serde_json::from_str(&found.to_string()).map_err(|_| unexpected())
     }
+}
+
+/// The part of a run's context that only its shard knows.
+#[derive(Default, serde::Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct OpenRun {
+    stop_request: Option<StopRequest>,
+    held_events: Vec<HeldEvent>,
+    more_held_events: bool,
 }
 
 /// See [`RunContext::choices`].

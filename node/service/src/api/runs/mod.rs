@@ -1,5 +1,6 @@
 //! Queries and changes of runs that no tool offers.
 
+pub(crate) mod by_key;
 mod cases;
 pub mod counting;
 pub(crate) mod deletion;
@@ -7,4 +8,5 @@ pub(crate) mod escalation;
 pub(crate) mod figures;
 pub(crate) mod hold;
 pub(crate) mod repair;
+mod scheduled;
 pub(crate) mod search;

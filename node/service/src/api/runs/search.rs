@@ -10,9 +10,10 @@ use futures_util::future::try_join_all;
 use quorate_model::admin::RunQuery;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{
-    Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause, StuckList,
-    WorkFilter, WorkListItem, codec,
+    Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
+    StuckList, WorkFilter, WorkListItem, codec,
 };
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::reindex;
 
@@ -25,6 +26,8 @@ use crate::api::lists::query::QUERY_LIMIT;
 
 /// Steps of each cause in a list of stuck steps.
 const STUCK_PER_CAUSE_MAX: usize = 100;
+/// The stuck steps of an owner can lie between those of other processes. So many pages of each cause are read to find them.
+const OWNER_PAGES_MAX: usize = 20;
 /// So many groups without members are listed.
 const GROUPS_MAX: usize = 20;
 /// After this time, a step that no agent has claimed is stuck.
@@ -46,7 +49,7 @@ pub struct FoundRuns {
 /// Steps that do not go on for the same reason.
 #[derive(Debug)]
 pub struct StuckSteps {
-    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing`, `given_back` or `unclaimed`.
+    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing`, `given_back`, `unawaited_event` or `unclaimed`.
     pub cause: &'static str,
     /// The group without members.
     pub group: Option<String>,
@@ -55,7 +58,7 @@ pub struct StuckSteps {
     pub has_more: bool,
 }
 
-/// Every caller of `list_runs` may use these queries.
+/// The answers have only the runs that `reader` may read.
 impl Api {
     /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then indexes its old runs.
     pub(crate) async fn start_reindex(&self, group: GroupId) -> Result<(), Refusal> {
@@ -68,16 +71,16 @@ impl Api {
     }
 
     /// Finds runs of an organization, newest start first.
-    pub async fn search_runs(&self, org: &str, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
+    pub async fn search_runs(&self, reader: &Caller, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
         let (search, version, cursor) = (given.search()?, given.version_number()?, given.cursor.as_deref());
         if version.is_some() {
             self.check_repair_level()?;
         }
         let query = |after, limit| {
-            let (org, search) = (org.to_owned(), search.clone());
+            let (org, search) = (reader.org.clone(), search.clone());
             match version {
-                Some(version) => Query::SearchVersion { org, search, version, after, limit },
-                None => Query::Search { org, search, after, limit },
+                Some(version) => self.for_reader(reader, Query::SearchVersion { org, search, version, after, limit }),
+                None => self.for_reader(reader, Query::Search { org, search, after, limit }),
             }
         };
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
@@ -89,14 +92,18 @@ impl Api {
     /// Finds open work items, the oldest first. `cursor` is `next` of the previous page.
     pub async fn waiting_items(
         &self,
-        org: &str,
+        reader: &Caller,
         filter: &WorkFilter,
         cursor: Option<&str>,
         limit: usize,
     ) -> Result<FoundRuns, Refusal> {
         self.check_repair_level()?;
-        let query =
-            |after| Query::Stuck { org: org.to_owned(), list: StuckList::Assigned(filter.clone()), after, limit };
+        let query = |after| {
+            self.for_reader(
+                reader,
+                Query::Stuck { org: reader.org.clone(), list: StuckList::Assigned(filter.clone()), after, limit },
+            )
+        };
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
         let size = PageSize { items: limit, bytes: PAGE_BYTES_MAX };
         let (rows, next) = self.list::<WorkListItem>(query, &from, size).await?;
@@ -106,11 +113,11 @@ impl Api {
     }
 
     /// One run as the search shows it.
-    pub async fn find_run(&self, org: &str, run: RunId) -> Result<Object, Refusal> {
+    pub async fn find_run(&self, reader: &Caller, run: RunId) -> Result<Object, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let query = Query::Run { org: org.to_owned(), run };
+        let query = self.for_reader(reader, Query::Run { org: reader.org.clone(), run });
         let QueryAnswer::Runs(mut page) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
@@ -118,13 +125,13 @@ impl Api {
     }
 
     /// The last changes of a run, or the last ones before a revision.
-    pub async fn last_changes(&self, org: &str, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
-        self.journal_tail(org, run, before, CHANGES_MAX).await
+    pub async fn last_changes(&self, reader: &Caller, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
+        self.journal_tail(reader, run, before, CHANGES_MAX).await
     }
 
     async fn journal_tail(
         &self,
-        org: &str,
+        reader: &Caller,
         run: RunId,
         before: Option<u64>,
         limit: u64,
@@ -132,7 +139,7 @@ impl Api {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let query = Query::LastChanges { org: org.to_owned(), run, before, limit };
+        let query = self.for_reader(reader, Query::LastChanges { org: reader.org.clone(), run, before, limit });
         let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
@@ -140,14 +147,15 @@ impl Api {
     }
 
     /// A number that grows with each change in the journal of a run.
-    pub async fn run_revision(&self, org: &str, run: RunId) -> Result<u64, Refusal> {
-        Ok(self.journal_tail(org, run, None, 1).await?.next.unwrap_or(0))
+    pub async fn run_revision(&self, reader: &Caller, run: RunId) -> Result<u64, Refusal> {
+        Ok(self.journal_tail(reader, run, None, 1).await?.next.unwrap_or(0))
     }
 
-    /// Steps that do not go on without help, by cause. Causes without steps are left out.
-    pub async fn stuck_steps(&self, org: &str) -> Result<Vec<StuckSteps>, Refusal> {
+    /// Steps that do not go on without help, by cause. Causes without steps are left out. An owner gets those of their processes.
+    pub async fn stuck_steps(&self, reader: &Caller) -> Result<Vec<StuckSteps>, Refusal> {
         let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
-        let (groups, is_new_level) = (self.groups_without_members(org).await?, self.check_repair_level().is_ok());
+        let (groups, is_new_level) =
+            (self.groups_without_members(&reader.org).await?, self.check_repair_level().is_ok());
         let mut lists = Vec::new();
         lists.extend(is_new_level.then_some(("stop_requested", StuckList::Cause(StuckCause::StopRequested))));
         lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
@@ -158,12 +166,26 @@ impl Api {
             ("failing", StuckList::Cause(StuckCause::Failing)),
         ]);
         lists.extend(self.has_claims_profile().then_some(("given_back", StuckList::Cause(StuckCause::GivenBack))));
+        if self.check_level(FeatureLevels::BINDINGS).is_ok() {
+            lists.push(("unawaited_event", StuckList::Cause(StuckCause::UnawaitedEvent)));
+        }
         lists.push(("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }));
         let found = try_join_all(lists.into_iter().map(async |(cause, list)| {
-            let query =
-                |after| Query::Stuck { org: org.to_owned(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX };
+            let query = |after| {
+                self.for_reader(
+                    reader,
+                    Query::Stuck { org: reader.org.clone(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX },
+                )
+            };
             let size = PageSize { items: STUCK_PER_CAUSE_MAX, bytes: PAGE_BYTES_MAX };
-            let (rows, next) = self.list::<WorkListItem>(query, &Position::default(), size).await?;
+            let (mut rows, mut next) = self.list::<WorkListItem>(&query, &Position::default(), size).await?;
+            for _ in 1..OWNER_PAGES_MAX {
+                let needs_more = rows.len() < size.items && !rights::reads_everything(reader);
+                let Some(from) = next.take_if(|next| needs_more && !next.is_partial()) else { break };
+                let (more, after) = self.list::<WorkListItem>(&query, &from, page_of(size.items - rows.len())).await?;
+                rows.extend(more);
+                next = after;
+            }
             let group = if let StuckList::Group(group) = &list { Some(group.clone()) } else { None };
             let items = rows.into_iter().map(|(_, row)| row.item).collect();
             Ok::<_, Refusal>(StuckSteps { cause, group, items, has_more: next.is_some() })

@@ -6,6 +6,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::memory::Memory;
 use quorate_env::engine::{EngineRead as _, Table};
+use quorate_proto::agent_keys::AgentKey;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, KeyChange, Node, NodeCommand};
 use quorate_proto::homes::{HomeMove, HomesCommand};
 use quorate_proto::shard::{Action, ShardCommand, Write};
@@ -254,9 +255,23 @@ fn write_repair_samples(server: &RaftServer, run: RunId) {
     server.catalog(CatalogCommand::RetireVersion { org: org(), process, version: 1, retired: true, by: by() });
 }
 
+fn write_agent_key_samples(server: &RaftServer) {
+    let [org, by] = ["demo", "olga"].map(|text| move || text.to_owned());
+    for id in ["kept", "revoked"] {
+        let processes = [("old".to_owned(), ["a".to_owned()].into())].into();
+        let key = Box::new(AgentKey { id: id.to_owned(), name: "worker".to_owned(), processes, ..AgentKey::default() });
+        server.catalog(CatalogCommand::CreateAgentKey { org: org(), by: by(), key, hash: [5; 32] });
+    }
+    server.catalog(CatalogCommand::RevokeAgentKey { org: org(), by: by(), key: "revoked".to_owned() });
+    server.catalog(CatalogCommand::RecordKeyUse { keys: ["kept".to_owned()].into() });
+}
+
 /// Writes rows and log entries. Kinds that the data folders in `tests/released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
+    super::run_keys::write_samples(&server);
+    // `check_runs` expects the other runs to be newer.
+    server.advance(1);
     run_supplier_process(&server);
     server.publish(&DELIVERY.replace("due: 1h", &format!("due: 1h\n    workflow: {WORKFLOW}")));
     let ended = start_run(&server, "ended");
@@ -317,6 +332,7 @@ fn write_samples() {
     {
         server.catalog(CatalogCommand::ChangeKeys { org: org(), by: by(), change });
     }
+    write_agent_key_samples(&server);
     write_name_and_reindex_samples(&server);
     let samples: Vec<_> = TABLES.into_iter().flat_map(|(table, name)| all_rows(&engine, table, name)).collect();
     write("store", &samples);

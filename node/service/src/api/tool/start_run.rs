@@ -1,13 +1,16 @@
 //! `start_run`.
 
 use agentprocess::workflow::workflows_of;
-use quorate_proto::shard::{Action, InstallVersion, ShardCommand};
-use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, RunId, ShardedId, Usage};
+use quorate_proto::bindings::InstallRules;
+use quorate_proto::shard::{Action, BoundStart, InstallVersion, ShardCommand};
+use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, Reply, RunId, RunRevision, ShardedId, Usage};
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
-use quorate_statemachine::shard::read::{self, InstalledVersion};
+use quorate_statemachine::shard::read::{self, InstalledVersion, RequestRow};
+use quorate_statemachine::shard::run_keys;
 
 use crate::api::calls::call::Call;
-use crate::api::envelope::{ToolResult, retry, storage_error};
+use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
 use crate::api::{Api, random_bytes};
 
 impl Api {
@@ -15,43 +18,78 @@ impl Api {
         let shard = call.shard.ok_or_else(|| retry("the call has no shard"))?;
         let (a, org) = (&call.arguments, &call.caller.org);
         let process = a.required_string("process")?;
-        let version = match self.find_version(org, &process, a.number("version")).await? {
-            Some(row) => {
-                self.install(GroupId::Shard(shard), org, &row).await?;
-                row.number
-            }
-            // Version 0 does not exist, so the state machine refuses the call with `not_found`. But if the call is a
-            // repetition, it returns the recorded reply, even if the process has been retired since.
-            None => 0,
-        };
-        let test = a.str("mode") == Some("test");
-        // Its size is not known yet. It only needs that the limit is not reached.
-        let added = Usage { open_runs: u64::from(!test), stored_bytes: 1 };
-        let admission = self.admit(org, added).await;
-        let action = Action::StartRun {
+        let (version, bindings) = self.find_version(org, &process, a.number("version")).await?;
+        let rules = bindings.as_ref().map(|row| &row.rules);
+        let mut start = BoundStart {
             run: RunId(ShardedId { shard, random: random_bytes()? }),
             process,
-            version,
+            // Version 0 does not exist, so the state machine refuses the call with `not_found`. But if the call is a
+            // repetition, it returns the recorded reply, even if the process has been retired since.
+            version: version.as_ref().map_or(0, |row| row.number),
             // Do not write inputs to the log for a call that will be refused.
-            inputs: a.object("inputs").filter(|_| version > 0).unwrap_or_default(),
-            test,
+            inputs: a.object("inputs").filter(|_| version.is_some()).unwrap_or_default(),
+            test: a.str("mode") == Some("test"),
+            key: rules.and_then(|rules| rules.key.clone()),
+            files: Vec::new(),
+        };
+        // Any shard can refuse an invalid key.
+        if let Ok(Some(id)) = run_keys::id_of_start(&start) {
+            if let Some(earlier) = self.recorded_start(call, shard).await? {
+                return self.run_view(call, earlier).await;
+            }
+            let place = Box::pin(self.locate_key(org, &id)).await?;
+            if place.shard != shard {
+                return Err(ToolError::RetryInShard(place.shard));
+            }
+        }
+        // First, so that no shard and no backup has a version without its restriction.
+        if let Some(row) = &bindings {
+            Box::pin(self.install_rules(GroupId::Shard(shard), row)).await?;
+        }
+        if let Some(row) = &version {
+            self.install(GroupId::Shard(shard), org, row).await?;
+        }
+        if let Some(rules) = rules.filter(|rules| !rules.files.is_empty()) {
+            start.files = Box::pin(self.check_input_files(&call.caller, &rules.files, &start.inputs)).await?;
+        }
+        // Its size is not known yet. It only needs that the limit is not reached.
+        let added = Usage { open_runs: u64::from(!start.test), stored_bytes: 1 };
+        let admission = self.admit(org, added).await;
+        let action = if rules.is_some_and(|rules| rules.key.is_some() || !rules.files.is_empty()) {
+            Action::StartBound(Box::new(start))
+        } else {
+            let BoundStart { run, process, version, inputs, test, .. } = start;
+            Action::StartRun { run, process, version, inputs, test }
         };
         self.write_new(&admission, call, shard, action).await
     }
 
-    /// The given version, or the latest. `None` if the process is retired (VERSIONS).
+    /// The given version, or the latest, and the rules of its process. Neither if the process is retired (VERSIONS).
     async fn find_version(
         &self,
         org: &str,
         process: &str,
         version: Option<u64>,
-    ) -> Result<Option<VersionRow>, Refusal> {
-        let found = self.read(GroupId::Catalog, |state| match version.map(u32::try_from) {
-            None => catalog::latest(state, org, process),
-            Some(Ok(number)) => catalog::version(state, org, process, number),
-            Some(Err(_)) => Ok(None),
+    ) -> Result<(Option<VersionRow>, Option<InstallRules>), Refusal> {
+        let found = self.read(GroupId::Catalog, |state| {
+            let row = match version.map(u32::try_from) {
+                None => catalog::latest(state, org, process)?,
+                Some(Ok(number)) => catalog::version(state, org, process, number)?,
+                Some(Err(_)) => None,
+            };
+            let Some(row) = row.filter(|row| !row.retired) else { return Ok((None, None)) };
+            Ok((Some(row), bindings::rules(state, org, process)?))
         });
-        Ok(found.await?.filter(|row| !row.retired))
+        found.await
+    }
+
+    /// The run that an earlier try of the call has started in this shard. Its key may lead to another shard by now.
+    async fn recorded_start(&self, call: &Call, shard: u16) -> Result<Option<RunRevision>, Refusal> {
+        let request = call.arguments.required_string("requestId")?;
+        let state = self.groups.state_with_own_writes(GroupId::Shard(shard)).await?;
+        let row = read::request(&state, &call.caller.org, &request).map_err(|e| storage_error(&e))?;
+        let Some(RequestRow::Recorded { fingerprint, reply: Reply::Run(start) }) = row else { return Ok(None) };
+        Ok((fingerprint == call.fingerprint()).then_some(start))
     }
 
     /// Copies a version with its role map from the catalog to a shard, unless the shard has it. A shard cannot read the
