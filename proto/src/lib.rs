@@ -1,5 +1,6 @@
 //! The data types of log entries, replies and messages between nodes, and their encoding.
 
+pub mod agent_keys;
 pub mod assignment;
 pub mod bindings;
 pub mod caller;
@@ -11,9 +12,11 @@ pub mod entry;
 mod event_name;
 pub mod feature_level;
 pub mod figures;
+mod grant;
 pub mod homes;
 pub mod id;
 pub mod inbox;
+pub mod input_files;
 #[cfg(feature = "peers")]
 pub mod peers;
 pub mod query;
@@ -22,10 +25,12 @@ pub mod reply;
 pub mod request;
 pub mod retention;
 mod runs_key;
+pub mod schedules;
 pub mod settings;
 pub mod shard;
 pub mod stored_process;
 pub mod usage;
+pub mod webhooks;
 
 pub use assignment::*;
 pub use caller::*;
@@ -34,8 +39,10 @@ pub use claims::*;
 pub use entry::*;
 pub use event_name::EventName;
 pub use feature_level::*;
+pub use grant::Grant;
 pub use id::*;
 pub use inbox::*;
+pub use input_files::*;
 pub use query::*;
 pub use refusal::*;
 pub use reply::*;

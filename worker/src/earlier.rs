@@ -1,10 +1,12 @@
-//! Downloads the files of earlier steps when the work starts, since their URLs expire before a step's time limit.
+//! Downloads the files of the inputs and of earlier steps when the work starts, since their URLs expire before a step's time limit.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use reqwest::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use reqwest::{Response, StatusCode, Url};
+use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 
 use crate::answer::Failure;
@@ -23,6 +25,29 @@ enum Missing {
     Disk(std::io::Error),
 }
 
+struct Cited {
+    /// `None` for an input of the run.
+    step: Option<String>,
+    id: String,
+    url: String,
+}
+
+fn cited(task: &Task) -> Vec<Cited> {
+    let cite = |step: Option<&String>, id: &Value, url: &Value| {
+        Some(Cited { step: step.cloned(), id: id.as_str()?.to_owned(), url: url.as_str()?.to_owned() })
+    };
+    let inputs = task.claim.extensions["inputFiles"].as_object().into_iter().flatten();
+    let mut files: Vec<_> = inputs.filter_map(|(_, file)| cite(None, &file["id"], &file["url"])).collect();
+    // Two inputs can have the same file.
+    let mut seen = BTreeSet::new();
+    files.retain(|file| seen.insert(file.id.clone()));
+    for (step, record) in records(&task.claim.data) {
+        let evidence = record.evidence.iter().filter(|item| item["kind"] == "file");
+        files.extend(evidence.filter_map(|item| cite(Some(&step), &item["ref"], &item["url"])));
+    }
+    files
+}
+
 pub async fn download(
     server: &Server,
     task: &Task,
@@ -30,22 +55,20 @@ pub async fn download(
     progress: &Progress,
 ) -> Result<Vec<EarlierFile>, Failure> {
     let (mut files, mut room) = (Vec::new(), BYTES_MAX);
-    for (step, record) in records(&task.claim.data) {
-        for item in record.evidence.iter().filter(|item| item["kind"] == "file") {
-            let (Some(id), Some(url)) = (item["ref"].as_str(), item["url"].as_str()) else { continue };
-            let path = folder.join(files.len().to_string());
-            match async { save(open(server, id, url).await?, id, &path, room).await }.await {
-                Ok(file) => {
-                    room -= file.bytes;
-                    files.push(EarlierFile { step: Some(step.clone()), ..file });
-                }
-                Err(Missing::ForGood(why)) => progress.report(&format!("the file {id} of {step} is left out: {why}")),
-                Err(Missing::ForNow(why)) => {
-                    return Err(Failure::temporary(format!("cannot download the file {id} of {step}: {why}")));
-                }
-                Err(Missing::Disk(error)) => {
-                    return Err(Failure::Broken(format!("The worker cannot use its --work-dir: {error}")));
-                }
+    for Cited { step, id, url } in cited(task) {
+        let path = folder.join(files.len().to_string());
+        let source = step.as_deref().unwrap_or("the inputs");
+        match async { save(open(server, &id, &url).await?, &id, &path, room).await }.await {
+            Ok(file) => {
+                room -= file.bytes;
+                files.push(EarlierFile { step, ..file });
+            }
+            Err(Missing::ForGood(why)) => progress.report(&format!("the file {id} of {source} is left out: {why}")),
+            Err(Missing::ForNow(why)) => {
+                return Err(Failure::temporary(format!("cannot download the file {id} of {source}: {why}")));
+            }
+            Err(Missing::Disk(error)) => {
+                return Err(Failure::Broken(format!("The worker cannot use its --work-dir: {error}")));
             }
         }
     }
@@ -109,5 +132,5 @@ fn file_name(header: &str) -> Option<String> {
 }
 
 pub fn has_files(task: &Task) -> bool {
-    records(&task.claim.data).values().flat_map(|record| &record.evidence).any(|item| item["kind"] == "file")
+    !cited(task).is_empty()
 }

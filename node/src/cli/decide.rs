@@ -1,21 +1,19 @@
 //! `quorate work decide`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use agentprocess::json::{Object, Value};
 use anyhow::{Context, ensure};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use clap::{Args, ValueEnum};
 use quorate_model::sentence::after_without_process;
 use quorate_model::view::{Record, RunView, WorkItem};
-use serde::Deserialize;
 
 use super::fields::{Given, ask_for_missing, parse_value, values};
-use super::mcp::{Mcp, read};
+use super::mcp::Mcp;
 use super::run_view::{context, item_text, state_text};
 use super::story::journal;
 use super::terminal::{ask, confirm, is_interactive, line};
+use super::upload::upload;
 use super::work::find;
 
 /// Decide a work item
@@ -70,11 +68,6 @@ enum Decision {
     Returned,
     /// End the run as failed
     Failed,
-}
-
-#[derive(Deserialize)]
-struct Uploaded {
-    id: String,
 }
 
 impl Decision {
@@ -210,27 +203,5 @@ impl Decide {
             evidence.push(item("file", &upload(mcp, run, file).await?));
         }
         Ok(evidence)
-    }
-}
-
-/// Returns the id of the file.
-async fn upload(mcp: &Mcp, run: &str, file: &Path) -> anyhow::Result<String> {
-    let bytes = std::fs::read(file).with_context(|| format!("cannot read --file {}", file.display()))?;
-    let name = file.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
-    let mut arguments = Object::new();
-    arguments.set("fileName", name).set("contentType", content_type(file)).set("contentBase64", STANDARD.encode(bytes));
-    Ok(read::<Uploaded>(&mcp.change(Some(run), "upload", arguments).await?)?.id)
-}
-
-fn content_type(file: &Path) -> &'static str {
-    let extension = file.extension().map(|extension| extension.to_string_lossy().to_lowercase());
-    match extension.as_deref() {
-        Some("pdf") => "application/pdf",
-        Some("png") => "image/png",
-        Some("jpg" | "jpeg") => "image/jpeg",
-        Some("txt" | "md" | "log") => "text/plain",
-        Some("csv") => "text/csv",
-        Some("json") => "application/json",
-        _ => "application/octet-stream",
     }
 }

@@ -124,6 +124,10 @@ impl StoryText<'_> {
             if let Some(table) = shown::table(value, &in_utc) {
                 return format!("  {}\n{}", line(name), table_text(&table));
             }
+            if let Some(file) = self.context.input_files.get(name).filter(|_| place == "inputs") {
+                let details = format!("{}\n    SHA-256: {}", line(&file.url), line(&file.sha256));
+                return format!("  {:<width$}  File: {}\n    {details}", line(name), line(&file.name));
+            }
             let text = if self.context.choices.contains(&format!("{place}.{name}")) {
                 value.as_str().map_or_else(|| value.to_string(), str::to_owned)
             } else {

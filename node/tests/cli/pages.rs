@@ -4,7 +4,7 @@ use super::*;
 
 pub(super) struct Browser {
     url: String,
-    cookie: String,
+    pub(super) cookie: String,
     http: reqwest::Client,
 }
 

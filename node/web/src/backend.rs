@@ -97,7 +97,9 @@ impl Web {
     }
 
     pub(super) async fn get_run(&self, caller: &Caller, run: &str) -> Result<RunView, PageError> {
-        self.call(caller, "get_run", &json!({ "runId": run })).await
+        let mut view: RunView = self.call(caller, "get_run", &json!({ "runId": run })).await?;
+        view.input_files = self.api.input_files(caller, &view).await?;
+        Ok(view)
     }
 
     /// The state of the catalog, for what everybody in an organization may see.

@@ -6,6 +6,7 @@
 
 mod answer;
 mod budget;
+mod files;
 mod people;
 mod pickers;
 mod posted;
@@ -14,11 +15,14 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
 use quorate_model::input::{self, Declared, object};
 use quorate_model::sentence::title;
+use quorate_proto::Caller;
+use quorate_proto::bindings::Access;
 
 use super::time::Clock;
 
 use answer::{Answer, Question, answer};
 use budget::{Budget, declaration};
+pub(super) use files::ask_for_files;
 pub(super) use people::warn_of_strangers;
 pub(super) use pickers::{address_list, group_list, people_list};
 pub(super) use posted::Posted;
@@ -48,6 +52,11 @@ pub(super) enum Control {
     One(Input),
     /// Yes and No. None is chosen at first: "not answered" is not "no".
     YesNo(Input),
+    /// `stored` has the id and the label of a file that was uploaded with an earlier try of the form.
+    File {
+        name: String,
+        stored: Option<(String, String)>,
+    },
     /// A list with one row for each element. `blank` is a further row.
     Rows {
         rows: Vec<Vec<Input>>,
@@ -299,3 +308,8 @@ fn explain(message: &str) -> String {
 
 #[cfg(test)]
 mod tests;
+
+/// Whose answers the browser keeps. Empty for a restricted process: a draft outlasts the session on a shared computer.
+pub(crate) fn keeper(caller: &Caller, access: &Access) -> String {
+    if access.readers.is_some() { String::new() } else { caller.id.clone() }
+}

@@ -13,6 +13,7 @@ use super::run::change::WriteBatch;
 use super::run::data::{self, set_if_some};
 use super::run::event::{Delivery, Event, JournalRow, Record, WorkRecord};
 use super::run::head::Head;
+use super::run::input_files;
 use super::run::journal::Journal;
 use super::steps::item::{assigned_to, mode};
 use super::steps::reports;
@@ -55,6 +56,9 @@ pub fn journal_part(
         bytes += data::value_bytes(&shown.clone().into());
         changes.push(shown);
         files.extend(row.events.iter().filter_map(submitted_work).flat_map(cited_files));
+        if revision == 1 {
+            files.extend(input_files::of_run(&journal)?.values().map(|file| file.id));
+        }
         revision += 1;
     }
     let next = (revision <= head.revision).then_some(revision);
@@ -290,6 +294,7 @@ fn add_details(
         Event::Started(started) => {
             fields.set("process", started.process.as_str()).set("version", u64::from(started.version));
             fields.set("hash", started.hash.as_str()).set("mode", mode(head)).set("inputs", started.inputs.clone());
+            input_files::add_to(fields, journal)?;
         }
         Event::Reached { due, fires, .. } => {
             set_if_some(fields, "due", due.map(|at| at.to_string()).as_deref());

@@ -6,6 +6,19 @@ use crate::chat::{Chat, RESULT, answers, calls, configure_ledger, converse, ends
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, download};
 
 #[tokio::test]
+async fn a_model_gets_the_input_files() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    fixture.write("bindings.yaml", "files: [text]\n");
+    fixture.operate(&["process", "bindings", "job", "--set", fixture.path("bindings.yaml").to_str().unwrap()]);
+    let file = json!({ "fileName": "a.pdf", "contentType": "application/pdf", "contentBase64": "JVBERi0x" });
+    let file = fixture.call("upload", file).await;
+    fixture.start("job", file["id"].as_str().unwrap()).await;
+    let requests = converse(&fixture, "--tries=1", &[says(RESULT)]).await;
+    assert_contains(&requests[0].text, "of the run's inputs is attached");
+    assert_contains(&requests[0].text, "data:application/pdf;base64,JVBERi0x");
+}
+
+#[tokio::test]
 async fn the_schema_comes_from_the_step_in_the_order_of_its_author() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let output = "{ risk: { type: string, one_of: [low, high] }, \

@@ -7,6 +7,7 @@
 
 mod context;
 mod data;
+mod input_files;
 pub mod instruction;
 mod journal;
 mod report;
@@ -22,6 +23,7 @@ use serde_json::value::RawValue;
 
 pub use context::{INPUTS_SCHEME, RunContext, own_part};
 pub use data::{Evidence, Question, Record, RunData, StepData, Verdict};
+pub use input_files::{FILE_INPUTS_SCHEME, InputFile, InputFiles, with_file_names};
 pub use journal::{Change, ClosedItem, Event, EventKind, Journal, NoticeDetails};
 pub use report::{Report, Reports, ToolCalls};
 pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};

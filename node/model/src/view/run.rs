@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use agentprocess::json::Object;
 use serde::Deserialize;
 
-use super::{Record, RunData, Verdict, exact_object};
+use super::{InputFiles, Record, RunData, Verdict, exact_object};
 use crate::admin::AssignedTo;
 
 /// The answer of `get_run` and of all changes of a run.
@@ -17,6 +17,9 @@ pub struct RunView {
     /// In the order of the process.
     pub steps: Vec<Step>,
     pub work_items: Vec<WorkItem>,
+    /// No tool returns them. Pages add them.
+    #[serde(skip)]
+    pub input_files: InputFiles,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -127,7 +130,8 @@ impl RunView {
         let records = self.data.all_records().map(|(_, record)| record);
         let candidates = self.work_items.iter().filter_map(WorkItem::candidate);
         let cited = records.chain(candidates).flat_map(|record| &record.evidence);
-        cited.filter_map(|item| Some((item.reference.as_str(), item.url.as_deref()?))).collect()
+        let inputs = self.input_files.values().map(|file| (file.id.as_str(), file.url.as_str()));
+        cited.filter_map(|item| Some((item.reference.as_str(), item.url.as_deref()?))).chain(inputs).collect()
     }
 
     /// `None` if it is not open.

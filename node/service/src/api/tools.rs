@@ -58,6 +58,10 @@ impl ToolId {
         TOOLS[self as usize].name
     }
 
+    pub fn tool(self) -> &'static Tool {
+        &TOOLS[self as usize]
+    }
+
     /// Whether the tool belongs to [`CLAIMS_PROFILE`], and not to the protocol.
     pub(crate) fn is_extension(self) -> bool {
         self as usize >= PROTOCOL_TOOLS

@@ -160,6 +160,10 @@ impl Facts {
             {
                 return Err("the run was started with another process than the one in this file".to_owned());
             }
+            let inputs = event.get("inputFiles").and_then(Value::as_object);
+            for file in inputs.into_iter().flat_map(Object::iter).filter_map(|(_, file)| file.as_object()) {
+                self.cited.insert(string(file, "id").to_owned(), string(file, "sha256").to_owned());
+            }
             let record = event.get("record").and_then(Value::as_object);
             for evidence in record.into_iter().flat_map(|record| list(record, "evidence")) {
                 if string(evidence, "kind") == "file" {

@@ -37,6 +37,7 @@ use decided::Closed;
 pub(super) use decided::{AfterDecision, Done};
 use page::{Draft, Page};
 use run::Run;
+pub(super) use send::receive;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()

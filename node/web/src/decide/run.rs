@@ -6,7 +6,7 @@ use agentprocess::json::Object;
 use agentprocess::{Process, Step, StepIndex};
 use quorate_model::sentence::{subject_name, title};
 use quorate_model::view::instruction::Values;
-use quorate_model::view::{RunView, WorkItem, shown};
+use quorate_model::view::{RunView, WorkItem, shown, with_file_names};
 use quorate_proto::Caller;
 use quorate_service::api::envelope::retry;
 use quorate_statemachine::catalog::read as catalog;
@@ -69,6 +69,7 @@ impl Run {
     /// A text of the process as safe HTML, with the values of its paths, such as `inputs.vendorName`.
     pub(super) fn with_values(&self, text: &str, clock: &Clock) -> String {
         let data = shown::with_choices(&self.process, self.view.data.json.clone());
+        let data = with_file_names(data, &self.view.input_files);
         prose::with_values(text, Values { data: &data, time: &clock.writer() })
     }
 

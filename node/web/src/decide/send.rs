@@ -7,14 +7,11 @@ use agentprocess::json::{Object, Value};
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Form, FromRequest as _, Multipart, Request};
 use axum::http::StatusCode;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use quorate_http::http::body::{BodyReader, RequestBody};
+use quorate_http::http::upload::{Upload, is_multipart};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::{Caller, RunId};
-use quorate_statemachine::shard::data::hex;
 use serde::Deserialize;
-use sha2::{Digest, Sha256};
 
 use super::ballot::ROUTE;
 use super::run::{Item, Run};
@@ -27,7 +24,7 @@ use crate::visitor::Visitor;
 /// Reads a form, and stores its files with the tool `upload`. Returns the issues of files that were refused.
 ///
 /// The memory for the whole form is reserved first, as for a call of `upload` over MCP.
-pub(super) async fn receive(
+pub(crate) async fn receive(
     web: &Web,
     caller: &Caller,
     run: &str,
@@ -46,7 +43,7 @@ pub(super) async fn receive(
         Err(StatusCode::SERVICE_UNAVAILABLE) => return Err(busy()),
         Err(_) => return Err(refused("The form did not arrive completely. Go back and send it again.")),
     };
-    let is_multipart = parts.headers.get("content-type").is_some_and(|kind| kind.as_bytes().starts_with(b"multipart/"));
+    let is_multipart = is_multipart(&parts.headers);
     let mut request = Request::from_parts(parts, Body::from(body));
     // The reader has checked the size.
     DefaultBodyLimit::disable().apply(&mut request);
@@ -74,13 +71,15 @@ pub(super) async fn receive(
         drop(content);
         let _running = bodies.memory.start_call(caller).await.map_err(|_| busy())?;
         let _memory = bodies.memory.reserve_call(caller, arguments.as_bytes()).await.map_err(|_| busy())?;
+        // The start form has a control for each input file.
+        let input = name.strip_prefix("field.");
         match web.call_with_text::<Stored>(caller, "upload", arguments.into_bytes()).await {
+            Ok(stored) if input.is_some() => posted.set(name, stored.id),
             Ok(stored) => posted.add("uploaded".to_owned(), stored.id),
             Err(PageError::Refused(error)) if error.code != "retry" => {
                 let why = if error.issues.is_empty() { vec![error.message] } else { error.issues };
-                issues.extend(
-                    why.iter().map(|why| format!("evidence {file}: {}", why.trim_start_matches("contentBase64: "))),
-                );
+                let place = input.map_or_else(|| format!("evidence {file}"), |input| format!("inputs.{input}: {file}"));
+                issues.extend(why.iter().map(|why| format!("{place}: {}", why.trim_start_matches("contentBase64: "))));
             }
             Err(error) => return Err(error),
         }
@@ -96,15 +95,9 @@ struct Stored {
 /// The arguments as text. The request id depends on the file, so that sending a form twice stores its files once. It starts with
 /// the id of the run, if that is valid, so that the file goes to the run's shard.
 fn upload(run: &str, request: &str, name: &str, content_type: &str, content: &[u8]) -> String {
-    let mut hash = Sha256::new();
-    for part in [request.as_bytes(), name.as_bytes(), content_type.as_bytes(), content] {
-        hash.update((part.len() as u64).to_be_bytes());
-        hash.update(part);
-    }
-    let id = run.parse::<RunId>().map(|run| format!("{run}:")).unwrap_or_default() + &hex(&hash.finalize());
-    let (name, content_type) = (Value::from(name), Value::from(content_type));
-    let content = STANDARD.encode(content);
-    format!(r#"{{"fileName":{name},"contentType":{content_type},"requestId":"{id}","contentBase64":"{content}"}}"#)
+    let file = Upload { name, content_type, content };
+    let prefix = run.parse::<RunId>().map(|run| format!("{run}:")).unwrap_or_default();
+    file.arguments(&(prefix + &file.request_id(request)))
 }
 
 /// The decision of the tool that a choice stands for. `None` if nothing was chosen.

@@ -6,6 +6,7 @@ use agentprocess::json::Value;
 use quorate_model::sentence::title;
 use quorate_model::story::Story;
 use quorate_model::view::instruction::Values;
+use quorate_model::view::with_file_names;
 
 use crate::prose;
 use crate::story::{Entry, Reader};
@@ -38,7 +39,7 @@ pub(super) fn rows(reader: &Reader, story: &Story) -> Vec<Row> {
 pub(super) fn instructions(reader: &Reader, body: &str) -> Vec<(String, String)> {
     let view = reader.view;
     // A repeated step had several values, so paths to them stay paths. The timeline has each value.
-    let mut data = view.data.json.clone();
+    let mut data = with_file_names(view.data.json.clone(), &view.input_files);
     if let Value::Object(data) = &mut data
         && let Some(Value::Object(steps)) = data.get_mut("steps")
     {

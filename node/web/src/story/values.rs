@@ -21,6 +21,16 @@ pub(crate) struct Datum {
     pub(crate) help: String,
     /// A list of objects as safe HTML.
     pub(crate) table: Option<String>,
+    /// For an input file. `text` is its name.
+    pub(crate) file: Option<FileLink>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FileLink {
+    pub(crate) address: String,
+    pub(crate) size: String,
+    pub(crate) sha256: String,
+    pub(crate) is_image: bool,
 }
 
 pub(super) struct Evidence {
@@ -50,13 +60,25 @@ impl Reader<'_> {
             let number = self.tables.load(Ordering::Relaxed) + 1;
             let table = table(&format!("Table {number}: {label}"), value, self.clock);
             self.tables.fetch_add(usize::from(table.is_some()), Ordering::Relaxed);
-            Datum { label, text, help, table }
+            Datum { label, text, help, table, file: None }
         };
         values.iter().map(datum).collect()
     }
 
     pub(crate) fn inputs(&self) -> Vec<Datum> {
-        self.data(self.process.map_or(&Fields::default(), |process| &process.inputs), &self.view.data.inputs)
+        let inputs = &self.view.data.inputs;
+        let mut data = self.data(self.process.map_or(&Fields::default(), |process| &process.inputs), inputs);
+        for (datum, (input, _)) in data.iter_mut().zip(inputs.iter()) {
+            let Some(file) = self.view.input_files.get(input) else { continue };
+            datum.text.clone_from(&file.name);
+            datum.file = Some(FileLink {
+                address: format!("/runs/{}/files/{}", self.view.run.id, file.id),
+                size: bytes_text(file.bytes),
+                sha256: file.sha256.clone(),
+                is_image: is_image(&file.content_type),
+            });
+        }
+        data
     }
 
     /// The name of a file, or a link as it is.
@@ -82,9 +104,7 @@ impl Reader<'_> {
                 sha256: item.sha256.clone(),
                 address,
                 is_file: item.is_file(),
-                is_image: info
-                    .and_then(|info| preview_type(&info.content_type))
-                    .is_some_and(|kind| kind.starts_with("image/")),
+                is_image: info.is_some_and(|info| is_image(&info.content_type)),
                 has_preview: false,
                 text: None,
             }
@@ -93,8 +113,16 @@ impl Reader<'_> {
     }
 }
 
+fn is_image(content_type: &str) -> bool {
+    preview_type(content_type).is_some_and(|kind| kind.starts_with("image/"))
+}
+
 pub(crate) fn size(info: &FileInfo) -> String {
-    match info.bytes {
+    bytes_text(info.bytes)
+}
+
+fn bytes_text(length: u64) -> String {
+    match length {
         bytes @ 0..1000 => format!("{bytes} bytes"),
         bytes @ 1000..1_000_000 => format!("{} KB", bytes / 1000),
         bytes => format!("{}.{} MB", bytes / 1_000_000, bytes / 100_000 % 10),

@@ -1,5 +1,5 @@
-//! Files that belong to a run although its journal does not cite them: those of refused work, and those that a report names. They are
-//! deleted with the run. Since feature level 3.
+//! Files that belong to a run although its journal does not cite them: those of inputs and of refused work, and those that a report
+//! names. They are deleted with the run. Since feature level 3.
 
 use quorate_proto::shard::{Action, Decision, FileCheck, Write};
 use quorate_proto::{CallerKind, FeatureLevels, FileId, RunId};

@@ -2,6 +2,7 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{Assignee, DataPath, Field, FieldType, Process};
+use quorate_proto::FileId;
 
 /// In characters. Longer texts are cut.
 const LENGTH_MAX: usize = 120;
@@ -29,7 +30,9 @@ pub fn subject(process: &Process, inputs: &Object) -> Option<(String, String)> {
 
 fn text(field: &Field, inputs: &Object) -> Option<String> {
     let value = inputs.get(&field.name).filter(|_| matches!(field.schema.kind, FieldType::String | FieldType::Person));
-    let words: Vec<_> = value.and_then(Value::as_str)?.split_whitespace().collect();
+    // The id of an input file tells people nothing.
+    let text = value.and_then(Value::as_str).filter(|text| text.parse::<FileId>().is_err())?;
+    let words: Vec<_> = text.split_whitespace().collect();
     (!words.is_empty()).then(|| words.join(" "))
 }
 

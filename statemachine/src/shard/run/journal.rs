@@ -14,8 +14,8 @@ use crate::store::{Fatal, Read};
 
 /// The journal of one run. It reads each row once, when it is first needed.
 pub struct Journal<'a> {
-    store: &'a dyn Read,
-    run: RunId,
+    pub(super) store: &'a dyn Read,
+    pub(super) run: RunId,
     /// Rows by revision.
     cache: RefCell<BTreeMap<u64, JournalRow>>,
     /// The row that the current log entry adds, with its revision.

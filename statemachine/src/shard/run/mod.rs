@@ -7,6 +7,7 @@ pub mod event;
 pub mod fold;
 pub mod head;
 pub mod held;
+pub mod input_files;
 pub mod journal;
 pub mod rework;
 pub mod settle;

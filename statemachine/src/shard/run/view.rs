@@ -4,9 +4,9 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::Claim;
 
-use super::data;
 use super::head::{Head, ItemHead, StepState};
 use super::journal::Journal;
+use super::{data, input_files};
 use crate::shard::steps::item::{handoff, mode, overdue, set_requirements, work_item};
 use crate::shard::steps::workflows;
 use crate::shard::storage::rows::Definition;
@@ -48,9 +48,12 @@ pub fn claim(
     view.set("expiresAt", claim.expires.to_string()).set("mode", mode(head)).set("step", fields);
     view.set("handoff", handoff(&state.handoff, journal)?).set("body", definition.body.as_str());
     view.set("data", data::run_data(head, process, journal)?);
+    let mut extensions = Object::new();
     if let Some(workflow) = workflows::of_step(store, head, &step.id)? {
-        let mut extensions = Object::new();
         extensions.set("workflow", workflow);
+    }
+    input_files::add_to(&mut extensions, journal)?;
+    if !extensions.is_empty() {
         view.set("extensions", extensions);
     }
     Ok(view.into())

@@ -35,10 +35,12 @@ impl Api {
         };
         let cited = evidence.iter().flatten().filter(|(kind, _)| *kind == EvidenceKind::File);
         let files: BTreeSet<FileId> = cited.filter_map(|(_, reference)| reference.parse().ok()).collect();
+        // The files of a candidate belong to the run.
+        let files = if a.has("evidence") { self.citable_files(&call.caller, shard, files).await? } else { files };
         let facts = if files.is_empty() {
             FileChecks::new()
         } else if self.read(GroupId::Shard(shard), is_allowed).await? {
-            self.check_files(&call.caller.org, files).await?
+            self.check_files(&call.caller.org, files, "evidence").await?
         } else {
             self.unread_files(&call.caller.org, &files).await
         };
@@ -83,8 +85,13 @@ impl Api {
         infos.into_keys().filter_map(|file| Some((file.parse().ok()?, FileCheck::Unread))).collect()
     }
 
-    /// Checks files, with one query to each shard that has some of them.
-    async fn check_files(&self, org: &str, files: BTreeSet<FileId>) -> Result<FileChecks, Refusal> {
+    /// Checks files, with one query to each shard that has some of them. `argument` names them in an issue.
+    pub(super) async fn check_files(
+        &self,
+        org: &str,
+        files: BTreeSet<FileId>,
+        argument: &str,
+    ) -> Result<FileChecks, Refusal> {
         let mut by_shard: BTreeMap<u16, Vec<FileId>> = BTreeMap::new();
         for file in files {
             if self.shard_exists(file.0.shard).await? {
@@ -97,8 +104,9 @@ impl Api {
             let QueryAnswer::Files(found) = self.query(GroupId::Shard(shard), query).await? else {
                 return Err(retry("unexpected answer of the shard"));
             };
-            let too_large =
-                || invalid(vec![format!("evidence: the cited files have more than {FILES_BYTES_MAX} bytes in total")]);
+            let too_large = || {
+                invalid(vec![format!("{argument}: the cited files have more than {FILES_BYTES_MAX} bytes in total")])
+            };
             let (found, bytes) = found.ok_or_else(too_large)?;
             for (file, fact) in found {
                 facts.insert(file, self.verify_stored(org, file, fact).await?);

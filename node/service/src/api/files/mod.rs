@@ -2,5 +2,6 @@
 
 pub(crate) mod cited_files;
 pub(crate) mod file;
+pub(crate) mod input_files;
 pub(crate) mod upload_store;
 pub(crate) mod url;

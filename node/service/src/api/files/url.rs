@@ -35,6 +35,12 @@ impl Api {
         let expires = at.plus(self.settings.url_ttl);
         UrlSigner { key, public_url: &call.public_url, org: &call.caller.org, expires }
     }
+
+    /// Signs file URLs for a client of this node.
+    pub(crate) fn own_signer<'a>(&'a self, org: &'a str, key: &'a Key) -> UrlSigner<'a> {
+        let expires = self.clock.now().plus(self.settings.url_ttl);
+        UrlSigner { key, public_url: &self.settings.public_url, org, expires }
+    }
 }
 
 impl UrlSigner<'_> {
@@ -46,7 +52,7 @@ impl UrlSigner<'_> {
         format!("{base}/files/{file}?org={org}&exp={}&key={}&sig={sig}", self.expires.0, self.key.id)
     }
 
-    /// Adds URLs to all file evidence in a run view or the result of `claim`.
+    /// Adds URLs to all files in a run view or the result of `claim`.
     pub(crate) fn add_to_view(&self, view: &mut Value) {
         let Value::Object(view) = view else { return };
         if let Some(Value::Object(data)) = view.get_mut("data")
@@ -56,9 +62,26 @@ impl UrlSigner<'_> {
                 self.add_to_record(step);
             }
         }
+        if let Some(Value::Object(extensions)) = view.get_mut("extensions")
+            && let Some(files) = extensions.get_mut("inputFiles")
+        {
+            self.add_to_input_files(files);
+        }
         if let Some(Value::Array(items)) = view.get_mut("workItems") {
             for item in items {
                 self.add_to_work_item(item);
+            }
+        }
+    }
+
+    pub(crate) fn add_to_input_files(&self, files: &mut Value) {
+        let Value::Object(files) = files else { return };
+        for (_, file) in files.iter_mut() {
+            if let Value::Object(file) = file
+                && let Some(id) = file.get("id").and_then(Value::as_str)
+            {
+                let url = self.url(id);
+                file.set("url", url);
             }
         }
     }

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
-use quorate_model::view::{INPUTS_SCHEME, Journal, RunContext};
+use quorate_model::view::{FILE_INPUTS_SCHEME, INPUTS_SCHEME, Journal, RunContext};
 use quorate_proto::{Caller, CallerKind, Code, Refusal, RunId};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::topics::Topic;
 
 use super::subscriptions::{RESOURCES_MAX, Subscription};
@@ -46,7 +47,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// The work lists of agents among its topics. All agents with one of these topics see the same list.
+    /// The work lists of agents among its topics.
     fn agent_lists(self, caller: &Caller) -> Vec<(Topic, WorkList)> {
         let (Self::Work(process), CallerKind::Agent) = (self, caller.kind) else { return Vec::new() };
         let processes: Vec<Option<&str>> = match (process, &caller.processes) {
@@ -69,7 +70,10 @@ impl Api {
             return self.read_context(caller, run).await;
         }
         if let Some(run) = uri.strip_prefix(Journal::SCHEME).filter(|_| caller.kind == CallerKind::Human) {
-            return Some(self.read_journal(&caller.org, run).await);
+            return Some(self.read_journal(caller, run).await);
+        }
+        if let Some(process) = uri.strip_prefix(FILE_INPUTS_SCHEME) {
+            return Some(self.read_file_inputs(&caller.org, process).await);
         }
         if let Some(version) = uri.strip_prefix(INPUTS_SCHEME) {
             return self.read_inputs(&caller.org, version).await;
@@ -94,7 +98,15 @@ impl Api {
         let (mut resources, mut lists) = (Vec::new(), BTreeMap::new());
         for uri in uris.into_iter().take(RESOURCES_MAX) {
             let Some(resource) = Resource::parse(&uri) else { continue };
-            // Nobody can wait for a run of another organization.
+            if let (Resource::Work(Some(process)), CallerKind::Agent) = (resource, caller.kind)
+                && self.has_access_profile()
+            {
+                let access = self.bindings(&caller.org, process).await?.rules.access;
+                if rights::read_all(caller, process, &access).is_err() {
+                    continue;
+                }
+            }
+            // Nobody can wait for a run that they cannot read.
             let read = if let Resource::Run(_) = resource { self.read_resource(caller, &uri).await } else { None };
             match read.and_then(|envelope| envelope.error_code) {
                 None => {

@@ -1,0 +1,37 @@
+//! The files with which a run has started (FILE-INPUT).
+
+use std::collections::BTreeMap;
+
+use agentprocess::json::Value;
+use serde::{Deserialize, Serialize};
+
+/// The MCP resource `file-inputs://PROCESS` lists the inputs that are bound as files.
+pub const FILE_INPUTS_SCHEME: &str = "file-inputs://";
+
+/// By the name of the input.
+pub type InputFiles = BTreeMap<String, InputFile>;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InputFile {
+    pub id: String,
+    /// A label, never a path.
+    pub name: String,
+    pub content_type: String,
+    pub bytes: u64,
+    pub sha256: String,
+    /// Signed, and valid for a short time.
+    pub url: String,
+}
+
+/// Run data for instructions that people read: each input file has its name in place of its id.
+pub fn with_file_names(mut data: Value, files: &InputFiles) -> Value {
+    if let Value::Object(data) = &mut data
+        && let Some(Value::Object(inputs)) = data.get_mut("inputs")
+    {
+        for (input, file) in files {
+            inputs.set(input.as_str(), file.name.as_str());
+        }
+    }
+    data
+}
