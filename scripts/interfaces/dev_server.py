@@ -35,7 +35,12 @@ def describe(binary: Path, source: Path) -> dict[str, set[str]]:
         with suppress(urllib.error.HTTPError):
             http(mcp, "invalid", {"method": "tools/list"})
         scrapes = "".join(http(f"{admin}/metrics", token) for admin in dev["admin"])
+        plain_http: set[str] = set()
+        # Releases before 0.2.0 have none.
+        with suppress(urllib.error.HTTPError):
+            plain_http = definitions.openapi(json.loads(http(f"{mcp.removesuffix('/mcp')}/api/v1/openapi.json", token)))
         return {
+            "http": plain_http,
             "mcp": definitions.mcp_tools(tools, source),
             "openapi": definitions.openapi(json.loads(http(f"{dev['admin'][0]}/admin/v1/openapi.json", token))),
             "metrics": {*scraped_metrics(scrapes), *documented_metrics(source)},

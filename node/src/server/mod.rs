@@ -101,6 +101,7 @@ impl Server {
             metrics: Arc::clone(&metrics) as _,
             notifications: live.map(|live| Arc::clone(&live.destination) as _),
             notices: live.map(|live| Arc::clone(&live.delivery) as _),
+            webhooks: live.map(|live| Arc::clone(&live.receivers) as _),
             open_store: object_storage::opener(),
             upload_store: options.upload_store,
             archive: options.archive.map(|archive| Arc::new(archive) as _),
@@ -153,6 +154,7 @@ impl Server {
         });
         let routes = public(Public {
             tools: Arc::clone(&node.api) as _,
+            rest: quorate_http::http::rest::routes(Arc::clone(&node.api)),
             authenticator,
             public_url,
             guard,
@@ -228,6 +230,7 @@ fn start_authentication(
 ) -> AbortOnDropHandle<()> {
     metrics.register(authenticator.get().metrics());
     metrics.register(Box::new(IssuerHealth(authenticator.clone())));
+    authenticator.get().accept_agent_keys(&node.api);
     names::remember(&authenticator.get(), &node.api);
     let watch = stop.clone().run_until_cancelled_owned(watch_issuers(authenticator.clone()));
     AbortOnDropHandle::new(tokio::spawn(async move { watch.await.unwrap_or_default() }))

@@ -7,6 +7,8 @@ use quorate_model::admin::ErrorBody;
 use quorate_proto::{Code, Refusal};
 use quorate_service::operations::OperationError;
 
+use crate::http::rest::status_of;
+
 #[derive(Debug)]
 pub(super) struct AdminError(OperationError);
 
@@ -35,13 +37,7 @@ impl From<Refusal> for AdminError {
 impl IntoResponse for AdminError {
     fn into_response(self) -> Response {
         let status = match &self.0 {
-            OperationError::Refused(refusal) => match refusal.code {
-                Code::Invalid | Code::NotAccepted => StatusCode::UNPROCESSABLE_ENTITY,
-                Code::Stale | Code::Conflict => StatusCode::CONFLICT,
-                Code::Forbidden => StatusCode::FORBIDDEN,
-                Code::NotFound => StatusCode::NOT_FOUND,
-                Code::Retry => StatusCode::SERVICE_UNAVAILABLE,
-            },
+            OperationError::Refused(refusal) => status_of(refusal.code),
             OperationError::Internal => StatusCode::INTERNAL_SERVER_ERROR,
         };
         (status, Json(ErrorBody { error: self.0.into() })).into_response()

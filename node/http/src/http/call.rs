@@ -13,12 +13,14 @@ use quorate_proto::Caller;
 use quorate_service::api::Tool;
 use quorate_service::api::envelope::{Envelope, refused, retry};
 use rmcp::model::{ErrorData, JsonRpcError};
+use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
 use super::accept::Call;
-use super::mcp::Mcp;
+use super::body::BodyReader;
 use super::memory_budget::MemoryPermit;
-use super::observe::{HttpRequestId, ToolOutcome};
+use super::observe::{HttpRequestId, Metrics, ToolOutcome};
+use super::tools::Tools;
 use super::{json_rpc, transfer};
 
 pub enum Arguments {
@@ -27,7 +29,19 @@ pub enum Arguments {
     TooLarge,
 }
 
-impl<H> Mcp<H> {
+/// MCP and plain HTTP share it, and so all limits and metrics.
+#[derive(Clone)]
+pub struct Calls {
+    pub tools: Arc<dyn Tools>,
+    pub metrics: Arc<Metrics>,
+    /// A stopping server waits for the calls that this tracks.
+    pub tracker: TaskTracker,
+    pub bodies: Arc<BodyReader>,
+}
+
+pub const UNREAD_RESPONSES: &str = "your client has not read its earlier large responses yet";
+
+impl Calls {
     /// `start` is when the request arrived.
     pub async fn answer(
         &self,
@@ -40,12 +54,12 @@ impl<H> Mcp<H> {
         let tool = call.tool;
         let envelope = match arguments {
             Arguments::TooLarge => Some(self.tools.too_large(tool)),
-            Arguments::Complete(arguments, body_permit) => match self.reserve(&caller, &arguments).await {
-                Ok([running, memory]) => {
-                    self.run(tool, Arc::clone(&caller), arguments, [body_permit, running, memory]).await
-                }
-                Err(why) => Some(refused(&retry(why))),
-            },
+            Arguments::Complete(arguments, body_permit) => {
+                let tools = Arc::clone(&self.tools);
+                let own_caller = Arc::clone(&caller);
+                let work = move |arguments| async move { tools.call(&own_caller, tool.name, arguments).await };
+                self.run(tool, &caller, arguments, body_permit, work).await
+            }
         };
         let (mut response, outcome) = if let Some(envelope) = envelope {
             let (body, outcome) = self.body(&call, &envelope, &caller);
@@ -79,22 +93,27 @@ impl<H> Mcp<H> {
         if let Some(body) = transfer::text(text(envelope), &self.bodies, caller) {
             return (body, envelope.code());
         }
-        let refused = refused(&retry("your client has not read its earlier large responses yet"));
+        let refused = refused(&retry(UNREAD_RESPONSES));
         (text(&refused).into(), refused.code())
     }
 
     /// Runs a call in its own task: it continues when the client disconnects or the time limit has passed, so that no write
     /// stops half-way. Returns `None` if the task panicked.
-    async fn run(
+    pub async fn run<F: Future<Output = Option<Envelope>> + Send + 'static>(
         &self,
         tool: &'static Tool,
-        caller: Arc<Caller>,
+        caller: &Caller,
         arguments: Bytes,
-        permits: [MemoryPermit; 3],
+        body_permit: MemoryPermit,
+        work: impl FnOnce(Bytes) -> F,
     ) -> Option<Envelope> {
-        let tools = Arc::clone(&self.tools);
+        let permits = match self.reserve(caller, &arguments).await {
+            Ok([running, memory]) => [body_permit, running, memory],
+            Err(why) => return Some(refused(&retry(why))),
+        };
+        let work = work(arguments);
         let call = async move {
-            let envelope = tools.call(&caller, tool.name, arguments).await;
+            let envelope = work.await;
             drop(permits);
             envelope
         };

@@ -21,7 +21,7 @@ use tokio_util::task::TaskTracker;
 
 use super::accept::{Call, accepts_json, has_json_body};
 use super::body::{BodyReader, RequestBody};
-use super::call::Arguments;
+use super::call::{Arguments, Calls};
 use super::listen::{self, Listen};
 use super::observe::{HttpRequestId, Metrics};
 use super::serve::Stopping;
@@ -35,11 +35,7 @@ pub type Sdk<H> = StreamableHttpService<H, NeverSessionManager>;
 
 pub struct Mcp<H> {
     sdk: Sdk<H>,
-    pub(super) tools: Arc<dyn Tools>,
-    pub(super) metrics: Arc<Metrics>,
-    /// A stopping server waits for the calls that this tracks.
-    pub(super) tracker: TaskTracker,
-    pub(super) bodies: Arc<BodyReader>,
+    pub(super) calls: Calls,
 }
 
 impl<H: ServerHandler + Clone + Sync> Mcp<H> {
@@ -51,16 +47,16 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
         bodies: Arc<BodyReader>,
     ) -> Arc<Self> {
         let sdk = sdk(handler, bodies.bytes_max);
-        Arc::new(Self { sdk, tools, metrics, tracker, bodies })
+        Arc::new(Self { sdk, calls: Calls { tools, metrics, tracker, bodies } })
     }
 
     /// Reads a message, and the arguments if it is a tool call.
     async fn read(&self, body: Body, caller: &Caller) -> Result<(Bytes, Option<Arguments>), Response> {
         let too_large = || {
-            let text = format!("a request may have at most {} bytes", self.bodies.bytes_max);
+            let text = format!("a request may have at most {} bytes", self.calls.bodies.bytes_max);
             refuse(StatusCode::PAYLOAD_TOO_LARGE, JsonRpcError::new(None, ErrorData::invalid_request(text, None)))
         };
-        match self.bodies.read(body, caller).await {
+        match self.calls.bodies.read(body, caller).await {
             Ok(RequestBody::Complete(body, permit)) => {
                 let split = json_rpc::split(&body).map_err(|error| refuse(StatusCode::BAD_REQUEST, error))?;
                 Ok((split.message, split.arguments.map(|arguments| Arguments::Complete(arguments, permit))))
@@ -121,13 +117,13 @@ pub async fn handle<H: ServerHandler + Clone + Sync>(
         Err(response) => return response,
     };
     if let Some(arguments) = arguments
-        && let Some(call) = Call::accept(&parts.headers, &message, mcp.tools.tools())
+        && let Some(call) = Call::accept(&parts.headers, &message, mcp.calls.tools.tools())
     {
-        return mcp.answer(call, arguments, caller, &request_id, start).await;
+        return mcp.calls.answer(call, arguments, caller, &request_id, start).await;
     }
     if let Some(listen) = Listen::accept(&parts.headers, &message) {
         let stopping = parts.extensions.get::<Stopping>().cloned().unwrap_or_default();
-        return match mcp.tools.subscribe(&caller, listen.uris).await {
+        return match mcp.calls.tools.subscribe(&caller, listen.uris).await {
             Ok(subscription) => listen::response(subscription, listen.id, stopping.0),
             Err(refusal) => {
                 let error = ErrorData::internal_error(refusal.message, None);
@@ -138,7 +134,7 @@ pub async fn handle<H: ServerHandler + Clone + Sync>(
     let (head, body) = forward(&mcp.sdk, parts, message).await.into_parts();
     // `json_response` makes all bodies finite. The largest is a list of all tools.
     let text = to_bytes(body, usize::MAX).await.unwrap_or_default();
-    match transfer::text(text.into(), &mcp.bodies, &caller) {
+    match transfer::text(text.into(), &mcp.calls.bodies, &caller) {
         Some(body) => Response::from_parts(head, body),
         None => StatusCode::SERVICE_UNAVAILABLE.into_response(),
     }

@@ -10,18 +10,21 @@ pub mod files;
 pub mod guard;
 mod handler;
 pub mod health;
+pub mod hooks;
 mod json_rpc;
 mod listen;
 mod mcp;
 mod memory_budget;
 pub mod observe;
 pub mod rate_limit;
+pub mod rest;
 pub mod serve;
 #[cfg(test)]
 mod tests;
 mod tool_list;
 pub mod tools;
 pub mod transfer;
+pub mod upload;
 
 pub use quorate_adapters::{connections, http_client as client};
 pub use quorate_env::limit_metrics;
@@ -63,6 +66,8 @@ pub struct Public {
     /// The same as those of [`serve::serve`].
     pub limits: ConnectionLimits,
     pub rate_limit: Arc<RateLimit>,
+    /// See [`rest::routes`].
+    pub rest: Router,
     /// The pages for people (`quorate-web`).
     pub pages: Router,
     pub metrics: Arc<Metrics>,
@@ -70,7 +75,7 @@ pub struct Public {
     pub tracker: TaskTracker,
 }
 
-/// The public routes: `/mcp`, `/files/{id}`, the metadata of RFC 9728, and the pages.
+/// The public routes: `/mcp`, `/api/v1`, `/files/{id}`, the metadata of RFC 9728, and the pages.
 pub fn public(public: Public) -> Router {
     let handler = Handler::new(Arc::clone(&public.tools));
     public_with(public, handler)
@@ -87,12 +92,16 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> R
     metrics.init_failure_counters(tools.tools().iter().map(|tool| tool.name));
     let pages = pages.layer(Extension(Arc::clone(&bodies)));
     let mcp = Mcp::new(Arc::clone(&tools), handler, Arc::clone(&metrics), tracker, bodies);
-    let auth = BearerAuth { authenticator, metrics: Arc::clone(&metrics), rate_limit, public_url };
+    let auth =
+        BearerAuth { authenticator, metrics: Arc::clone(&metrics), rate_limit, public_url, admits_machines: false };
     let auth = Arc::new(auth);
 
+    let rest = public.rest.layer(Extension(mcp.calls.clone()));
+    let openapi = rest::openapi(&auth.public_url);
     let mcp = Router::new()
         .route("/mcp", any(mcp::handle::<H>))
         .with_state(mcp)
+        .merge(rest)
         .route_layer(from_fn_with_state(Arc::clone(&auth), bearer::check));
     let metadata = get(move || std::future::ready(auth.metadata()));
     Router::new()
@@ -101,6 +110,7 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> R
         .route("/.well-known/oauth-protected-resource", metadata.clone())
         .route("/.well-known/oauth-protected-resource/mcp", metadata)
         .merge(mcp)
+        .merge(openapi)
         .merge(pages)
         .layer(from_fn_with_state(guard, guard::check))
         .layer(from_fn_with_state(metrics, observe::observe))

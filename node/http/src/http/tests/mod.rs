@@ -183,6 +183,7 @@ impl Server {
         auth.scopes = vec!["processes".to_owned(), "files".to_owned()];
         auth.issuers.push(IssuerConfig { issuer: "https://login.example.com/".to_owned(), ..auth.issuers[0].clone() });
         let parts = Public {
+            rest: Router::new(),
             tools: Arc::clone(&tools) as _,
             authenticator: Live::fixed(Authenticator::new(&auth).unwrap()),
             public_url: PUBLIC_URL.to_owned(),
