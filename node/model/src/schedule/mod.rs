@@ -1,0 +1,108 @@
+//! The times of a cron expression in a time zone.
+
+#[cfg(test)]
+mod tests;
+
+use agentprocess::time::Timestamp;
+use croner::Cron;
+use croner::parser::{CronParser, FixedTimeRule};
+use jiff::ZonedDateTime;
+use jiff::tz::TimeZone;
+use quorate_proto::schedules::MissedTimes;
+
+const CRON_BYTES_MAX: usize = 200;
+const FORM: &str = "write minute, hour, day, month and weekday, such as \"0 6 * * MON-FRI\"";
+/// More missed times are not counted, so that a long stall costs no more than a short one.
+pub const COUNTED_MAX: usize = 100;
+/// In the year 4949. The search for a time ends in 5000, and the years in between have all kinds of calendars.
+const LATE_START: Timestamp = Timestamp(94_030_000_000_000);
+
+#[derive(Clone, Debug)]
+pub struct Times {
+    cron: Cron,
+    zone: TimeZone,
+}
+
+/// An error says what is wrong, and how to repair it.
+pub fn check(cron: &str, zone: &str) -> Result<Times, String> {
+    Ok(Times { cron: check_cron(cron)?, zone: check_zone(zone)? })
+}
+
+pub fn check_zone(zone: &str) -> Result<TimeZone, String> {
+    TimeZone::get(zone).map_err(|_| "is no known time zone; write a name such as Europe/Berlin, or UTC".to_owned())
+}
+
+pub fn check_cron(text: &str) -> Result<Cron, String> {
+    if text.len() > CRON_BYTES_MAX || !text.is_ascii() {
+        return Err(format!("must have at most {CRON_BYTES_MAX} ASCII characters; {FORM}"));
+    }
+    let fields = text.split_whitespace().count();
+    let is_nickname = fields == 1 && text.contains('@');
+    if !is_nickname && !matches!(fields, 5 | 6) {
+        return Err(format!("must have 5 fields, not {fields}; {FORM}"));
+    }
+    let parse = |rule| {
+        let cron = CronParser::builder().fixed_time_rule(rule).build().parse(text);
+        cron.map_err(|error| format!("is not valid ({}); {FORM}", error.to_string().trim_end_matches('.')))
+    };
+    // Chosen hours happen once a day, also when the clocks change. An expression for all hours keeps its interval instead.
+    let mut cron = parse(FixedTimeRule::All)?;
+    if cron.pattern.hours.values().len() == 24 {
+        cron = parse(FixedTimeRule::SingleValue)?;
+    }
+    if cron.pattern.seconds.values().len() != 1 {
+        return Err("starts more than once a minute; the first of 6 fields must be one second from 0 to 59".to_owned());
+    }
+    let times = Times { cron, zone: TimeZone::UTC };
+    times.next(LATE_START).ok_or("matches no date; correct the day or the month")?;
+    Ok(times.cron)
+}
+
+impl Times {
+    /// The first time after `after`.
+    pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
+        self.cron.find_next_occurrence(&self.local(after)?, false).ok().as_ref().map(instant)
+    }
+
+    pub fn all_after(&self, after: Timestamp) -> impl Iterator<Item = Timestamp> {
+        std::iter::successors(self.next(after), |time| self.next(*time))
+    }
+
+    /// The last time after `after` that is due at `now`, and the times between the two.
+    pub fn latest_due(&self, after: Timestamp, now: Timestamp) -> Option<(Timestamp, Option<MissedTimes>)> {
+        let first = self.next(after).filter(|first| *first <= now)?;
+        let latest = self.last_until(now)?.max(first);
+        let count = self.all_after(after).take_while(|time| *time < latest).take(COUNTED_MAX + 1).count();
+        if count == 0 {
+            return Some((latest, None));
+        }
+        let last = self.last_until(Timestamp(latest.0 - 1))?;
+        let count = u32::try_from(count).ok().filter(|_| count <= COUNTED_MAX);
+        Some((latest, Some(MissedTimes { first, last, count })))
+    }
+
+    /// The expression in English.
+    pub fn describe(&self) -> String {
+        self.cron.pattern.describe()
+    }
+
+    /// Such as `2027-08-02 06:00 +02:00`. Seconds are shown unless they are 0.
+    pub fn show(&self, time: Timestamp) -> String {
+        let format = if time.0.rem_euclid(60_000) < 1000 { "%Y-%m-%d %H:%M %:z" } else { "%Y-%m-%d %H:%M:%S %:z" };
+        self.local(time).map_or_else(|| time.to_string(), |local| local.strftime(format).to_string())
+    }
+
+    fn last_until(&self, until: Timestamp) -> Option<Timestamp> {
+        self.cron.find_previous_occurrence(&self.local(until)?, true).ok().as_ref().map(instant)
+    }
+
+    /// Rounds down to a whole second.
+    fn local(&self, time: Timestamp) -> Option<ZonedDateTime> {
+        let second = jiff::Timestamp::from_millisecond(time.0 - time.0.rem_euclid(1000)).ok()?;
+        Some(ZonedDateTime::new(second, self.zone.clone()))
+    }
+}
+
+fn instant(local: &ZonedDateTime) -> Timestamp {
+    Timestamp(local.timestamp().as_millisecond())
+}

@@ -1,0 +1,52 @@
+//! Starts the runs of schedules, with the tool `start_run`.
+
+use agentprocess::json::{Object, Value};
+use quorate_proto::schedules::ScheduleId;
+use quorate_proto::{Caller, Capacity, GroupId, Query, QueryAnswer, Refusal, RunId, RunState, Usage};
+use quorate_statemachine::shard::refuse::limit_reached;
+
+use crate::api::access::server_reader;
+use crate::api::calls::route::group_of;
+use crate::api::envelope::retry;
+use crate::api::{Api, ToolId};
+
+impl Api {
+    /// Starts the latest version. Without a shard, the request id decides where.
+    pub(crate) async fn start_scheduled_run(
+        &self,
+        id: &ScheduleId,
+        inputs: Object,
+        request: String,
+        shard: Option<u16>,
+    ) -> Result<RunId, Refusal> {
+        let caller = Caller::trigger(&id.org, &id.process, &id.name);
+        let mut arguments = Object::new();
+        arguments.set("process", id.process.as_str()).set("inputs", inputs);
+        let view = self.call_as_trigger(&caller, ToolId::StartRun, arguments, &request, shard).await?;
+        run_in(&view).ok_or_else(|| retry("the answer names no run"))
+    }
+
+    /// Refuses while the shard does not answer, or the organization is at a limit.
+    pub(crate) async fn check_can_start(&self, org: &str, shard: u16) -> Result<(), Refusal> {
+        if let Capacity::LimitReached(reached) = self.admit(org, Usage { open_runs: 1, stored_bytes: 1 }).await.capacity
+        {
+            return Err(limit_reached(org, reached));
+        }
+        self.query(GroupId::Shard(shard), Query::Clock).await?;
+        Ok(())
+    }
+
+    /// A deleted run is not open.
+    pub(crate) async fn is_run_open(&self, org: &str, run: RunId) -> Result<bool, Refusal> {
+        let query = self.for_reader(&server_reader(org), Query::Run { org: org.to_owned(), run });
+        let QueryAnswer::Runs(page) = self.query(group_of(run), query).await? else {
+            return Err(retry("unexpected answer of the shard"));
+        };
+        let state = page.rows.first().and_then(|(_, row)| RunState::parse(row.item.get("state")?.as_str()?));
+        Ok(matches!(state, Some(RunState::Active | RunState::Waiting)))
+    }
+}
+
+fn run_in(view: &Value) -> Option<RunId> {
+    view.as_object()?.get("run")?.as_object()?.get("id")?.as_str()?.parse().ok()
+}

@@ -1,0 +1,92 @@
+//! Starts the runs of schedules (`docs/contributors/adr/bindings.md`).
+//!
+//! The leader of the catalog keeps the next time of each schedule in memory. While nothing is due, it reads one row a second.
+
+mod metrics;
+mod start;
+mod timetable;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::GroupId;
+use quorate_proto::schedules::ScheduleId;
+use quorate_raft::groups::{GroupState, Unavailable};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+pub use metrics::ScheduleMetrics;
+pub(crate) use start::{bound_schedule, start_due};
+pub(crate) use timetable::Planned;
+
+use crate::api::Api;
+use timetable::Timetable;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+/// Concurrent starts of one organization in one shard. So neither a lost shard nor a busy organization holds up the others.
+const STARTS_MAX: usize = 32;
+const SETTLE_LIMIT: Duration = Duration::from_secs(5);
+const SETTLE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Never returns. `led_catalog` returns the local state of the catalog while this node leads it.
+pub async fn run(api: Arc<Api>, metrics: ScheduleMetrics, led_catalog: impl Fn() -> Option<GroupState>) {
+    let mut timetable = Timetable::default();
+    let mut tasks: BTreeMap<ScheduleId, AbortOnDropHandle<()>> = BTreeMap::new();
+    let mut permits: BTreeMap<(String, u16), Arc<Semaphore>> = BTreeMap::new();
+    loop {
+        let advanced = api.clock().changed();
+        match led_catalog().map(|catalog| timetable.refresh(&catalog)) {
+            Some(Ok(())) => {}
+            Some(Err(error)) => tracing::warn!(%error, "cannot read the schedules"),
+            None => {
+                timetable = Timetable::default();
+                tasks.clear();
+            }
+        }
+        let now = api.clock().now();
+        metrics.set_states(timetable.all().map(|planned| planned.state(now)));
+        tasks.retain(|_, task| !task.is_finished());
+        for Planned { row, .. } in timetable.all().filter(|planned| planned.is_due(now)) {
+            tasks.entry(row.id.clone()).or_insert_with(|| {
+                let queue = permits.entry((row.id.org.clone(), start::shard_of(&api, row)));
+                let queue = Arc::clone(queue.or_insert_with(|| Arc::new(Semaphore::new(STARTS_MAX))));
+                let task = start_in_turn(Arc::clone(&api), metrics.clone(), row.id.clone(), queue);
+                AbortOnDropHandle::new(tokio::spawn(task))
+            });
+        }
+        tokio::select! {
+            biased;
+            () = advanced => (),
+            () = sleep(POLL_INTERVAL) => (),
+        }
+    }
+}
+
+async fn start_in_turn(api: Arc<Api>, metrics: ScheduleMetrics, id: ScheduleId, queue: Arc<Semaphore>) {
+    let permit = queue.acquire().await;
+    // In a box, so that a waiting task is small.
+    let started = Box::pin(start_due(&api, &metrics, &id)).await;
+    drop(permit);
+    if let Err(refusal) = started {
+        let ScheduleId { org, process, name } = id;
+        tracing::warn!(org, process, schedule = name, reason = refusal.message, "a schedule has to wait; trying again");
+        sleep(RETRY_DELAY).await;
+    }
+}
+
+/// After a test clock was advanced: waits until no schedule is due. A schedule that has to wait delays this by [`SETTLE_LIMIT`].
+pub(crate) async fn settle(api: &Api) -> Result<(), Unavailable> {
+    let deadline = Instant::now() + SETTLE_LIMIT;
+    let mut timetable = Timetable::default();
+    loop {
+        timetable.refresh(&api.groups().state(GroupId::Catalog).await?).map_err(|fatal| Unavailable(fatal.0))?;
+        let now = api.clock().now();
+        if !timetable.all().any(|planned| planned.is_due(now)) || Instant::now() >= deadline {
+            return Ok(());
+        }
+        sleep(SETTLE_INTERVAL).await;
+    }
+}

@@ -1,0 +1,41 @@
+//! Processes with bindings, for the clients of keys, triggers and rights.
+
+use std::collections::BTreeSet;
+
+use quorate_model::admin::BindingsQuery;
+use quorate_proto::FeatureLevels;
+use quorate_service::operations::Owner;
+use serde_json::{Value, json};
+
+use super::owner::{operate, publish_source};
+use crate::dice::dice;
+use crate::shared::Shared;
+use crate::world::world;
+
+/// The only secret in the settings of the organization.
+pub const SECRET_NAME: &str = "shared";
+pub const SECRET: &str = "whsec_c2ltdWxhdGVkLXNlY3JldC1vZi0zMi1ieXRlcy0wMTI=";
+
+/// Publishes and binds a process, unless that has succeeded before. `front` has its `inputs` and `steps`. Returns `None` until the
+/// cluster supports bindings.
+pub async fn ensure(name: &'static str, mut front: Value, bindings: Value) -> Option<()> {
+    static BOUND: Shared<BTreeSet<&str>> = Shared::new(BTreeSet::new());
+    if !BOUND.with(|names| names.contains(name)) {
+        dice().any(&world().nodes())?.api.check_level(FeatureLevels::BINDINGS).ok()?;
+        front["name"] = json!(name);
+        front["description"] = json!("Has bindings.");
+        publish_source(name, format!("---\n{front}\n---\nBody.\n")).await.ok()?;
+        bind(name, bindings).await.ok()?;
+        BOUND.with(|names| names.insert(name));
+    }
+    Some(())
+}
+
+/// Replaces the bindings with those of a file. After `Ok`, all shards apply them. After an error, some shards may.
+pub async fn bind(name: &'static str, file: Value) -> Result<(), String> {
+    operate(move |operations, operator, id| async move {
+        let owner: Owner = operations.allow(operator.shared()).await?;
+        operations.set_bindings(&owner, id, name, &BindingsQuery::default(), file.to_string().as_bytes()).await
+    })
+    .await
+}
