@@ -12,6 +12,7 @@ use std::time::Duration;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Certificate, Client, ClientBuilder, Proxy};
 
+pub(crate) use guard::FIX as PRIVATE_ADDRESS_FIX;
 pub use guard::{ServiceClient, names_private_address, public_client};
 pub use rejection::rejection;
 

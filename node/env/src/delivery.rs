@@ -17,6 +17,18 @@ pub trait NotificationSender: Send + Sync {
     fn send<'a>(&'a self, id: &'a str, notification: &'a Notification) -> BoxFuture<'a, Result<(), WebhookError>>;
 }
 
+/// Sends the messages of the outbound webhooks of processes.
+pub trait WebhookSender: Send + Sync {
+    /// Signs the message and makes one attempt, within a deadline.
+    fn post<'a>(
+        &'a self,
+        url: &'a str,
+        secret: &'a [u8],
+        id: &'a str,
+        body: String,
+    ) -> BoxFuture<'a, Result<(), WebhookError>>;
+}
+
 pub trait NoticeSender: Send + Sync {
     fn has_mail(&self) -> bool;
 

@@ -18,3 +18,4 @@ pub mod repeated_messages;
 pub mod task;
 pub mod trace;
 pub mod volume;
+pub mod webhook_signature;

@@ -15,7 +15,7 @@ use super::proxies::Proxies;
 use super::{build, builder, client, root_cause};
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
-const FIX: &str = "private ones need the setting private_addresses";
+pub(crate) const FIX: &str = "private ones need the setting private_addresses";
 
 /// A client for the one URL of a service.
 #[derive(Clone)]

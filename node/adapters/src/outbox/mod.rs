@@ -1,12 +1,14 @@
 //! Delivers notifications to programs.
 
 mod message;
+mod receivers;
 mod webhook;
 
 use futures_util::future::BoxFuture;
 use quorate_env::delivery::{NotificationSender, WebhookError};
 use quorate_proto::shard::Notification;
 
+pub use receivers::Receivers;
 pub use webhook::Webhook;
 
 /// Where notifications go.

@@ -24,18 +24,17 @@ use tokio_util::sync::CancellationToken;
 pub use metrics::OutboxMetrics;
 pub use quorate_env::delivery::WebhookError;
 
-pub(crate) use queue::Backoff;
-use queue::Queue;
+pub(crate) use queue::{Backoff, Queue};
 
 /// Maximum number of notifications sent before they are removed with one entry.
-const SEND_BATCH_MAX: usize = 50;
+pub(super) const SEND_BATCH_MAX: usize = 50;
 /// Maximum number of rows read, or dropped, at once.
-const READ_ROWS_MAX: usize = 1000;
+pub(super) const READ_ROWS_MAX: usize = 1000;
 /// Maximum number of waiting notifications in a shard. Dropping more is acceptable: runs also show their overdue steps.
 const ROWS_MAX: usize = 10_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// For a refused notification, and for a receiver that is unavailable.
-const BACKOFF: Backoff = Backoff { initial: Duration::from_secs(1), max: Duration::from_mins(5) };
+pub(super) const BACKOFF: Backoff = Backoff { initial: Duration::from_secs(1), max: Duration::from_mins(5) };
 
 /// Sends the notifications of all shards that this node leads, until `stop`.
 pub async fn run(

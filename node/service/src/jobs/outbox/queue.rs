@@ -21,7 +21,7 @@ impl Backoff {
 }
 
 /// The outbox rows of one shard, by sequence number.
-pub(super) struct Queue {
+pub(crate) struct Queue {
     backoff: Backoff,
     rows: BTreeMap<u64, Row>,
     next_unread: u64,
@@ -34,22 +34,22 @@ struct Row {
 }
 
 impl Queue {
-    pub(super) fn new(backoff: Backoff) -> Self {
+    pub(crate) fn new(backoff: Backoff) -> Self {
         Self { backoff, rows: BTreeMap::new(), next_unread: 0 }
     }
 
     /// Sequence number of the first row that has not been read from the shard.
-    pub(super) fn next_unread(&self) -> u64 {
+    pub(crate) fn next_unread(&self) -> u64 {
         self.next_unread
     }
 
-    pub(super) fn insert(&mut self, sequence: u64, now: Instant) {
+    pub(crate) fn insert(&mut self, sequence: u64, now: Instant) {
         self.rows.insert(sequence, Row { due: now, retry_delay: Duration::ZERO });
         self.next_unread = self.next_unread.max(sequence + 1);
     }
 
     /// At most `limit` rows that are due, in order of their due time, so that none waits forever.
-    pub(super) fn due(&self, now: Instant, limit: usize) -> Vec<u64> {
+    pub(crate) fn due(&self, now: Instant, limit: usize) -> Vec<u64> {
         let due = self.rows.iter().filter(|(_, row)| row.due <= now);
         let mut due: Vec<_> = due.map(|(sequence, row)| (row.due, *sequence)).collect();
         due.sort_unstable();
@@ -57,23 +57,23 @@ impl Queue {
     }
 
     /// Schedules the next attempt after a failed one.
-    pub(super) fn retry_later(&mut self, sequence: u64, now: Instant) {
+    pub(crate) fn retry_later(&mut self, sequence: u64, now: Instant) {
         if let Some(row) = self.rows.get_mut(&sequence) {
             row.retry_delay = self.backoff.next(row.retry_delay);
             row.due = now + row.retry_delay;
         }
     }
 
-    pub(super) fn remove(&mut self, sequence: u64) {
+    pub(crate) fn remove(&mut self, sequence: u64) {
         self.rows.remove(&sequence);
     }
 
     /// The oldest rows, if there are more than `max`.
-    pub(super) fn excess(&self, max: usize) -> Vec<u64> {
+    pub(crate) fn excess(&self, max: usize) -> Vec<u64> {
         self.rows.keys().take(self.rows.len().saturating_sub(max)).copied().collect()
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
 }

@@ -1,0 +1,98 @@
+//! `POST /hooks/{org}/{process}/{name}` receives the deliveries of inbound webhooks. A signature takes the place of a token.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, Path, Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use axum::{Json, Router};
+use quorate_model::admin::{ErrorBody, ErrorDetails};
+use quorate_proto::webhooks::WebhookId;
+use quorate_proto::{Caller, Code};
+use quorate_service::api::Api;
+use quorate_service::api::webhooks::{Accepted, BODY_BYTES_MAX, InboundError, InboundRequest, Verified};
+use serde_json::json;
+use tokio_util::task::TaskTracker;
+use tracing::Instrument as _;
+
+use super::body::{BodyReader, RequestBody};
+use super::rate_limit::RateLimit;
+use super::rest::status_of;
+use super::serve::ConnectionLimits;
+
+struct Hooks {
+    api: Arc<Api>,
+    rate_limit: Arc<RateLimit>,
+    /// Has its own memory budget, because it reads bodies of senders that are not authenticated yet.
+    bodies: BodyReader,
+    tracker: TaskTracker,
+}
+
+/// `tracker` must be that of [`serve`](super::serve::serve).
+pub fn routes(api: &Arc<Api>, rate_limit: &Arc<RateLimit>, tracker: &TaskTracker) -> Router {
+    let bodies = BodyReader::new(BODY_BYTES_MAX, ConnectionLimits::default().stall_timeout);
+    let hooks = Hooks { api: Arc::clone(api), rate_limit: Arc::clone(rate_limit), bodies, tracker: tracker.clone() };
+    Router::new().route("/hooks/{org}/{process}/{name}", post(receive)).with_state(Arc::new(hooks))
+}
+
+async fn receive(
+    State(hooks): State<Arc<Hooks>>,
+    Path((org, process, name)): Path<(String, String, String)>,
+    request: Request,
+) -> Result<Response, StatusCode> {
+    let (parts, body) = request.into_parts();
+    let ip = parts.extensions.get::<ConnectInfo<IpAddr>>().map(|info| info.0);
+    let address = ip.map(|ip| ip.to_string());
+    // Until the signature is checked, each address has its own share of the memory.
+    let stranger = Caller::trigger(address.as_deref().unwrap_or_default(), "", "");
+    let (body, memory) = match hooks.bodies.read(body, &stranger).await? {
+        RequestBody::Complete(body, memory) => (Some(Vec::from(body)), memory),
+        RequestBody::WithoutArguments(_) | RequestBody::TooLarge => (None, None),
+    };
+    let headers = text_headers(&parts.headers).collect();
+    let request = InboundRequest { webhook: WebhookId { org, process, name }, headers, body, address };
+    match hooks.api.verify_delivery(request).await {
+        Ok(delivery) => {
+            // The delivery finishes even if the sender disconnects.
+            let task = hooks.tracker.spawn(accept(Arc::clone(&hooks), delivery).in_current_span());
+            task.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?
+        }
+        Err(error) => {
+            drop(memory);
+            hooks.rate_limit.wait_for_address(ip).await;
+            Ok(refuse(error))
+        }
+    }
+}
+
+fn text_headers(headers: &HeaderMap) -> impl Iterator<Item = (String, String)> {
+    headers.iter().filter_map(|(name, value)| Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned())))
+}
+
+async fn accept(hooks: Arc<Hooks>, delivery: Verified) -> Result<Response, StatusCode> {
+    let caller = &delivery.caller;
+    let memory = &hooks.bodies.memory;
+    let waited = hooks.rate_limit.wait((&caller.org, &caller.id), delivery.body().len() as u64).await;
+    let _turn = waited.map_err(|_| StatusCode::TOO_MANY_REQUESTS)?;
+    let _running = memory.start_call(caller).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
+    let _values = memory.reserve_call(caller, delivery.body()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
+    Ok(match hooks.api.accept_delivery(delivery).await {
+        Ok(Accepted::Run(run)) => Json(json!({ "run": run.to_string() })).into_response(),
+        Ok(Accepted::Repeated) => Json(json!({ "repeated": true })).into_response(),
+        Err(refusal) => refuse(refusal.into()),
+    })
+}
+
+/// Only a fault that passes by itself, or that is ours, gets a 5xx. Never 410, after which senders turn the webhook off.
+fn refuse(error: InboundError) -> Response {
+    let message = error.message();
+    let (status, code, issues) = match error {
+        InboundError::TooLarge => (StatusCode::PAYLOAD_TOO_LARGE, Code::Invalid, Vec::new()),
+        InboundError::Unverified(_) => (StatusCode::UNAUTHORIZED, Code::Forbidden, Vec::new()),
+        InboundError::Refused(refusal) => (status_of(refusal.code), refusal.code, refusal.issues),
+    };
+    (status, Json(ErrorBody { error: ErrorDetails { code: code.as_str().to_owned(), message, issues } }))
+        .into_response()
+}

@@ -1,0 +1,86 @@
+//! Webhooks of processes (BINDINGS): turns signed requests into runs and events, and shows deliveries and waiting messages.
+//!
+//! [`Api::verify_delivery`] checks the signature of a request. [`Api::accept_delivery`] then calls `start_run` or `send_event`, with
+//! a request id that is made of the delivery id. So a delivery takes effect once, at whichever nodes it arrives.
+
+mod accept;
+mod body;
+mod log;
+mod status;
+mod verify;
+
+use std::collections::BTreeMap;
+
+use quorate_proto::bindings::InboundWebhook;
+use quorate_proto::webhooks::WebhookId;
+use quorate_proto::{Caller, Refusal, RunId};
+
+pub(super) use log::UnverifiedLimit;
+
+/// The largest body of a delivery.
+pub const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// A request to an inbound webhook.
+#[derive(Clone, Debug)]
+pub struct InboundRequest {
+    pub webhook: WebhookId,
+    /// By name in lower case.
+    pub headers: BTreeMap<String, String>,
+    /// As it was sent. `None` if it has more than [`BODY_BYTES_MAX`] bytes.
+    pub body: Option<Vec<u8>>,
+    /// The sender's IP address, for the audit log.
+    pub address: Option<String>,
+}
+
+impl InboundRequest {
+    fn header(&self, name: &str) -> Result<&str, String> {
+        let value = self.headers.get(&name.to_ascii_lowercase());
+        value.map(String::as_str).ok_or_else(|| format!("The header {name} is missing."))
+    }
+}
+
+/// A request with a valid signature.
+pub struct Verified {
+    request: InboundRequest,
+    binding: InboundWebhook,
+    /// The names of all inbound webhooks of the process.
+    bound: Vec<String>,
+    pub caller: Caller,
+}
+
+impl Verified {
+    pub fn body(&self) -> &[u8] {
+        self.request.body.as_deref().unwrap_or_default()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Accepted {
+    /// This run was started or got the event, now or by an equal delivery.
+    Run(RunId),
+    /// A delivery with this id has taken effect, but it was not the same call. For example, the bindings have changed since.
+    Repeated,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InboundError {
+    TooLarge,
+    /// Says what is wrong with the signature.
+    Unverified(String),
+    Refused(Refusal),
+}
+
+impl InboundError {
+    pub fn message(&self) -> String {
+        match self {
+            Self::TooLarge => format!("The body has more than {BODY_BYTES_MAX} bytes. Send a smaller one."),
+            Self::Unverified(message) | Self::Refused(Refusal { message, .. }) => message.clone(),
+        }
+    }
+}
+
+impl From<Refusal> for InboundError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}

@@ -1,0 +1,90 @@
+//! Metrics of the outbound webhooks in the shards that this node leads. They come from the rows, so a failover hides no loss.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
+use quorate_env::clock::Clock;
+use quorate_raft::groups::Groups as _;
+use quorate_raft::raft::RaftGroups;
+use quorate_statemachine::shard::webhooks::queue;
+use quorate_statemachine::store::{Fatal, Read};
+
+use super::backlog_metrics::age_s;
+use super::metrics::saturate;
+
+/// Each metric has only its highest values.
+const SERIES_MAX: usize = 100;
+/// How long a webhook shows its dropped messages after the last one.
+const DROPPED_SHOWN_S: i64 = 3600;
+
+/// By process and webhook.
+type Series = BTreeMap<(String, String), i64>;
+
+#[derive(Default)]
+struct Gauges {
+    waiting: Series,
+    oldest_s: Series,
+    dropped: Series,
+}
+
+impl Gauges {
+    fn add_shard(&mut self, shard: &dyn Read, now: Timestamp) -> Result<(), Fatal> {
+        for (webhook, counters) in queue::all_counters(shard)? {
+            let labels = || (webhook.process.clone(), webhook.name.clone());
+            if counters.waiting() > 0 {
+                *self.waiting.entry(labels()).or_default() += saturate(counters.waiting());
+                let since = queue::waiting(shard, &webhook, 0, 1)?.pop().map(|(_, oldest)| oldest.at);
+                let oldest_s = self.oldest_s.entry(labels()).or_default();
+                *oldest_s = age_s(since, now).max(*oldest_s);
+            }
+            if counters.dropped > 0 && age_s(counters.last_dropped, now) < DROPPED_SHOWN_S {
+                *self.dropped.entry(labels()).or_default() += saturate(counters.dropped);
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) struct WebhookMetrics {
+    pub(super) groups: Arc<RaftGroups>,
+    pub(super) clock: Arc<Clock>,
+}
+
+impl fmt::Debug for WebhookMetrics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("WebhookMetrics")
+    }
+}
+
+impl Collector for WebhookMetrics {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let mut gauges = Gauges::default();
+        for group in self.groups.shards().groups().filter(|group| self.groups.leads(*group)) {
+            let Ok(state) = self.groups.local_state(group) else { continue };
+            if let Err(error) = gauges.add_shard(&state, self.clock.now()) {
+                tracing::debug!(?group, %error, "cannot count the messages of webhooks");
+            }
+        }
+        for (name, help, series) in [
+            ("webhook_messages_waiting", "Messages that their receiver has not accepted yet", gauges.waiting),
+            ("webhook_oldest_age_seconds", "Age of the oldest waiting message", gauges.oldest_s),
+            ("webhook_messages_dropped", "All dropped messages, for an hour after the last one", gauges.dropped),
+        ] {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            let mut series: Vec<_> = series.into_iter().collect();
+            series.sort_by_key(|(_, value)| Reverse(*value));
+            for ((process, webhook), value) in series.into_iter().take(SERIES_MAX) {
+                let labels = [("process", process.as_str()), ("webhook", webhook.as_str())];
+                ConstGauge::new(value).encode(family.encode_family(&labels)?)?;
+            }
+        }
+        Ok(())
+    }
+}
