@@ -6,6 +6,8 @@ pub mod map;
 pub mod model;
 pub mod time;
 pub mod workflow;
+#[doc(hidden)]
+pub mod yaml_file;
 
 mod capabilities;
 mod deprecated;

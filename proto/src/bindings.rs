@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The bindings of a process, for all its versions. The default changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bindings {
+    /// The first field, so that it can be decoded alone.
     pub rules: RunRules,
     /// By name, like the webhooks.
     pub schedules: BTreeMap<String, Schedule>,
@@ -25,6 +26,16 @@ pub struct RunRules {
     pub access: Access,
     /// Who may not give an approval, by its step id (FOUR-EYES).
     pub four_eyes: BTreeMap<String, Exclusion>,
+}
+
+/// The rules of a process on their way between the catalog and a shard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstallRules {
+    pub org: String,
+    pub process: String,
+    /// The number of the bindings. A lower number never replaces a higher one.
+    pub number: u64,
+    pub rules: RunRules,
 }
 
 /// Starts runs at the times of a cron expression.

@@ -6,11 +6,14 @@ use agentprocess::Process;
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::agent_keys::AgentKey;
 use crate::assignment::{Absence, Assigned};
+use crate::bindings::{Bindings, InstallRules};
 use crate::caller::ClientInfo;
 use crate::homes::HomeMove;
 use crate::id::RunId;
 use crate::retention::Rules;
+use crate::schedules::{ScheduleCommand, ScheduleId};
 use crate::settings::SettingsReport;
 
 /// A command for the catalog group.
@@ -156,6 +159,42 @@ pub enum CatalogCommand {
     ReserveChange,
     /// Stores what a node has to compare with the others. Since feature level 3.
     ReportSettings { node: u64, report: SettingsReport },
+    /// Replaces the bindings of a process, and can publish a version with them. Since feature level 3.
+    SetBindings(Box<SetBindings>),
+    /// Takes over the rules of a shard that is ahead of the catalog after a recovery. Since feature level 3.
+    AdoptRules(Box<InstallRules>),
+    /// Since feature level 3.
+    Schedule { id: Box<ScheduleId>, command: ScheduleCommand },
+    /// Stores an agent key with the SHA-256 hash of its text. Since feature level 3, like the next two.
+    CreateAgentKey { org: String, by: String, key: Box<AgentKey>, hash: [u8; 32] },
+    /// Deletes the agent key with this id.
+    RevokeAgentKey { org: String, by: String, key: String },
+    /// Records that the agent keys with these ids were used just now.
+    RecordKeyUse { keys: BTreeSet<String> },
+}
+
+/// All of it takes effect, or nothing. The reply is [`CatalogReply::Published`], with version 0 if there is only a draft.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetBindings {
+    pub org: String,
+    pub process: String,
+    /// Identity id of the caller.
+    pub by: String,
+    /// The number of the bindings that the proposer has read, or 0 for none. The command is refused if it has changed.
+    pub seen_number: Option<u64>,
+    /// The same for the numbers of the latest version and of its role map.
+    pub seen_version: Option<(u32, u64)>,
+    /// A draft to import first.
+    pub import: Option<ImportDraft>,
+    /// The hash of the draft to publish.
+    pub publish: Option<String>,
+    /// For the latest version. Other roles keep their groups.
+    pub roles: BTreeMap<String, String>,
+    /// For the latest version. With `None`, an existing version keeps its group.
+    pub escalations: Option<String>,
+    pub bindings: Bindings,
+    /// One line for each changed field, for the audit record.
+    pub changes: Vec<String>,
 }
 
 /// What a person wants to be told by e-mail.

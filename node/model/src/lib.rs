@@ -1,11 +1,13 @@
 //! Types and rules that the server, its pages and its commands share. No I/O.
 
 pub mod admin;
+pub mod bindings;
 pub mod figures;
 pub mod input;
 pub mod line_ends;
 pub mod outcome;
 pub mod rehearsal;
+pub mod schedule;
 pub mod sentence;
 pub mod settings;
 pub mod story;

@@ -1,10 +1,10 @@
 //! The settings of organizations.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::PathBuf;
 
 use serde::Deserialize;
-
-use crate::api::UsageLimits;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -17,6 +17,51 @@ pub struct Organization {
     pub members: BTreeMap<String, Vec<String>>,
     pub limits: UsageLimits,
     pub retention: OrganizationRetention,
+    /// The secrets that the bindings of its processes can name.
+    pub secrets: BTreeMap<String, Secret>,
+}
+
+/// The limits of an organization. `None`: no limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct UsageLimits {
+    pub open_runs: Option<u64>,
+    pub stored_bytes: Option<u64>,
+}
+
+/// A secret that signs webhooks.
+#[derive(Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Secret {
+    #[serde(rename = "secret_env")]
+    pub variable: Option<String>,
+    #[serde(rename = "secret_file")]
+    pub file: Option<PathBuf>,
+    /// If set, only the bindings of these processes can name it.
+    pub processes: Option<BTreeSet<String>>,
+    /// Is read from the variable or the file when the settings are applied.
+    #[serde(skip)]
+    value: Option<String>,
+}
+
+impl Secret {
+    pub fn new(value: impl Into<String>) -> Self {
+        Self { value: Some(value.into()), ..Self::default() }
+    }
+
+    pub fn value(&self) -> Option<&str> {
+        self.value.as_deref()
+    }
+
+    pub fn set_value(&mut self, value: String) {
+        self.value = Some(value);
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Secret").field("variable", &self.variable).field("file", &self.file).finish_non_exhaustive()
+    }
 }
 
 /// How long runs are kept after their end, such as `365d`. `None`: for ever.

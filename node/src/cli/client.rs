@@ -74,14 +74,27 @@ impl Client {
 
     /// Returns the body of a successful response. For an error, prints the issues, or the JSON body with `--json`.
     pub(super) async fn call(&self, method: Method, path: &str, body: impl Into<Bytes>) -> anyhow::Result<String> {
+        self.try_call(method, path, body.into()).await?.map_err(|error| print_error_body(&error, self.json))
+    }
+
+    /// The same, but returns a refusal instead of printing it.
+    pub(super) async fn try_call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> anyhow::Result<Result<String, ErrorBody>> {
         let url = format!("{}{path}", self.base_url);
-        let (body, token) = (body.into(), self.token.text(&self.http).await?);
+        let token = self.token.text(&self.http).await?;
         let request = || self.http.request(method.clone(), &url).bearer_auth(&token).body(body.clone());
         let answer = if method == Method::GET { answer(request()).await } else { change(request).await };
         let answer = answer.map_err(reqwest::Error::without_url);
         let hint = if url.starts_with("https") { "; for a private authority, set --ca-file" } else { "" };
         let (status, text) = answer.with_context(|| format!("cannot reach {url} (is the server running?{hint})"))?;
-        if status.is_success() { Ok(text) } else { Err(self.error(&url, status, &text)) }
+        if status.is_success() {
+            return Ok(Ok(text));
+        }
+        serde_json::from_str(&text).map(Err).map_err(|_| self.error(&url, status, &text))
     }
 
     /// Writes a response of any length to `out` while it arrives.

@@ -13,7 +13,7 @@ use futures_util::future::{select_all, try_join_all};
 use quorate_adapters::data_folder::{STORE, private_folder};
 use quorate_adapters::evaluator::http::Http;
 use quorate_adapters::http_client::client;
-use quorate_adapters::outbox::{Destination, Webhook};
+use quorate_adapters::outbox::{Destination, Receivers, Webhook};
 use quorate_cluster::cluster::fitness::HealthLimits;
 use quorate_env::clock::{Clock, system_time};
 use quorate_env::live::Live;
@@ -26,6 +26,7 @@ use quorate_service::api::{CheckSettings, Settings};
 use quorate_service::evaluator::{Endpoint, Evaluator, Limits, Scripted};
 use quorate_service::jobs::retention::Rules;
 use quorate_service::operations::OperatedBy;
+use quorate_service::organization::{Organization, Secret};
 
 use super::suggestion::quote;
 use super::{conformance, devcluster, devfile, examples, log, sample, signal, tour_agent};
@@ -79,6 +80,9 @@ pub(super) struct Dev {
     /// Send notifications to this webhook instead of the log. The secret that signs them is in DIR/notify-key
     #[arg(long, value_name = "URL")]
     notify_url: Option<String>,
+    /// A secret that bindings can name. It is in DIR/secrets/NAME, which is created if it is missing
+    #[arg(long = "secret", value_name = "NAME")]
+    secrets: Vec<String>,
     /// Filter for the log on standard error, such as warn or quorate=debug
     #[arg(long, value_name = "FILTER", default_value = "info", default_value_if("sample", "true", "warn"))]
     log: String,
@@ -209,6 +213,9 @@ impl Dev {
             println!("  MCP             {}\n  Administration  {}/admin/v1/openapi.json", node.mcp_url, node.admin_url);
         }
         println!("  Tokens          {} (agent-1, agent-2, mira@, fin@ and ops@example.com)", dev_file.display());
+        for name in &self.secrets {
+            println!("  Secret          {}", self.data.join("secrets").join(name).display());
+        }
         if self.evaluator_url.is_none() {
             println!(
                 "  Checks          answered by a script, not a model: [fail] or [unsure] in the summary of the work decides"
@@ -258,7 +265,9 @@ impl Dev {
         }
         let data = if cluster.is_some() { self.node_folder(number) } else { self.data.clone() };
         let operated_by = OperatedBy::Setting(ORGANIZATION.to_owned());
-        let live = LiveSettings::new(&issuer.config(), None, guard, operated_by, BTreeMap::new(), destination)?;
+        let organizations = BTreeMap::from([(ORGANIZATION.to_owned(), self.organization()?)]);
+        let live = LiveSettings::new(&issuer.config(), None, guard, operated_by, organizations, destination)?;
+        let live = LiveSettings { receivers: Arc::new(Receivers::with_loopback()), ..live };
         Ok(Options {
             data,
             // Without a number, a cluster would add a shard for each node.
@@ -281,6 +290,15 @@ impl Dev {
             dev_people: devfile::people(issuer)?,
             trace_metrics: None,
         })
+    }
+
+    fn organization(&self) -> anyhow::Result<Organization> {
+        let mut organization = Organization::default();
+        for name in &self.secrets {
+            let value = devfile::named_secret(&self.data, name).with_context(|| format!("--secret {name}"))?;
+            organization.secrets.insert(name.clone(), Secret::new(value));
+        }
+        Ok(organization)
     }
 
     /// The address for MCP. Each node uses two ports.

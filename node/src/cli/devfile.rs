@@ -125,3 +125,22 @@ pub(super) fn notify_key(data: &Path) -> anyhow::Result<String> {
     let path = data.join("notify-key");
     secret(&path).with_context(|| path.display().to_string())
 }
+
+/// Reads a secret for webhooks from its file. Creates a missing one in the form of Standard Webhooks.
+pub(super) fn named_secret(data: &Path, name: &str) -> anyhow::Result<String> {
+    anyhow::ensure!(
+        agentprocess::is_valid_id(name),
+        "a name starts with a letter, and has at most 64 of a-z, 0-9, _ and -"
+    );
+    let folder = data.join("secrets");
+    let path = folder.join(name);
+    if !path.try_exists()? {
+        std::fs::create_dir_all(folder)?;
+        // Hex digits are valid base64.
+        let text = format!("whsec_{}", uuid::Uuid::new_v4().simple());
+        std::fs::rename(write_private(&path, &text)?, &path)?;
+    }
+    let value = secret(&path)?;
+    anyhow::ensure!(!value.is_empty(), "{} is empty; delete it to get a new secret", path.display());
+    Ok(value)
+}

@@ -4,11 +4,13 @@
 #[macro_use]
 mod output;
 
+mod agent_keys;
 mod audit;
 mod auth;
 mod backup;
 mod backup_source;
 mod bind;
+mod bindings;
 mod client;
 mod cluster;
 mod cluster_wait;
@@ -51,6 +53,7 @@ mod run_choice;
 mod run_view;
 mod runs;
 mod sample;
+mod schedules;
 mod serve;
 mod setup;
 mod signal;
@@ -101,12 +104,14 @@ enum Command {
     Ready(ready::Ready),
     Token(token::Token),
     Process(process::Process),
+    Schedules(schedules::Schedules),
     Worker(Box<quorate_worker::Args>),
     Workflow(workflow::Workflow),
     Cluster(cluster::Cluster),
     Backup(backup::Backup),
     Restore(restore::Restore),
     Limits(limits::Limits),
+    AgentKeys(agent_keys::AgentKeys),
     Keys(keys::Keys),
     Config(config::Config),
     Doctor(doctor::Doctor),
@@ -166,12 +171,14 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Ready(ready) => ready.run().await,
         Command::Token(token) => token.run(),
         Command::Process(process) => process.run().await,
+        Command::Schedules(schedules) => schedules.run().await,
         Command::Worker(args) => quorate_worker::run(*args).await,
         Command::Workflow(workflow) => workflow.run(),
         Command::Cluster(cluster) => Box::pin(cluster.run()).await,
         Command::Backup(backup) => backup.run().await,
         Command::Restore(restore) => restore.run().await,
         Command::Limits(limits) => limits.run().await,
+        Command::AgentKeys(keys) => keys.run().await,
         Command::Keys(keys) => keys.run().await,
         Command::Config(config) => Box::pin(config.run()).await,
         Command::Doctor(doctor) => Box::pin(doctor.run()).await,

@@ -58,6 +58,8 @@ enum ProcessCommand {
         #[arg(hide = true, requires = "version", conflicts_with = "narrow")]
         roles: Vec<(String, String)>,
     },
+    Apply(super::bindings::Apply),
+    Bindings(super::bindings::Bindings),
     /// Import a process as a draft
     Import {
         /// A PROCESS.md, or its folder. The folder must have the name of the process
@@ -155,6 +157,8 @@ impl Process {
                 print_file(&map::svg(&process, &MapOptions { narrow, standalone: true, run: None }));
                 Ok(())
             }
+            ProcessCommand::Apply(apply) => apply.run(&client()?).await,
+            ProcessCommand::Bindings(bindings) => bindings.run(&client()?).await,
             ProcessCommand::Import { path } => import(&client()?, &path).await,
             ProcessCommand::Publish { name, roles, escalations, hash } => {
                 let client = client()?;

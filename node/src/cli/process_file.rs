@@ -27,7 +27,9 @@ impl ProcessFile {
             let folder = path.file_name().map(|name| name.to_string_lossy().into_owned());
             for entry in std::fs::read_dir(&path).with_context(error)? {
                 let name = entry?.file_name();
-                if name != "PROCESS.md" {
+                if name == "bindings.yaml" {
+                    eprintln!("note: only quorate process apply reads bindings.yaml");
+                } else if name != "PROCESS.md" {
                     // Required by PUB-WHO.
                     eprintln!("warning: {} is ignored; only PROCESS.md is imported", name.to_string_lossy());
                 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use quorate_adapters::listener_tls::ListenerTls;
-use quorate_adapters::outbox::{Destination, Webhook};
+use quorate_adapters::outbox::{Destination, Receivers, Webhook};
 use quorate_env::live::Live;
 use quorate_http::http::guard::Guard;
 use quorate_model::settings::ConfigError;
@@ -127,10 +127,12 @@ fn files(config: &Config) -> Vec<PathBuf> {
     let issuers = config.auth.issuers.iter();
     let secret = config.cluster.as_ref().and_then(|cluster| cluster.secret_file.as_ref());
     let tls = config.tls.iter().flat_map(|tls| [&tls.certificate, &tls.key]);
+    let named = config.organizations.values().flat_map(|organization| organization.secrets.values());
     issuers
         .flat_map(|issuer| issuer.jwks_file.iter().chain(&issuer.ca_file))
         .chain(tls)
         .chain(secret)
+        .chain(named.filter_map(|secret| secret.file.as_ref()))
         .cloned()
         .collect()
 }
@@ -158,10 +160,11 @@ fn live_settings(started: &Config, config: &Config, previous: Option<&LiveSettin
         previous,
         guard,
         config.operated_by(),
-        config.organizations.clone(),
+        config.organizations_with_secrets(&|name| std::env::var(name).ok())?,
         destination,
     )?;
     let compared = Arc::new(compared_settings(started, config, &|name| std::env::var(name).ok()));
     let tls = config.tls.as_ref().map(ListenerTls::read).transpose().map_err(anyhow::Error::msg).context("tls")?;
-    Ok(LiveSettings { delivery: Arc::new(delivery), tls: Arc::new(tls), compared, ..live })
+    let receivers = Arc::new(Receivers::new(config.notifications.private_receivers.clone()));
+    Ok(LiveSettings { delivery: Arc::new(delivery), receivers, tls: Arc::new(tls), compared, ..live })
 }

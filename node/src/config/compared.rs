@@ -86,7 +86,7 @@ impl<'a> Comparison<'a> {
             limits,
             // The times are rules that the nodes agree on, and the longest counts.
             retention: RetentionConfig { ended_runs: _, unused_uploads: _, archive },
-            notifications: Notifications { webhook_url, secret_env, private_addresses },
+            notifications: Notifications { webhook_url, secret_env, private_addresses, private_receivers },
             notices: NoticesConfig { email },
             evaluator,
             backup,
@@ -111,6 +111,7 @@ impl<'a> Comparison<'a> {
         self.add("notifications.webhook_url", webhook_url);
         self.add_secret("notifications.secret_env", secret_env.as_ref());
         self.add("notifications.private_addresses", private_addresses);
+        self.add("notifications.private_receivers", private_receivers);
         self.add_store(UPLOAD_STORE, upload_store.as_ref());
         self.add_store(ARCHIVE, archive.as_ref());
         self.organizations(organizations);
@@ -186,9 +187,13 @@ impl<'a> Comparison<'a> {
     fn organizations(&mut self, organizations: &BTreeMap<String, Organization>) {
         let (mut all_groups, mut escalation_groups) = (Vec::new(), Vec::new());
         let (mut all_members, mut all_limits) = (Vec::new(), Vec::new());
+        let mut all_secrets = Vec::new();
         for (name, organization) in organizations {
             // The nodes agree on `retention`.
-            let Organization { groups, escalation_group, members, limits, retention: _ } = organization;
+            let Organization { groups, escalation_group, members, limits, secrets, retention: _ } = organization;
+            for (id, secret) in secrets {
+                all_secrets.push((name, id, super::secrets::read(secret, self.environment).ok(), &secret.processes));
+            }
             all_groups.extend(groups.as_ref().map(|groups| (name, groups)));
             escalation_groups.extend(escalation_group.as_ref().map(|group| (name, group)));
             all_members.extend(members.iter().map(|(group, addresses)| (name, group, set(addresses))));
@@ -198,6 +203,7 @@ impl<'a> Comparison<'a> {
         self.add("organizations.*.escalation_group", &escalation_groups);
         self.add("organizations.*.members", &all_members);
         self.add("organizations.*.limits", &all_limits);
+        self.add("organizations.*.secrets", &all_secrets);
     }
 
     fn email(&mut self, email: Option<&EmailConfig>) {

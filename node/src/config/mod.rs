@@ -11,6 +11,7 @@ mod environment;
 mod evaluator;
 mod notices;
 mod parse;
+mod secrets;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -118,6 +119,8 @@ pub struct Notifications {
     pub secret_env: Option<String>,
     /// Whether the receiver may have a private or local address.
     pub private_addresses: bool,
+    /// The hosts with private or local addresses that outbound webhooks of processes may call.
+    pub private_receivers: Vec<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]

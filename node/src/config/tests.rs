@@ -445,3 +445,28 @@ fn settings_are_compared_by_what_they_are() {
     // The lease needs a restart.
     assert_eq!(unequal(VALID, VALID, &with("lease_s: 5\noperated_by: other")), "operated_by");
 }
+
+#[test]
+fn secrets_of_organizations_are_checked_and_compared_by_their_values() {
+    const VALUE: &str = "sixteen bytes or more";
+    let file = std::env::temp_dir().join(format!("quorate-secret-{}", uuid::Uuid::new_v4()));
+    std::fs::write(&file, format!("\u{feff}{VALUE}\r\n")).unwrap();
+    let with = |secrets: &str| {
+        load(
+            &format!("{VALID}organizations: {{ acme: {{ secrets: {{ {secrets} }} }} }}"),
+            &[("A", VALUE), ("B", "short")],
+        )
+    };
+    let wrong = with("Erp: { secret_env: A }, a: {}, b: { secret_env: B }, c: { secret_env: C }");
+    assert_eq!(paths(&wrong.errors), ["Erp", "a", "b", "c"].map(|name| format!("organizations.acme.secrets.{name}")));
+    let from_variable = with("erp: { secret_env: A }").config.unwrap();
+    let from_file = with(&format!("erp: {{ secret_file: '{}' }}", file.display())).config.unwrap();
+    let organizations = from_file.organizations_with_secrets(&|_| None).unwrap();
+    assert_eq!(organizations["acme"].secrets["erp"].value(), Some(VALUE));
+    assert!(!format!("{organizations:?}").contains(VALUE));
+    let digests = |config: &Config| super::compared_settings(config, config, &|_| Some(VALUE.to_owned())).digests;
+    assert_eq!(digests(&from_variable), digests(&from_file));
+    std::fs::write(&file, "another value of the secret").unwrap();
+    assert_ne!(digests(&from_variable), digests(&from_file));
+    std::fs::remove_file(file).unwrap();
+}

@@ -19,7 +19,7 @@ const FILE_URL_TTL_S: (u64, u64) = (1, 24 * 3600);
 const RUN_DATA_BYTES: (u64, u64) = (1024, 16 * 1024 * 1024);
 const UPLOAD_BYTES: (u64, u64) = (1, 512 * 1024 * 1024);
 const SHARDS_MAX: u16 = 1024;
-const WEBHOOK_SECRET_BYTES_MIN: usize = 16;
+pub(super) const WEBHOOK_SECRET_BYTES_MIN: usize = 16;
 
 impl Config {
     pub(super) fn validate(&self, environment: &BTreeMap<String, String>) -> Vec<ConfigError> {
@@ -90,6 +90,7 @@ impl Config {
         self.validate_retention(&mut errors);
         self.validate_notifications(environment, &mut errors);
         self.validate_notices(environment, &mut errors);
+        self.validate_secrets(environment, &mut errors);
         if let Some(evaluator) = &self.evaluator {
             evaluator.validate(environment, &mut errors);
         }
@@ -169,6 +170,13 @@ impl Config {
     }
 
     fn validate_notifications(&self, environment: &BTreeMap<String, String>, errors: &mut Errors) {
+        for host in &self.notifications.private_receivers {
+            let url = reqwest::Url::parse(&format!("http://{host}"));
+            if host.contains('*') || !url.is_ok_and(|url| url.host_str() == Some(host.to_lowercase().as_str())) {
+                let message = format!("{host:?} is no host; write one name or address, without scheme, port or *");
+                errors.add("notifications.private_receivers", message);
+            }
+        }
         let Some(url) = &self.notifications.webhook_url else { return };
         if let Err(error) = validate_service_url(url) {
             errors.add("notifications.webhook_url", error);

@@ -6,6 +6,7 @@ mod audit;
 mod auth;
 #[path = "../support/binary.rs"]
 mod binary;
+mod bindings;
 mod debug;
 mod doctor;
 mod escalations;
@@ -22,10 +23,12 @@ mod released_names;
 mod reload;
 mod robust;
 mod run_keys;
+mod schedules;
 mod serve;
 mod stores;
 mod story;
 mod version;
+mod webhooks;
 mod workflow;
 
 use std::os::unix::fs::PermissionsExt;

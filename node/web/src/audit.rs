@@ -101,10 +101,10 @@ async fn show(
         after: filled(&filter.after),
         limit: None,
     };
-    let page = web.operations.audit_entries(&visitor.operator()?, query).await?;
+    let page = web.operations.audit_entries(&visitor.auditor()?, query).await?;
     let (names, clock) = (web.names(&visitor.caller.org).await, &visitor.clock);
     let runs = page.items.iter().filter_map(|item| item.run.as_deref()?.parse().ok()).collect();
-    let cases = web.api.cases(&visitor.caller.org, runs).await;
+    let cases = web.api.cases(&visitor.caller, runs).await;
     Ok(html(&Page {
         zone: clock.zone_name().to_owned(),
         frame: visitor.frame("Audit", Section::Audit),
@@ -145,8 +145,11 @@ fn row(item: AuditItem, clock: &Clock, names: &Names, cases: &BTreeMap<RunId, Ca
         item.assigned_before.map(|before| format!("from {}", names.of(before.name()))),
         item.assigned_to.map(|to| format!("to {}", names.of(to.name()))),
         item.person.map(|person| format!("for {}", names.of(&person))),
+        item.schedule.map(|name| format!("schedule {name}")),
         item.absence.map(|absence| absence_text(&absence, clock, names)),
         item.reason.filter(|reason| !reason.is_empty()).map(|reason| format!("“{reason}”")),
+        item.changes.map(|changes| changes.join("; ")),
+        item.agent_key.map(|key| format!("{} ({}), which {}", key.identity, key.id, key.rights.summary())),
         number("version", item.version.map(Into::into)),
         number("key", item.key.map(Into::into)),
         number("shards now:", item.shards.map(Into::into)),
@@ -190,6 +193,12 @@ fn act(what: &str) -> String {
         "stop_declined" => "declined to stop",
         "version_retired" => "retired a version of",
         "version_restored" => "restored a version of",
+        "schedule_paused" => "paused a schedule of",
+        "schedule_resumed" => "resumed a schedule of",
+        "schedule_run" => "used a schedule to start",
+        "bound" => "changed the bindings of",
+        "agent_key_created" => "created an agent key",
+        "agent_key_revoked" => "revoked an agent key",
         "deputy_set" => "named a deputy",
         "deputy_removed" => "removed a deputy",
         other => return other.replace('_', " "),
@@ -203,7 +212,7 @@ async fn export(
     visitor: Visitor,
     Query(filter): Query<Filter>,
 ) -> Result<Response, PageError> {
-    let lines = web.operations.audit_log(&visitor.operator()?, &filter.range(&visitor.clock)).await?;
+    let lines = web.operations.audit_log(&visitor.auditor()?, &filter.range(&visitor.clock)).await?;
     let name = "attachment; filename=\"quorate-audit.jsonl\"";
     Ok(([(header::CONTENT_DISPOSITION, name)], json_lines(lines)).into_response())
 }

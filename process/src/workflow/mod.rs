@@ -19,8 +19,9 @@ mod warnings;
 use std::collections::BTreeMap;
 
 use crate::issues::{Issues, error_in_line, single_issue};
-use crate::json::{self, Object, Value};
+use crate::json::Object;
 use crate::model::Issue;
+use crate::yaml_file::{self, parse};
 use crate::{FILE_BYTES_MAX, split, yaml};
 use place::Place;
 
@@ -78,20 +79,6 @@ fn decode(file: &[u8]) -> Result<&str, Issues> {
     Ok(text.trim_start_matches('\u{feff}'))
 }
 
-/// Tries JSON first, because YAML refuses some of it, such as escaped surrogate pairs.
-fn parse(text: &str) -> Result<(Value, Issues), Issues> {
-    match json::parse(text.as_bytes(), yaml::DEPTH_MAX) {
-        Ok(value) => Ok((value, Issues::default())),
-        Err(_) => yaml::load_file(text),
-    }
-}
-
 fn with_lines(issues: Issues, text: &str) -> Vec<Issue> {
-    let mut issues = issues.into_vec();
-    yaml::add_lines(&mut issues, text, 1);
-    for issue in issues.iter_mut().filter(|issue| ["", "frontmatter"].contains(&issue.path.as_str())) {
-        "file".clone_into(&mut issue.path);
-    }
-    issues.sort_by_key(|issue| issue.line);
-    issues
+    yaml_file::with_lines(issues.into_vec(), text)
 }

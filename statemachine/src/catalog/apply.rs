@@ -5,11 +5,11 @@ use quorate_proto::catalog::{CatalogCommand, CatalogReply, NodeCommand};
 use quorate_proto::{ClientInfo, Outcome, Refusal, Reply, codec};
 
 use super::command::process::ProcessCommand;
-use super::command::{homes, keys, nodes, once, people, retention};
+use super::command::{bindings, homes, keys, nodes, once, people, retention};
 use super::keys::Key;
 use super::names::NameRow;
 use super::rows::AuditAction;
-use super::{deputies, read};
+use super::{agent_keys, deputies, read};
 use crate::store::{Fatal, Store};
 
 /// The result of a catalog command.
@@ -90,7 +90,20 @@ pub(super) fn execute(
         CatalogCommand::RecordErasure { org, by, process, run, reason } => {
             Ok(retention::record_erasure(ProcessCommand { store, at, org, process, by, client }, *run, reason)?)
         }
-        CatalogCommand::ResetClock { .. } => Ok(retention::correct_audit_times(store, at)?),
+        CatalogCommand::ResetClock { .. } => {
+            super::schedules::rewind(store, at)?;
+            Ok(retention::correct_audit_times(store, at)?)
+        }
+        CatalogCommand::Schedule { id, command } => super::schedules::apply(store, at, client, id, command)?,
+        CatalogCommand::SetBindings(set) => bindings::set(store, at, client, set)?,
+        CatalogCommand::AdoptRules(install) => Ok(bindings::adopt(store, at, install)?),
+        CatalogCommand::CreateAgentKey { org, by, key, hash } => {
+            agent_keys::create(ProcessCommand { store, at, org, process: "", by, client }, key, *hash)?
+        }
+        CatalogCommand::RevokeAgentKey { org, by, key } => {
+            agent_keys::revoke(ProcessCommand { store, at, org, process: "", by, client }, key)?
+        }
+        CatalogCommand::RecordKeyUse { keys } => Ok(agent_keys::record_use(store, at, keys)?),
         CatalogCommand::ReserveChange => Ok(CatalogReply::Done),
         CatalogCommand::MoveHomes { before, after } => homes::apply(store, *before, *after)?,
         CatalogCommand::Node(command) => nodes::apply(store, at, command)?,

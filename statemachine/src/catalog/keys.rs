@@ -33,6 +33,13 @@
 //! | `x` | | [`DeletionRow`](super::rows::DeletionRow); since feature level 2, and after each restore |
 //! | `R` | org, process, number | nothing; exists if this version is retired; since feature level 2 |
 //! | `D` | org, whether by address, address in lower case or identity id | [`AbsenceRow`](super::rows::AbsenceRow); since feature level 2 |
+//! | `B` | org, process | [`BindingsRow`](super::bindings::BindingsRow); since feature level 3 |
+//! | `b` | | how often any bindings have changed (`u64`); since feature level 3 |
+//! | `T` | org, process, name | [`ScheduleRow`](super::schedules::ScheduleRow); this and the next two since feature level 3 |
+//! | `H` | org, process, name | the history of a schedule (a list of [`ScheduleEntry`](super::schedules::ScheduleEntry)) |
+//! | `Y` | | the number of changes of schedules (`u64`) |
+//! | `K` | org, id | [`AgentKeyRow`](super::agent_keys::AgentKeyRow); since feature level 3 |
+//! | `L` | id | the organization of an agent key; since feature level 3 |
 //!
 //! Texts are encoded so that keys sort in the order of the texts, and no text is a prefix of another.
 
@@ -75,6 +82,13 @@ pub enum Key<'a> {
     NameCount(&'a str),
     SignIn(&'a str, i64, &'a str),
     PersonCount(&'a str),
+    Bindings(&'a str, &'a str),
+    BindingsChanges,
+    Schedule(&'a str, &'a str, &'a str),
+    ScheduleHistory(&'a str, &'a str, &'a str),
+    ScheduleRevision,
+    AgentKey(&'a str, &'a str),
+    AgentKeyOrg(&'a str),
 }
 
 impl Key<'_> {
@@ -108,9 +122,16 @@ impl Key<'_> {
             Self::Address(org, address) => Writer::new(b'A').text(org).text(address),
             Self::RetiredVersion(org, process, number) => Writer::new(b'R').text(org).text(process).u32(number),
             Self::Absence(org, is_address, person) => Writer::new(b'D').text(org).byte(is_address.into()).text(person),
+            Self::AgentKey(org, id) => Writer::new(b'K').text(org).text(id),
+            Self::AgentKeyOrg(id) => Writer::new(b'L').text(id),
             Self::NameCount(org) => Writer::new(b'C').text(org),
             Self::SignIn(org, ms, id) => Writer::new(b'U').text(org).instant(Timestamp(ms)).text(id),
+            Self::Bindings(org, process) => Writer::new(b'B').text(org).text(process),
+            Self::BindingsChanges => Writer::new(b'b'),
             Self::PersonCount(org) => Writer::new(b'P').text(org),
+            Self::Schedule(org, process, name) => Writer::new(b'T').text(org).text(process).text(name),
+            Self::ScheduleHistory(org, process, name) => Writer::new(b'H').text(org).text(process).text(name),
+            Self::ScheduleRevision => Writer::new(b'Y'),
         };
         key.done()
     }

@@ -2,7 +2,9 @@
 //!
 //! The server checks who may do what before it proposes a command (PUB-WHO). The rest is checked here.
 
+pub mod agent_keys;
 mod apply;
+pub mod bindings;
 mod command;
 pub mod deputies;
 pub mod keys;
@@ -11,6 +13,7 @@ pub mod read;
 pub mod restore;
 pub mod roles;
 pub mod rows;
+pub mod schedules;
 #[cfg(test)]
 mod tests;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::bindings::InstallRules;
 use quorate_proto::codec;
 use quorate_proto::homes::HomeMove;
 
@@ -82,4 +83,26 @@ pub fn add_installed_versions(store: &mut dyn Store, shard: &dyn Read) -> Result
         }
     }
     Ok(())
+}
+
+/// Takes over the rules that a shard has and the catalog does not know. Otherwise, a restricted process could start without its
+/// restriction in another shard.
+pub fn adopt_rules(store: &mut dyn Store, shard: &dyn Read) -> Result<(), Fatal> {
+    let at = read::clock(store)?;
+    for install in shard::rules::all(shard)? {
+        super::command::bindings::adopt(store, at, &install)?;
+    }
+    Ok(())
+}
+
+/// The rules of the catalog that a shard lacks.
+pub fn missing_rules(store: &dyn Read, shard: &dyn Read) -> Result<Vec<InstallRules>, Fatal> {
+    let mut missing = Vec::new();
+    for (org, process, row) in super::bindings::all(store)? {
+        let install = InstallRules { org, process, number: row.number, rules: row.bindings.rules };
+        if shard::rules::lacks(shard, &install)? {
+            missing.push(install);
+        }
+    }
+    Ok(missing)
 }

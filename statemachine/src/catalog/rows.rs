@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::Process;
 use agentprocess::time::Timestamp;
+use quorate_proto::agent_keys::AgentKey;
 use quorate_proto::catalog::{CatalogReply, ChangeId, ImportDraft, Node, NodeCommand, NoticeChoices};
 use quorate_proto::{Absence, Assigned, ClientInfo, Refusal, RunId};
 use serde::{Deserialize, Serialize};
@@ -48,7 +49,7 @@ pub struct HeadRow {
     pub retired: bool,
 }
 
-/// A published version. Only `roles` and `mapping` may change (ROLE-VERSIONS).
+/// A published version. Only `roles`, `escalations` and `mapping` may change (ROLE-VERSIONS).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionRow {
     /// Versions of a process count from 1 (VERSIONS). Stored in the key.
@@ -163,4 +164,16 @@ pub enum AuditAction {
     DeputySet { person: Assigned, absence: Absence },
     /// Removed the deputy of a person.
     DeputyRemoved { person: Assigned },
+    /// Changed the bindings of the process. Each line has a field, with its old and its new value.
+    Bound { changes: Vec<String> },
+    /// Paused a schedule.
+    SchedulePaused { schedule: String },
+    /// Resumed it.
+    ScheduleResumed { schedule: String },
+    /// Started a run of a schedule outside of its times.
+    ScheduleRun { schedule: String, run: RunId },
+    /// Created an agent key.
+    AgentKeyCreated(Box<AgentKey>),
+    /// Revoked an agent key.
+    AgentKeyRevoked(Box<AgentKey>),
 }

@@ -1,16 +1,20 @@
 //! Applies one entry of a shard's log.
 
+use std::cell::OnceCell;
+
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::{InstallVersion, ShardCommand, Write};
 use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RequestIdStatus, codec};
 
+use super::access::readers;
 use super::command::{self, Call};
 use super::deletion::{attached_files, chunks, file_retention, retention};
 use super::lists::reindex;
-use super::people::{reassign, reminders};
+use super::people::{reassign, reminders, review};
 use super::read;
 use super::refuse::{self, CommandError};
 use super::request_ids::request::{self, IdCheck};
+use super::request_ids::scheduled;
 use super::storage::definitions::Definitions;
 use super::storage::keys::Key;
 use super::storage::rows::{Definition, InstalledVersion, RequestRow};
@@ -52,7 +56,8 @@ pub fn apply(
             let more_reminders = reminders::fire(store, definitions, at)?;
             let more_chunks = chunks::delete_expired(store, at)?;
             let more_runs = reindex::advance(store)?;
-            Ok(Ok(Reply::Ticked { more: more_timers || more_reminders || more_chunks || more_runs }))
+            let more_readers = readers::backfill(store)?;
+            Ok(Ok(Reply::Ticked { more: more_timers || more_reminders || more_chunks || more_runs || more_readers }))
         }
         ShardCommand::StoreChunk { file, index, bytes } => chunks::store_chunk(store, (*file, *index), bytes, at),
         ShardCommand::Request { org, request, command } => request::apply(store, (org, request), command).map(Ok),
@@ -62,11 +67,16 @@ pub fn apply(
         ShardCommand::EraseRuns { runs } => done(retention::erase_runs(store, runs)),
         ShardCommand::DeleteFiles { files } => done(file_retention::delete_files(store, at, files)),
         ShardCommand::ForgetFiles { files, until } => done(file_retention::forget_files(store, files, *until)),
+        ShardCommand::InstallRules(install) => super::rules::install(store, install),
         ShardCommand::ResetClock { .. } => Ok(Ok(Reply::Done)),
         ShardCommand::CountRuns(batch) => super::figures::apply(store, batch),
         ShardCommand::HandOver { org, person, deputy } => {
-            done(reassign::hand_over(store, definitions, at, org, (person, deputy)))
+            done(reassign::hand_over(store, definitions, at, org, (person, deputy), None))
         }
+        ShardCommand::HandOverWithAlias { org, person, deputy, alias } => {
+            done(reassign::hand_over(store, definitions, at, org, (person, deputy), Some(alias)))
+        }
+        ShardCommand::ReviewApprovals(reviews) => done(review::apply(store, definitions, at, reviews)),
         ShardCommand::RecordMessages { messages, delivered } => {
             reminders::store_messages(store, messages, delivered);
             Ok(Ok(Reply::Done))
@@ -75,6 +85,7 @@ pub fn apply(
             let reminded = reminders::remind(store, definitions, at, (org, by), (runs, *dry_run))?;
             Ok(Ok(Reply::Reminded(reminded)))
         }
+        ShardCommand::Webhook { webhook, command } => done(super::webhooks::apply(store, at, webhook, command)),
         ShardCommand::OutboxSent { sequences } => {
             for sequence in sequences {
                 store.delete(Key::Outbox { sequence: *sequence }.encode());
@@ -134,7 +145,19 @@ fn apply_write(
         IdCheck::Used => true,
     };
     let reserved = if let RequestIdStatus::Reserved(attempt) = id_status { Some(attempt) } else { None };
-    let refusal = match command::execute(&Call { store, definitions, write, reserved, at, id_used_by_other }) {
+    let result = match scheduled::refusal(store, write)? {
+        Some(refusal) => Err(refusal.into()),
+        None => command::execute(&Call {
+            store,
+            definitions,
+            write,
+            reserved,
+            at,
+            id_used_by_other,
+            rules: OnceCell::new(),
+        }),
+    };
+    let refusal = match result {
         // The same write follows with its evaluation.
         Ok((writes, reply @ Reply::NeedsEvaluation { .. })) => {
             writes.apply(store);
@@ -145,6 +168,7 @@ fn apply_write(
             let row = RequestRow::Recorded { fingerprint: write.fingerprint, reply: reply.clone() };
             writes.put(&key, codec::encode(&row));
             writes.apply(store);
+            scheduled::remember(store, write)?;
             return Ok(Ok(reply));
         }
         Err(CommandError::Refused(refusal)) => {
@@ -187,7 +211,12 @@ fn install_version(store: &mut dyn Store, install: &InstallVersion) -> Result<Ou
         store.put(definition, codec::encode(&row));
     }
     // Nodes install the role map that they last read. A newer one may have arrived from another node: keep that.
-    let (roles, mapping) = match installed.filter(|installed| installed.mapping > install.mapping) {
+    let newer = installed.filter(|installed| installed.mapping > install.mapping);
+    let escalations = match &newer {
+        Some(newer) if read::feature_level(store)? >= FeatureLevels::BINDINGS => newer.escalations.clone(),
+        Some(_) | None => install.escalations.clone(),
+    };
+    let (roles, mapping) = match newer {
         Some(newer) => (newer.roles, newer.mapping),
         None => (install.roles.clone(), install.mapping),
     };
@@ -195,7 +224,7 @@ fn install_version(store: &mut dyn Store, install: &InstallVersion) -> Result<Ou
         hash: install.hash.clone(),
         roles,
         mapping,
-        escalations: install.escalations.clone(),
+        escalations,
         operators: install.operators.clone(),
     };
     let key = Key::Version { org: install.org.clone(), process: name.clone(), version: install.version };

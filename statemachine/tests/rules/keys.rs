@@ -2,6 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use proptest::prelude::*;
+use quorate_proto::bindings::Principal;
 use quorate_proto::{Attempt, AuditKey, FileId, RunId, ShardedId};
 use quorate_proto::{RunState, RunsKey, StuckCause, WorkKey};
 use quorate_statemachine::shard::head::{Assigned, Pointer};
@@ -37,6 +38,12 @@ fn facet() -> impl Strategy<Value = Facet> {
         text().prop_map(Facet::Outcome),
         text().prop_map(Facet::Person),
         text().prop_map(Facet::Word),
+        (0..4usize, text()).prop_map(|(kind, name)| Facet::Reader([
+            Principal::Group,
+            Principal::Person,
+            Principal::Identity,
+            Principal::Agent
+        ][kind](name))),
     ]
 }
 
@@ -55,6 +62,7 @@ fn key() -> impl Strategy<Value = Key> {
         Just(Key::OutboxNext),
         Just(Key::FeatureLevel),
         Just(Key::LeaseLimit),
+        (text(), text()).prop_map(|(org, process)| Key::Rules { org, process }),
         (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Version { org, process, version }),
         (text(), text(), 0..3u32).prop_map(|(org, process, version)| Key::Definition { org, process, version }),
         (text(), text(), 0..3u32, text()).prop_map(|(org, process, version, step)| Key::Workflow {
@@ -98,6 +106,9 @@ fn key() -> impl Strategy<Value = Key> {
         }),
         unique().prop_map(|run| Key::RunKey { run: RunId(run) }),
         (unique(), unique()).prop_map(|(run, file)| Key::AttachedFile { run: RunId(run), file: FileId(file) }),
+        unique().prop_map(|run| Key::Readers { run: RunId(run) }),
+        (text(), text()).prop_map(|(org, process)| Key::Limited { org, process }),
+        (text(), text()).prop_map(|(org, process)| Key::ReaderBackfill { org, process }),
         Just(Key::AttemptLast),
         Just(Key::AuditLast),
         Just(Key::Reindex),
@@ -125,6 +136,7 @@ fn key() -> impl Strategy<Value = Key> {
         text().prop_map(|org| Key::Usage { org }),
         text().prop_map(|org| Key::FigureCursor { org }),
         (text(), unique()).prop_map(|(org, run)| Key::Uncounted { org, run: RunId(run) }),
+        (text(), text(), instant()).prop_map(|(org, trigger, time)| Key::ScheduledTime { org, trigger, time }),
         (text(), text(), 0..3u32, instant()).prop_map(|(org, process, version, day)| Key::Tally {
             org,
             process,

@@ -1,10 +1,12 @@
-//! Administration API for human operators, under `/admin/v1/` (PUB-WHO): drafts, processes, roles and the cluster.
+//! Administration API for operators and those whom they allow, under `/admin/v1/` (PUB-WHO): drafts, processes, roles and the cluster.
 //!
 //! The handlers only translate between HTTP and [`Operations`], which have the rules. The `OpenAPI` document is generated from
 //! the routes.
 
+mod agent_keys;
 mod audit;
 mod backup;
+mod bindings;
 mod cancel;
 mod clock;
 mod cluster;
@@ -24,12 +26,15 @@ mod reassign;
 mod record;
 mod rehearsal;
 mod retention;
+mod rights;
 mod runs;
+mod schedules;
 mod search;
 mod stop;
 #[cfg(test)]
 pub(crate) mod tests;
 mod versions;
+mod webhooks;
 mod work;
 
 use std::sync::Arc;
@@ -76,6 +81,8 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(drafts::show))
         .routes(routes!(rehearsal::play))
         .routes(routes!(publish::publish))
+        .routes(routes!(bindings::apply_process))
+        .routes(routes!(bindings::show_bindings, bindings::set_bindings))
         .routes(routes!(versions::list))
         .routes(routes!(versions::show_process))
         .routes(routes!(versions::show_version))
@@ -83,11 +90,18 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(figures::show_figures))
         .routes(routes!(figures::export_figures))
         .routes(routes!(figures::figure_runs))
+        .routes(routes!(webhooks::show_webhooks))
+        .routes(routes!(webhooks::retry_webhook))
+        .routes(routes!(webhooks::discard_message))
         .routes(routes!(publish::map))
         .routes(routes!(versions::retire))
         .routes(routes!(versions::restore))
         .routes(routes!(versions::retire_version))
         .routes(routes!(versions::restore_version))
+        .routes(routes!(schedules::list_schedules))
+        .routes(routes!(schedules::pause_schedule))
+        .routes(routes!(schedules::resume_schedule))
+        .routes(routes!(schedules::run_schedule))
         .routes(routes!(groups::list))
         .routes(routes!(record::list))
         .routes(routes!(limits::show))
@@ -102,6 +116,9 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(stop::request_stop))
         .routes(routes!(stop::decline_stop))
         .routes(routes!(work::list_work))
+        .routes(routes!(work::take_item))
+        .routes(routes!(work::release_item))
+        .routes(routes!(rights::explain_rights))
         .routes(routes!(reassign::reassign))
         .routes(routes!(deputies::list_deputies, deputies::set_deputy))
         .routes(routes!(deputies::remove_deputy))
@@ -128,6 +145,8 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(backup::status, backup::request))
         .routes(routes!(keys::list, keys::rotate))
         .routes(routes!(keys::withdraw))
+        .routes(routes!(agent_keys::list_agent_keys, agent_keys::create_agent_key))
+        .routes(routes!(agent_keys::revoke_agent_key))
         .routes(routes!(clock::advance))
 }
 
@@ -147,6 +166,7 @@ pub fn admin(admin: &Arc<Admin>) -> Router {
         metrics: Arc::clone(&admin.metrics),
         rate_limit: Arc::new(RateLimit::default()),
         public_url: admin.public_url.clone(),
+        admits_machines: true,
     };
     let (routes, document) = routes_with_docs().split_for_parts();
     let routes =

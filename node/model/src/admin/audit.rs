@@ -70,8 +70,17 @@ pub struct AuditItem {
     pub person: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absence: Option<Absence>,
+    /// For `agent_key_created` and `agent_key_revoked`.
+    #[serde(rename = "agentKey", skip_serializing_if = "Option::is_none")]
+    pub agent_key: Option<super::KeyDetails>,
+    /// Name of the schedule, for `schedule_paused`, `schedule_resumed` and `schedule_run`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<AuditOrigin>,
+    /// The changed fields of the bindings with their old and new values, for `bound`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Vec<String>>,
 }
 
 /// Where a call came from.

@@ -2,15 +2,20 @@
 //!
 //! Doc comments here are the descriptions in the `OpenAPI` document.
 
+mod agent_keys;
 mod audit;
 mod backup;
+mod bindings;
 mod cluster;
 mod escalations;
 mod figures;
 mod keys;
 mod queries;
 mod retention;
+mod rights;
 mod runs;
+mod schedules;
+mod webhooks;
 mod work;
 
 use std::collections::BTreeMap;
@@ -19,15 +24,20 @@ use quorate_proto::Refusal;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+pub use agent_keys::*;
 pub use audit::*;
 pub use backup::*;
+pub use bindings::*;
 pub use cluster::*;
 pub use escalations::*;
 pub use figures::*;
 pub use keys::*;
 pub use queries::read_time;
 pub use retention::*;
+pub use rights::*;
 pub use runs::*;
+pub use schedules::*;
+pub use webhooks::*;
 pub use work::*;
 
 /// An error response.
@@ -249,7 +259,7 @@ pub struct RecordItem {
     pub at: String,
     /// The operator.
     pub by: String,
-    /// For processes `imported`, `published`, `mapped`, `retired` or `restored`; for the cluster `drained`, `resumed`, `removed`,
+    /// For processes `imported`, `published`, `mapped`, `bound`, `retired` or `restored`; for the cluster `drained`, `resumed`, `removed`,
     /// `shards_added`, `join_token_created`, `key_added`, `key_withdrawn`, `deletion_paused` or `deletion_resumed`; for runs
     /// `erasure_requested`; for versions `version_retired` or `version_restored`; for people `deputy_set` or `deputy_removed`.
     pub what: String,
@@ -279,6 +289,15 @@ pub struct RecordItem {
     /// The deputy and the time, for `deputy_set`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absence: Option<Absence>,
+    /// For `agent_key_created` and `agent_key_revoked`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent_key: Option<KeyDetails>,
+    /// Name of the schedule, for `schedule_paused`, `schedule_resumed` and `schedule_run`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<String>,
+    /// The changed fields of the bindings with their old and new values, for `bound`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -184,6 +184,10 @@ impl Api {
         &self.groups
     }
 
+    pub(crate) fn operator_group(&self) -> &str {
+        &self.settings.operators
+    }
+
     pub fn clock(&self) -> &Arc<Clock> {
         &self.clock
     }
@@ -191,8 +195,11 @@ impl Api {
     /// Calls a tool. `arguments` is the JSON text as it was sent. Returns `None` if there is no such tool.
     pub async fn call(&self, caller: &Caller, tool: &str, arguments: impl AsRef<[u8]>) -> Option<Envelope> {
         let tool = tools().iter().chain(extension_tools()).find(|known| known.name == tool)?;
+        if caller.is_machine() {
+            return Some(envelope::refused(&rights::Denied::Machine.into()));
+        }
         // Here and not only in the shard, because an upload stores its bytes first.
-        if (tool.writes || caller.is_machine())
+        if tool.writes
             && let Err(denied) = rights::change(caller)
         {
             return Some(envelope::refused(&denied.into()));

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_proto::{Capacity, Query, QueryAnswer, ReachedLimit, Refusal, Usage, UsageLimit};
-use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::Api;
 use super::envelope::retry;
+pub use crate::organization::UsageLimits;
 
 /// How long a node uses a count.
 const COUNT_TTL: Duration = Duration::from_secs(1);
@@ -20,14 +20,6 @@ const COUNT_TIMEOUT: Duration = Duration::from_millis(250);
 const EXACT_COUNT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Unused counts are forgotten when there are this many.
 const COUNTS_MAX: usize = 1024;
-
-/// The limits of an organization. `None`: no limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct UsageLimits {
-    pub open_runs: Option<u64>,
-    pub stored_bytes: Option<u64>,
-}
 
 /// The limits of all organizations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! Starts and stops a node. `quorate serve`, `quorate dev` and the simulation all use [`Node::start`].
 
+mod agent_keys;
 mod backlog_metrics;
 mod backup;
 mod cluster_node;
@@ -16,6 +17,7 @@ mod status;
 mod store;
 mod tasks;
 mod warnings;
+mod webhook_metrics;
 mod work_metrics;
 
 use std::sync::Arc;
@@ -46,7 +48,9 @@ use organization_metrics::OrganizationMetrics;
 pub use readiness::Readiness;
 pub use shutdown::prepare_to_rejoin;
 use store::explain;
-use tasks::{check_consistency, scrub, spawn_until, start_backup, start_comparison, start_notices, start_tasks};
+use tasks::{
+    check_consistency, review_approvals, scrub, spawn_until, start_backup, start_comparison, start_notices, start_tasks,
+};
 
 /// A running node.
 pub struct Node {
@@ -96,6 +100,7 @@ impl Node {
         groups.set_disk_free_bytes_min(limits.disk_free_bytes_min);
         let api = Api::new(Arc::clone(&groups) as _, options.settings.clone(), Arc::clone(clock));
         let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
+        let api = api.with_organizations(options.organizations.clone());
         let profiles = profiles(options.evaluator.is_some());
         let api = start_api(api, &groups, options.evaluator, metrics);
         if let Some(cluster) = &cluster {
@@ -133,6 +138,8 @@ impl Node {
         let comparison = start_comparison(&groups, &ports, peers.as_ref(), options.compared, &build, &stop, &mut tasks);
         tasks.extend(start_tasks(&api, &groups, &ports, rules, comparison.clone(), &stop));
         tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
+        let review = review_approvals(Arc::clone(&groups), Arc::clone(&ports.clock), options.organizations.clone());
+        tasks.push(spawn_until(&stop, review));
         tasks.push(start_notices(&groups, &ports, options.settings, options.organizations.clone(), &stop));
         let problems = problems.map(move |own| Arc::new([&own[..], &options.token_problems.get()[..]].concat()));
         let backup_monitor = backup.as_ref().map(|backup| backup.monitor.clone());

@@ -9,23 +9,29 @@ use quorate_cluster::peers::{Build, Peers};
 use quorate_env::live::Live;
 use quorate_env::object_storage::OpenStore;
 use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::GroupId;
 use quorate_raft::raft::RaftGroups;
 use tokio_util::sync::CancellationToken;
 
+use super::agent_keys::{self, KeyMetrics};
 use super::backlog_metrics::BacklogMetrics;
 use super::backup::NodeBackup;
 use super::cluster_node::ClusterNode;
 use super::problem_metrics::ProblemMetrics;
 use super::warnings::BACKUP_KEY;
+use super::webhook_metrics::WebhookMetrics;
 use super::work_metrics::WorkMetrics;
 use super::{Ports, key_ring};
 use crate::api::{Api, Settings};
 use crate::backup::BackupOptions;
+use crate::jobs::approvals;
 use crate::jobs::deputies;
 use crate::jobs::notices::{self, NoticeMetrics};
 use crate::jobs::outbox::{self, OutboxMetrics};
 use crate::jobs::retention::{Retention, RetentionMetrics, Rules, Watch};
+use crate::jobs::schedules::{self, ScheduleMetrics};
 use crate::jobs::settings::{ComparedSettings, SettingsWatch};
+use crate::jobs::webhooks::{WAITING_MAX, Webhooks};
 use crate::organization::Organization;
 
 /// Starts notifications and retention, and follows changes on other nodes.
@@ -36,9 +42,10 @@ pub(super) fn start_tasks(
     rules: Rules,
     comparison: Option<Arc<SettingsWatch>>,
     stop: &CancellationToken,
-) -> [AbortOnDropHandle<()>; 6] {
+) -> [AbortOnDropHandle<()>; 10] {
     let (metrics, archive) = (&ports.metrics, ports.archive.clone());
     metrics.register(Box::new(BacklogMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock) }));
+    metrics.register(Box::new(KeyMetrics(Arc::clone(groups))));
     let limits = api.usage_limits().clone();
     metrics.register(Box::new(WorkMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock), limits }));
     let leader = Arc::clone(groups);
@@ -57,14 +64,38 @@ pub(super) fn start_tasks(
     let (local, clock) = (Arc::clone(groups), Arc::clone(&ports.clock));
     [
         AbortOnDropHandle::new(tokio::spawn(outbox)),
+        spawn_until(stop, webhooks(api, groups, ports).run()),
         spawn_until(stop, watch.run()),
+        start_schedules(api, groups, ports, stop),
+        spawn_until(stop, repair_rules(Arc::clone(groups))),
         spawn_until(stop, async move {
             deputies::run(&*local, &clock, |group| local.leads(group), |group| local.local_state(group)).await;
         }),
         spawn_until(stop, async move { retention.run(leads).await }),
         spawn_until(stop, async move { followed.follow_changes().await }),
+        spawn_until(stop, agent_keys::record_use(Arc::clone(api))),
         spawn_until(stop, key_ring::follow(Arc::clone(api), Arc::clone(groups))),
     ]
+}
+
+fn start_schedules(
+    api: &Arc<Api>,
+    groups: &Arc<RaftGroups>,
+    ports: &Ports,
+    stop: &CancellationToken,
+) -> AbortOnDropHandle<()> {
+    let metrics = ScheduleMetrics::default();
+    ports.metrics.register(Box::new(metrics.clone()));
+    let groups = Arc::clone(groups);
+    let led_catalog = move || groups.leads(GroupId::Catalog).then(|| groups.local_state(GroupId::Catalog))?.ok();
+    spawn_until(stop, schedules::run(Arc::clone(api), metrics, led_catalog))
+}
+
+fn webhooks(api: &Arc<Api>, groups: &Arc<RaftGroups>, ports: &Ports) -> Webhooks {
+    ports.metrics.register(Box::new(WebhookMetrics { groups: Arc::clone(groups), clock: Arc::clone(&ports.clock) }));
+    let groups = Arc::clone(groups);
+    let led_state = Box::new(move |shard| if groups.leads(shard) { groups.local_state(shard).ok() } else { None });
+    Webhooks { api: Arc::clone(api), receivers: ports.webhooks.clone(), led_state, waiting_max: WAITING_MAX }
 }
 
 /// Compares the settings with those of the other nodes, if there can be any.
@@ -107,6 +138,14 @@ pub(super) fn start_notices(
     AbortOnDropHandle::new(tokio::spawn(notices))
 }
 
+pub(super) async fn review_approvals(
+    groups: Arc<RaftGroups>,
+    clock: Arc<quorate_env::clock::Clock>,
+    organizations: Live<BTreeMap<String, Organization>>,
+) {
+    approvals::run(&groups, &clock, &organizations).await;
+}
+
 /// Starts the backup, if the settings have one.
 pub(super) async fn start_backup(
     groups: &Arc<RaftGroups>,
@@ -134,6 +173,10 @@ fn unless_others_encrypt(open_store: OpenStore, peers: Arc<Peers>) -> OpenStore 
         let refusal = anyhow!("the nodes {nodes:?} encrypt the backup, and this node has no key; set {BACKUP_KEY}");
         Box::pin(std::future::ready(Err(refusal)))
     })
+}
+
+async fn repair_rules(groups: Arc<RaftGroups>) {
+    crate::jobs::rules::run(&*groups, |group| groups.leads(group), |group| groups.local_state(group)).await;
 }
 
 pub(super) async fn check_consistency(groups: Arc<RaftGroups>, every_s: u64) {

@@ -10,7 +10,7 @@ use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
 
-use super::{OperationError, Operations, Operator};
+use super::{OperationError, Operations, Publisher, Viewer};
 
 /// A longer diff is cut off.
 const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
@@ -26,7 +26,7 @@ impl Operations {
     /// Imports a PROCESS.md as a draft.
     pub async fn import_draft(
         &self,
-        caller: &Operator,
+        caller: &Publisher,
         id: ChangeId,
         query: &ImportQuery,
         file: &[u8],
@@ -36,6 +36,7 @@ impl Operations {
             OperationError::invalid("The process is invalid. Fix all issues and import it again.", to_strings(&issues))
         })?;
         let (name, hash) = (document.process.name.clone(), document.hash.clone());
+        caller.check(&name)?;
         let draft = ImportDraft {
             org: caller.org.clone(),
             // The document parser has checked that it is UTF-8.
@@ -58,10 +59,16 @@ impl Operations {
     }
 
     /// Lists the drafts, sorted by process name.
-    pub async fn list_drafts(&self, caller: &Operator, page: &PageQuery) -> Result<DraftPage, OperationError> {
+    pub async fn list_drafts(&self, caller: &Viewer, page: &PageQuery) -> Result<DraftPage, OperationError> {
         let limit = page.limit()?;
         let catalog = self.catalog().await?;
-        let rows = read::drafts(&catalog, &caller.org, page.after.as_deref(), limit + 1)?;
+        let rows = match caller.processes_after(page.after.as_deref()) {
+            None => read::drafts(&catalog, &caller.org, page.after.as_deref(), limit + 1)?,
+            Some(own) => {
+                let rows = own.filter_map(|process| read::draft(&catalog, &caller.org, process).transpose());
+                rows.take(limit + 1).collect::<Result<_, _>>()?
+            }
+        };
         let next = (rows.len() > limit).then(|| rows[limit - 1].draft.process.name.clone());
         let mut items = Vec::new();
         for row in rows.into_iter().take(limit) {
@@ -74,7 +81,8 @@ impl Operations {
         Ok(DraftPage { items, next })
     }
 
-    pub async fn show_draft(&self, caller: &Operator, process: &str) -> Result<Draft, OperationError> {
+    pub async fn show_draft(&self, caller: &Viewer, process: &str) -> Result<Draft, OperationError> {
+        caller.check(process)?;
         self.draft(&caller.org, process).await
     }
 
@@ -153,11 +161,11 @@ pub(super) fn latest_version(catalog: &dyn Read, org: &str, process: &str) -> Re
     }
 }
 
-fn to_strings(issues: &[Issue]) -> Vec<String> {
+pub(super) fn to_strings(issues: &[Issue]) -> Vec<String> {
     issues.iter().map(ToString::to_string).collect()
 }
 
-fn difference(old: &str, new: &str) -> String {
+pub(super) fn difference(old: &str, new: &str) -> String {
     let mut text: String = line_ends::changes(old, new).into_iter().map(|change| change + "\n").collect();
     let old = line_ends::normalize(old);
     let new = line_ends::normalize(new);

@@ -1,17 +1,19 @@
 //! What operators and other people do besides calling the tools, independent of HTTP. The administration API, the pages and
 //! the simulation all call these functions.
 //!
-//! The type of a function's first parameter says who may call it: any [`Human`], an [`Operator`] of an organization, or a
-//! [`ServerOperator`]. Only the checks in `access` create these values, so a caller cannot skip a check. For example, a page
-//! retires a process with `operations.retire_process(&Operator::new(caller)?, id, "expense")`.
+//! The type of a function's first parameter says who may call it: for example any [`Human`], the [`Owner`] of a process, or
+//! an [`Operator`]. Only the checks in `access` create these values, so a caller cannot skip a check. For example, a page
+//! retires a process with `operations.retire_process(&operations.allow(caller).await?, id, "expense")`.
 //!
 //! A change takes a [`ChangeId`], and takes effect once for each id. Some changes write to several groups, one after another.
 //! So run a change in a task of its own, which continues if the client disconnects.
 
 mod access;
+mod agent_keys;
 mod assignees;
 mod audit;
 mod backup;
+mod bindings;
 mod cancel;
 mod claims;
 mod clock;
@@ -21,6 +23,7 @@ mod directory;
 mod drafts;
 mod error;
 mod escalations;
+mod explain;
 mod figures;
 mod groups;
 mod keys;
@@ -30,9 +33,12 @@ mod reassign;
 mod record;
 mod retention;
 mod runs;
+mod schedules;
 mod search;
 mod stop;
+mod take;
 mod versions;
+mod webhooks;
 mod work;
 
 use std::collections::BTreeMap;
@@ -45,10 +51,15 @@ use quorate_model::admin::NodeDiagnostics;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Reply};
 use quorate_raft::groups::{GroupState, Unavailable};
+use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
 
-pub use access::{Human, OperatedBy, Operator, ServerOperator};
+pub use access::{
+    Auditor, BackupStarter, Human, Inspector, OperatedBy, Operator, Owner, ProcessRole, Publisher, ServerOperator,
+    StatusReader, Viewer,
+};
 pub use backup::ClusterBackup;
+pub use bindings::PresentBindings;
 pub use cluster::{CheckGate, Cluster, Plan};
 pub use directory::Colleague;
 pub use drafts::{PROFILES, profiles};
@@ -118,6 +129,8 @@ impl Operations {
         id: ChangeId,
         command: CatalogCommand,
     ) -> Result<CatalogReply, OperationError> {
+        // An auditor is a `Human`, too.
+        rights::change(caller)?;
         let command = CatalogCommand::Once { id, command: Box::new(command), client: caller.client.clone() };
         let reply = self.api.groups().propose(GroupId::Catalog, Command::Catalog(command)).await??;
         let Reply::Catalog(reply) = reply else {

@@ -3,25 +3,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_model::admin::{MapRequest, PublishRequest, Published, Version};
-use quorate_proto::Caller;
-use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
+use quorate_model::bindings::BindingsFile;
+use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, SetBindings};
+use quorate_proto::{Caller, CallerKind, FeatureLevels};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::roles::issues as role_issues;
 use quorate_statemachine::catalog::{executed, read, refuse_changed_draft};
 use quorate_statemachine::store::Fatal;
 
-use super::drafts::{latest_version, no_draft};
-use super::{OperationError, Operations, Operator};
+use super::bindings::{PresentBindings, Target, refuse_machine};
+use super::drafts::no_draft;
+use super::{OperationError, Operations, Owner, Publisher};
 
 impl Operations {
     /// Publishes the draft of a process as a new version.
     pub async fn publish(
         &self,
-        caller: &Operator,
+        caller: &Publisher,
         id: ChangeId,
         process: &str,
         request: PublishRequest,
     ) -> Result<Published, OperationError> {
+        caller.check(process)?;
         let catalog = self.catalog().await?;
         let reply = if let Some(result) = executed(&catalog, id)? {
             // Somebody may have imported another draft since.
@@ -43,12 +46,13 @@ impl Operations {
     /// Binds roles of a version to other groups.
     pub async fn map_roles(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         process: &str,
         version: u32,
         request: MapRequest,
     ) -> Result<Version, OperationError> {
+        caller.check(process)?;
         let issues = self.undeclared_groups(&caller.org, &request.roles);
         if !issues.is_empty() {
             return Err(OperationError::invalid("The roles were not changed. Fix all issues and try again.", issues));
@@ -80,13 +84,17 @@ impl Operations {
             return Err(changed.into());
         }
         // Other roles keep their group from the latest version (ROLE-VERSIONS).
-        let latest = latest_version(catalog, &caller.org, process)?;
-        let mut roles = latest.map(|latest| latest.roles).unwrap_or_default();
-        roles.retain(|role, _| draft.process.roles().contains(&role.as_str()));
+        let mut present = PresentBindings::read(catalog, &caller.org, process)?;
+        present.file.roles.retain(|role, _| draft.process.roles().contains(&role.as_str()));
+        let mut roles = present.file.roles.clone();
         roles.extend(request.roles);
+        let is_bound = present.number > 0 || caller.kind != CallerKind::Human;
+        let escalations = request.escalations.or_else(|| present.file.escalations.clone().filter(|_| is_bound));
+        let wanted = BindingsFile { roles: roles.clone(), escalations: escalations.clone(), ..present.file.clone() };
+        refuse_machine(caller, &wanted.changes_since(&present.file))?;
         let organizations = self.organizations.get();
         let settings = organizations.get(&caller.org);
-        let escalations = request.escalations.or_else(|| settings.and_then(|s| s.escalation_group.clone()));
+        let escalations = escalations.or_else(|| settings.and_then(|s| s.escalation_group.clone()));
         let mut issues = role_issues(&draft.process, &roles);
         issues.extend(self.undeclared_groups(&caller.org, &roles));
         let file = (self.read_process)(None, draft.source.as_bytes());
@@ -96,6 +104,24 @@ impl Operations {
                 format!("{process} was not published. Fix all issues and try again."),
                 issues,
             ));
+        }
+        present.file = wanted;
+        if present.number > 0 && present.latest.as_ref().is_none_or(|latest| latest.hash != draft.hash) {
+            self.read_bindings(catalog, caller, &present, &Target { process: &draft.process, is_new: true }, None)?;
+        }
+        if self.api.check_level(FeatureLevels::BINDINGS).is_ok() {
+            return Ok(CatalogCommand::SetBindings(Box::new(SetBindings {
+                org: caller.org.clone(),
+                process: process.to_owned(),
+                by: caller.id.clone(),
+                // Fails if the process has got other bindings since the check above.
+                seen_number: Some(present.number),
+                publish: Some(draft.hash),
+                roles,
+                escalations,
+                bindings: present.file.bindings,
+                ..SetBindings::default()
+            })));
         }
         Ok(CatalogCommand::Publish {
             org: caller.org.clone(),
@@ -121,7 +147,7 @@ impl Operations {
     }
 
     /// Warnings for groups without known members, unless the settings list the organization's groups (ROLE-UNMAPPED).
-    fn unseen_groups<'a>(&self, org: &str, groups: impl Iterator<Item = &'a String>) -> Vec<String> {
+    pub(super) fn unseen_groups<'a>(&self, org: &str, groups: impl Iterator<Item = &'a String>) -> Vec<String> {
         if self.organizations.get().get(org).is_some_and(|o| o.groups.is_some()) {
             return Vec::new();
         }

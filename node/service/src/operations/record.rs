@@ -5,11 +5,11 @@ use quorate_proto::catalog::NodeCommand;
 use quorate_statemachine::catalog::read::{self, AuditRow};
 use quorate_statemachine::catalog::rows::AuditAction;
 
-use super::{OperationError, Operations, Operator};
+use super::{Auditor, OperationError, Operations};
 
 impl Operations {
     /// Lists the changes that operators made in this organization, newest first.
-    pub async fn list_changes(&self, caller: &Operator, page: &PageQuery) -> Result<RecordPage, OperationError> {
+    pub async fn list_changes(&self, caller: &Auditor, page: &PageQuery) -> Result<RecordPage, OperationError> {
         let limit = page.limit()?;
         let before = page.after_number()?;
         let catalog = self.catalog().await?;
@@ -35,6 +35,9 @@ pub(super) fn item(row: AuditRow) -> RecordItem {
         reason: None,
         person: None,
         absence: None,
+        changes: None,
+        agent_key: None,
+        schedule: None,
     };
     let what = match row.action {
         AuditAction::Imported { hash } => {
@@ -48,6 +51,10 @@ pub(super) fn item(row: AuditRow) -> RecordItem {
         AuditAction::Mapped { version, roles } => {
             (item.version, item.roles) = (Some(version), Some(roles));
             "mapped"
+        }
+        AuditAction::Bound { changes } => {
+            item.changes = Some(changes);
+            "bound"
         }
         AuditAction::Retired => "retired",
         AuditAction::Restored => "restored",
@@ -84,6 +91,26 @@ pub(super) fn item(row: AuditRow) -> RecordItem {
         AuditAction::DeputySet { person, absence } => {
             (item.person, item.absence) = (Some(person.name().to_owned()), Some(absence.into()));
             "deputy_set"
+        }
+        AuditAction::SchedulePaused { schedule } => {
+            item.schedule = Some(schedule);
+            "schedule_paused"
+        }
+        AuditAction::ScheduleResumed { schedule } => {
+            item.schedule = Some(schedule);
+            "schedule_resumed"
+        }
+        AuditAction::ScheduleRun { schedule, run } => {
+            (item.schedule, item.run) = (Some(schedule), Some(run.to_string()));
+            "schedule_run"
+        }
+        AuditAction::AgentKeyCreated(key) => {
+            item.agent_key = Some((*key).into());
+            "agent_key_created"
+        }
+        AuditAction::AgentKeyRevoked(key) => {
+            item.agent_key = Some((*key).into());
+            "agent_key_revoked"
         }
         AuditAction::DeputyRemoved { person } => {
             item.person = Some(person.name().to_owned());

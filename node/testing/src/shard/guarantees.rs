@@ -82,6 +82,9 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::Workflow { .. }
             | Key::Source { .. }
             | Key::LeaseLimit
+            | Key::Readers { .. }
+            | Key::Limited { .. }
+            | Key::ReaderBackfill { .. }
             | Key::Rules { .. }
             | Key::Reindex
             | Key::Request { .. }

@@ -58,7 +58,7 @@ async fn page(
     name: &str,
     sent: Option<(BTreeMap<String, String>, ErrorDetails)>,
 ) -> Result<DraftPage, PageError> {
-    let draft = web.operations.show_draft(&visitor.operator()?, name).await?;
+    let draft = web.operations.show_draft(&visitor.viewer().await?, name).await?;
     let (catalog, org) = (catalog(web).await?, &visitor.caller.org);
     let row = read::draft(&catalog, org, name).map_err(|fatal| damaged(&fatal))?;
     let row = row.ok_or_else(|| PageError::not_found("This draft does not exist any more."))?;
@@ -73,10 +73,11 @@ async fn page(
         None => String::new(),
     };
     let process = &row.draft.process;
+    let present = web.operations.show_bindings(&visitor.viewer().await?, name).await?.file;
     let (form, mut error) = sent.unzip();
     let (bound, escalations) = match &form {
         Some(form) => (chosen(form), form.get("escalations").cloned()),
-        None => latest.as_ref().map(|l| (l.roles.clone(), l.escalations.clone())).unwrap_or_default(),
+        None => (present.roles, present.escalations),
     };
     let mut issues = error.as_mut().map(|error| std::mem::take(&mut error.issues)).unwrap_or_default();
     let roles = RoleForm::new(process, groups(web, visitor).await?, &bound, &mut issues);
@@ -113,7 +114,7 @@ pub(super) async fn publish(
     Form(form): Form<BTreeMap<String, String>>,
 ) -> Result<Response, PageError> {
     let field = |name: &str| form.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
-    let (operator, process) = (visitor.operator()?, name.clone());
+    let (publisher, process) = (visitor.publisher().await?, name.clone());
     let input = PublishRequest {
         roles: chosen(&form),
         escalations: field("escalations").map(str::to_owned),
@@ -121,7 +122,7 @@ pub(super) async fn publish(
     };
     let change = visitor.form_change(field("request").unwrap_or_default(), json!(["publish", process, input]));
     let published =
-        web.change(change, async move |operations, id| operations.publish(&operator, id, &process, input).await).await;
+        web.change(change, async move |operations, id| operations.publish(&publisher, id, &process, input).await).await;
     let error = match published {
         Ok(published) => {
             let address = format!("/processes/{name}?published={}", published.version.version);

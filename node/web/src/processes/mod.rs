@@ -1,6 +1,7 @@
 //! Processes: what an organization runs, and how operators change it.
 
 mod bindings;
+mod bindings_file;
 mod catalogue;
 mod changes;
 mod charts;
@@ -12,12 +13,14 @@ mod import;
 mod lines;
 mod reference;
 mod rehearsal;
+mod schedules;
 mod show;
 mod start;
 mod steps;
 #[cfg(test)]
 mod tests;
 mod versions;
+mod webhooks;
 mod words;
 mod workflow;
 
@@ -49,12 +52,15 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .route("/processes/{name}", get(show::show))
         .route("/processes/{name}/retire", post(show::retire))
         .route("/processes/{name}/restore", post(show::restore))
+        .route("/processes/{name}/bindings", get(bindings_file::show).post(bindings_file::send))
         .route("/processes/{name}/roles", post(bindings::bind))
+        .route("/processes/{name}/schedules", post(schedules::change))
         .route("/processes/{name}/versions", get(versions::show))
         .route("/processes/{name}/versions/{version}/retire", post(versions::retire))
         .route("/processes/{name}/versions/{version}/restore", post(versions::restore))
         .route("/processes/{name}/versions/{version}/PROCESS.md", get(versions::file))
         .route("/processes/{name}/start", get(start::show).post(start::start))
+        .route("/processes/{name}/webhooks", get(webhooks::show).post(webhooks::repair))
         .route("/editor", get(editor::show).post(editor::send).layer(DefaultBodyLimit::max(editor::FORM_BYTES_MAX)))
         .route("/editor/reference", get(reference::show))
         .route("/import", get(import::show).post(import::import))
@@ -69,6 +75,8 @@ struct Head {
     version: u32,
     published: Moment,
     retired: bool,
+    /// Whether the visitor is an owner, an operator or an auditor.
+    may_inspect: bool,
     /// The last part of the page's address. Empty for the process itself.
     tab: &'static str,
 }
@@ -82,6 +90,7 @@ impl Head {
             version: row.number,
             published: visitor.clock.moment(row.published_at),
             retired: row.retired,
+            may_inspect: visitor.inspects(&row.process.name),
             tab,
         }
     }
@@ -142,11 +151,4 @@ fn version(catalog: &GroupState, visitor: &Visitor, name: &str, number: Option<u
         None => None,
     };
     row.ok_or_else(|| PageError::not_found("Your organization has no such process, or no such version of it."))
-}
-
-fn for_operators(visitor: &Visitor) -> Result<(), PageError> {
-    if visitor.caller.operator {
-        return Ok(());
-    }
-    Err(refused(Code::Forbidden, "Only operators import and publish processes. Ask one of yours."))
 }

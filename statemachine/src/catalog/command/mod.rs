@@ -1,5 +1,6 @@
 //! The catalog's commands.
 
+pub(super) mod bindings;
 pub(super) mod homes;
 pub(super) mod keys;
 pub(super) mod nodes;

@@ -19,7 +19,7 @@ enum Access {
 }
 
 const ROUTES: [(Access, &[&str]); 4] = [
-    (Access::Anybody, &["POST /rehearsals"]),
+    (Access::Anybody, &["POST /rehearsals", "GET /rights"]),
     (
         Access::Human,
         &[
@@ -29,11 +29,16 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "POST /runs/{run}/request-stop",
             "GET /work",
             "POST /work/reassign",
+            "POST /work/{item}/release",
+            "POST /work/{item}/take",
         ],
     ),
     (
         Access::Operator,
         &[
+            "GET /agent-keys",
+            "POST /agent-keys",
+            "DELETE /agent-keys/{key}",
             "GET /audit",
             "GET /audit/entries",
             // All organizations share these public keys, and need them to verify their exports.
@@ -47,17 +52,27 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "GET /limits",
             "GET /processes",
             "GET /processes/{process}",
+            "POST /processes/{process}/apply",
+            "GET /processes/{process}/bindings",
+            "PUT /processes/{process}/bindings",
             "GET /processes/{process}/figures",
             "GET /processes/{process}/figures/csv",
             "GET /processes/{process}/figures/runs",
             "POST /processes/{process}/publish",
             "POST /processes/{process}/restore",
             "POST /processes/{process}/retire",
+            "GET /processes/{process}/schedules",
+            "POST /processes/{process}/schedules/{name}/pause",
+            "POST /processes/{process}/schedules/{name}/resume",
+            "POST /processes/{process}/schedules/{name}/run",
             "GET /processes/{process}/versions/{version}",
             "POST /processes/{process}/versions/{version}/restore",
             "POST /processes/{process}/versions/{version}/retire",
             "PUT /processes/{process}/versions/{version}/roles",
             "GET /processes/{process}/versions/{version}/source",
+            "GET /processes/{process}/webhooks",
+            "DELETE /processes/{process}/webhooks/{name}/messages/{message}",
+            "POST /processes/{process}/webhooks/{name}/retry",
             "GET /record",
             "GET /retention",
             "GET /retention/preview",
@@ -106,10 +121,16 @@ fn routes() -> impl Iterator<Item = (Access, &'static str)> {
 
 /// Calls a route without a body. Its parameters name `run` and the first version of the process `p`.
 async fn call(server: &TestServer, who: TestCaller, route: &str, run: &str) -> (StatusCode, Value) {
+    call_with(server, server.token(who), route, run).await
+}
+
+async fn call_with(server: &TestServer, token: &str, route: &str, run: &str) -> (StatusCode, Value) {
     let (method, path) = route.split_once(' ').unwrap();
     let path = path.replace("{process}", "p").replace("{run}", run);
-    let path = ["{version}", "{node}", "{key}", "{group}"].into_iter().fold(path, |path, name| path.replace(name, "1"));
-    server.call(who, method, &path, "").await
+    let path = ["{version}", "{node}", "{item}", "{key}", "{group}"]
+        .into_iter()
+        .fold(path, |path, name| path.replace(name, "1"));
+    server.send(Some(token), method, &format!("/admin/v1{path}"), "").await
 }
 
 #[tokio::test]
@@ -174,4 +195,62 @@ async fn no_route_shows_data_of_another_organization() {
     assert!(reveals(&own) && own["expiredElsewhere"] == 0, "{own}");
     let (_, other) = server.call(TestCaller::OtherOperator, "GET", "/retention/preview", "").await;
     assert!(other["paused"].is_string() && other["expiredElsewhere"].is_null(), "{other}");
+}
+
+#[tokio::test]
+async fn an_auditor_reads_all_that_an_operator_reads_and_changes_nothing() {
+    let server = TestServer::new();
+    for (needs, route) in routes().filter(|(needs, _)| *needs >= Access::Operator) {
+        let (status, answer) = call(&server, TestCaller::Auditor, route, "r").await;
+        let is_allowed = needs == Access::Operator && route.starts_with("GET ");
+        assert_eq!(status != StatusCode::FORBIDDEN, is_allowed, "{route}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_key_calls_only_the_routes_of_its_rights() {
+    let server = TestServer::new();
+    let publishing = [
+        "GET /drafts",
+        "POST /drafts",
+        "GET /drafts/{process}",
+        "GET /processes",
+        "GET /processes/{process}",
+        "GET /processes/{process}/bindings",
+        "POST /processes/{process}/publish",
+        "GET /processes/{process}/versions/{version}",
+        "GET /processes/{process}/versions/{version}/source",
+    ];
+    for (rights, expected) in [
+        (json!({}), &[][..]),
+        (json!({ "backup": true }), &["GET /backup", "POST /backup"]),
+        (json!({ "clusterStatus": true }), &["GET /cluster", "GET /cluster/gate", "GET /cluster/plan"]),
+        (json!({ "publishes": ["p"] }), &publishing),
+        (json!({ "publishes": ["q"] }), &["GET /drafts", "POST /drafts", "GET /processes"]),
+    ] {
+        let token = super::agent_keys::create(&server, &rights).await;
+        let mut allowed = BTreeSet::new();
+        for (_, route) in routes().filter(|(needs, _)| *needs > Access::Anybody) {
+            if call_with(&server, &token, route, "r").await.0 != StatusCode::FORBIDDEN {
+                allowed.insert(route);
+            }
+        }
+        assert_eq!(allowed, expected.iter().copied().collect(), "{rights}");
+    }
+}
+
+#[tokio::test]
+async fn an_owner_is_refused_for_other_processes_and_for_the_organization() {
+    let server = super::owners::server().await;
+    let of_operators =
+        ["/agent-keys", "/audit", "/record", "/retention", "/limits", "/erase", "/hold", "/release", "/test"];
+    for (needs, route) in routes().filter(|(needs, _)| *needs >= Access::Operator) {
+        let is_refused = needs == Access::ServerOperator || of_operators.iter().any(|part| route.contains(part));
+        let (status, answer) = call(&server, TestCaller::Person, route, "r").await;
+        assert_eq!(status == StatusCode::FORBIDDEN, is_refused, "{route}: {answer}");
+        if route.contains("{process}") {
+            let (status, answer) = call(&server, TestCaller::Person, &route.replace("{process}", "q"), "r").await;
+            assert_eq!(status, StatusCode::FORBIDDEN, "{route} of another process: {answer}");
+        }
+    }
 }

@@ -1,7 +1,9 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod access;
+mod agent_keys;
 mod audit;
+mod bindings;
 mod catalog;
 mod document;
 mod escalations;
@@ -9,6 +11,7 @@ mod guard;
 mod hashes;
 mod manage;
 mod offer;
+mod owners;
 mod racing;
 mod rehearsal;
 mod repairs;

@@ -47,10 +47,10 @@ macro_rules! catalog_keys {
 
 kinds! {
     Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source LeaseLimit Head Journal Held DeletedRun
-        Participant AttachedFile Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
+        Participant AttachedFile Aliases FourEyes ItemMarks Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
         Fence FenceAge Fences Homes FreedRequest File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
-        Usage Reindex FigureCursor Uncounted Tally Exception;
-    Facet: All Process State ProcessState Input Outcome Person Word;
+        Webhook Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime;
+    Facet: All Process State ProcessState Input Outcome Person Word Reader;
     TimerKind: Lease Wait Due Pause;
     Event: Started Reached ItemOpened Claimed Renewed LeaseEnded Refused Escalated EvaluationStarted EvaluationEnded
         CheckFailed CheckEscalated Returned Completed Passed Joined Rewound EventHeld Overdue Ended HoldSet
@@ -59,16 +59,20 @@ kinds! {
     Delivery: Now Held;
     Command: Catalog Shard ComputeDigest ReplaceRows;
     ShardCommand: InstallVersion Write Tick StoreChunk OutboxSent Request DeleteRuns ReleaseRequests EraseRuns
-        DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock Homes CountRuns HandOver;
+        DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock Homes CountRuns HandOver
+        HandOverWithAlias ReviewApprovals
+        InstallRules Webhook;
     Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
-        EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator;
+        EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
+        TakeItem ReleaseItem;
     Decision: Completed Approved Rejected Returned Failed;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
     HomesCommand: Set Send Receive ForgetFreed;
     CatalogCommand: AddKey ImportDraft Publish MapRoles Retire Node NodeByOperator Once ChangeKeys RememberPerson
         ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
-        RetireVersion SetDeputy ReserveChange ReportSettings;
+        RetireVersion SetDeputy ReserveChange ReportSettings CreateAgentKey RevokeAgentKey RecordKeyUse
+        Schedule SetBindings AdoptRules;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
         RaiseFeatureLevel RemoveChecked SetKey RemoveFinally;
     KeyChange: Rotate Withdraw;
@@ -78,7 +82,10 @@ catalog_keys! {
     Clock, FeatureLevel, SigningKey(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
     InitialVoters(0), FinalRemoval(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
     Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Settings(0), Deletion, Name("", ""), Address("", ""),
-    RetiredVersion("", "", 0), Absence("", false, ""), NameCount(""), SignIn("", 0, ""), PersonCount("")
+    RetiredVersion("", "", 0), Absence("", false, ""), NameCount(""), SignIn("", 0, ""), PersonCount(""),
+    AgentKey("", ""), AgentKeyOrg(""),
+    Schedule("", "", ""), ScheduleHistory("", "", ""), ScheduleRevision,
+    Bindings("", ""), BindingsChanges
 }
 
 /// The kinds that were found so far.

@@ -7,6 +7,7 @@ use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::memory::Memory;
 use quorate_env::engine::{EngineRead as _, Table};
 use quorate_proto::agent_keys::AgentKey;
+use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, KeyChange, Node, NodeCommand};
 use quorate_proto::homes::{HomeMove, HomesCommand};
 use quorate_proto::shard::{Action, ShardCommand, Write};
@@ -145,6 +146,12 @@ fn write_deletion_samples(server: &RaftServer) {
     for command in [
         CatalogCommand::ReportRetention { node: 1, rules: rules() },
         CatalogCommand::ReportSettings { node: 1, report },
+        CatalogCommand::AdoptRules(Box::new(InstallRules {
+            org: org(),
+            process: "old".to_owned(),
+            number: 9,
+            rules: RunRules::default(),
+        })),
         CatalogCommand::PauseDeletion { org: org(), by: by(), reason: reason() },
         CatalogCommand::ResumeDeletion { org: org(), by: by(), now },
         CatalogCommand::CheckClock { previous: Some(now), now: Timestamp::MAX, jumped_from: Some(now) },
@@ -266,10 +273,20 @@ fn write_agent_key_samples(server: &RaftServer) {
     server.catalog(CatalogCommand::RecordKeyUse { keys: ["kept".to_owned()].into() });
 }
 
+/// A run has its reader rows, and a second backfill has not begun.
+fn write_access_samples(server: &RaftServer) {
+    for is_restricted in [true, false, true] {
+        propose_to_shards(server, &Command::Shard(ShardCommand::Tick { run: None }));
+        super::restricted::restrict(server, "supplier-onboarding", is_restricted);
+    }
+}
+
 /// Writes rows and log entries. Kinds that the data folders in `tests/released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
     super::run_keys::write_samples(&server);
+    super::schedules::write_samples(&server);
+    super::webhooks::write_samples(&server);
     // `check_runs` expects the other runs to be newer.
     server.advance(1);
     run_supplier_process(&server);
@@ -333,6 +350,7 @@ fn write_samples() {
         server.catalog(CatalogCommand::ChangeKeys { org: org(), by: by(), change });
     }
     write_agent_key_samples(&server);
+    write_access_samples(&server);
     write_name_and_reindex_samples(&server);
     let samples: Vec<_> = TABLES.into_iter().flat_map(|(table, name)| all_rows(&engine, table, name)).collect();
     write("store", &samples);

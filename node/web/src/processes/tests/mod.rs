@@ -1,12 +1,14 @@
 //! Uses the pages as a browser does, with groups in memory.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod bindings;
 mod editor;
 mod figures;
 mod hostile;
 mod publish;
 mod read;
 mod typed;
+mod webhooks;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

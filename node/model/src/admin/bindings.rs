@@ -1,0 +1,44 @@
+//! Bodies of the routes for bindings.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct BindingsQuery {
+    /// Only check the file, and list the changes.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The `ETag` of the bindings that you have seen, as in `If-Match`. The request fails if they have changed since.
+    pub revision: Option<String>,
+    /// The hash of the draft. It is published in the same step.
+    pub publish: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct ApplyRequest {
+    /// The text of the PROCESS.md.
+    pub source: String,
+    /// The text of the bindings.yaml. Without it, the bindings stay as they are.
+    pub bindings: Option<String>,
+    /// Only check the files, and list the changes.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// What has changed, or would change in a dry run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Applied {
+    pub process: String,
+    /// The latest version afterwards. `null` if there is only a draft.
+    pub version: Option<u32>,
+    /// Whether this version is new.
+    pub created: bool,
+    /// A unified diff from the previous version to the new one.
+    pub difference: Option<String>,
+    /// One line for each changed field of the bindings. A repetition with the same `Idempotency-Key` has no lines, diff or warnings.
+    pub changes: Vec<String>,
+    pub warnings: Vec<String>,
+}

@@ -1,0 +1,27 @@
+roles: { approver: g_finance }
+escalations: g_ops  # helps the agents
+key: invoice  # one open run for each value of this input
+files: [pdf]  # inputs that are files
+schedules:
+  monthly: { cron: "0 6 1 * *", zone: Europe/Berlin, inputs: { invoice: rent }, overlap: false }
+inbound:
+  new:  # starts a run
+    secret: shop  # a name in the settings of the server
+    hmac: { header: X-Signature, id: X-Delivery }
+    fields: { invoice: /number }
+  paid:  # sends an event
+    secret: shop
+    event: payment_received
+    key: /data/invoice
+outbound:
+  erp:
+    url: https://erp.example.com/hook
+    secret: erp
+    when: [run_ended, step_escalated, work_opened]
+access:
+  starters: [group:g_staff, agent:scanner]
+  owners: [hana@example.com, id:7f3a]
+  readers: [group:g_hr]  # hides the runs from those without a part in them
+  agents: { check: [agent:checker], "*": [group:g_bots] }
+four_eyes:  # who may not approve
+  second_ok: { requester: true, approvers_of: [first_ok] }

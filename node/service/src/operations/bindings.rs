@@ -1,0 +1,312 @@
+//! Shows and changes the bindings of a process, alone or together with a new version (BINDINGS).
+
+use std::collections::BTreeMap;
+
+use agentprocess::{Issue, Process, hex};
+use quorate_model::admin::{Applied, ApplyRequest, BindingsQuery};
+use quorate_model::bindings::{self as file, BindingsFile, Context};
+use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, ImportDraft, SetBindings};
+use quorate_proto::{Caller, CallerKind, Code, FeatureLevels, Refusal};
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::read::{self, VersionRow};
+use quorate_statemachine::catalog::{bindings, executed, refuse_changed_draft};
+use quorate_statemachine::store::Fatal;
+use sha2::{Digest as _, Sha256};
+
+use super::drafts::{difference, latest_version, no_draft, to_strings};
+use super::{OperationError, Operations, Owner, Publisher, Viewer};
+
+/// Rules can name the steps of this many versions.
+const VERSIONS_MAX: usize = 100;
+
+/// The bindings of a process, with the groups of its latest version.
+pub struct PresentBindings {
+    pub file: BindingsFile,
+    /// `None` if there is only a draft.
+    pub latest: Option<VersionRow>,
+    /// 0 if the process never had bindings.
+    pub(super) number: u64,
+}
+
+impl PresentBindings {
+    pub(super) fn read(catalog: &GroupState, org: &str, process: &str) -> Result<Self, Fatal> {
+        let row = bindings::get(catalog, org, process)?.unwrap_or_default();
+        let latest = latest_version(catalog, org, process)?;
+        let mut file =
+            BindingsFile { roles: row.draft_roles, escalations: row.draft_escalations, bindings: row.bindings };
+        if let Some(latest) = &latest {
+            file.roles.clone_from(&latest.roles);
+            file.escalations.clone_from(&latest.escalations);
+        }
+        Ok(Self { file, latest, number: row.number })
+    }
+
+    /// Changes whenever the file does.
+    pub fn revision(&self) -> String {
+        hex(&Sha256::digest(self.file.to_yaml())[..12])
+    }
+}
+
+/// What a caller asks for.
+struct Change<'a> {
+    process: &'a str,
+    /// A PROCESS.md to import and publish.
+    source: Option<&'a str>,
+    /// `None` keeps the bindings.
+    file: Option<&'a [u8]>,
+    query: &'a BindingsQuery,
+}
+
+impl Operations {
+    pub async fn show_bindings(&self, caller: &Viewer, process: &str) -> Result<PresentBindings, OperationError> {
+        caller.check(process)?;
+        let catalog = self.catalog().await?;
+        let present = PresentBindings::read(&catalog, &caller.org, process)?;
+        if present.latest.is_none() && read::draft(&catalog, &caller.org, process)?.is_none() {
+            return Err(no_process(process));
+        }
+        Ok(present)
+    }
+
+    /// Replaces the bindings of a process or draft. `file` is YAML or JSON.
+    pub async fn set_bindings(
+        &self,
+        caller: &Owner,
+        id: ChangeId,
+        process: &str,
+        query: &BindingsQuery,
+        file: &[u8],
+    ) -> Result<Applied, OperationError> {
+        caller.check(process)?;
+        Box::pin(self.change_bindings(caller, id, &Change { process, source: None, file: Some(file), query })).await
+    }
+
+    /// Imports, publishes and binds a process in one step. Changes only what differs.
+    pub async fn apply_process(
+        &self,
+        caller: &Publisher,
+        id: ChangeId,
+        process: &str,
+        request: &ApplyRequest,
+    ) -> Result<Applied, OperationError> {
+        caller.check(process)?;
+        let query = &BindingsQuery { dry_run: request.dry_run, ..BindingsQuery::default() };
+        let file = request.bindings.as_deref().map(str::as_bytes);
+        Box::pin(self.change_bindings(caller, id, &Change { process, source: Some(&request.source), file, query }))
+            .await
+    }
+
+    async fn change_bindings(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        change: &Change<'_>,
+    ) -> Result<Applied, OperationError> {
+        self.api.require_level(FeatureLevels::BINDINGS).await?;
+        let catalog = self.catalog().await?;
+        let mut applied = Applied { process: change.process.to_owned(), ..Applied::default() };
+        let mut reply = executed(&catalog, id)?.filter(|_| !change.query.dry_run).transpose()?;
+        if reply.is_none() {
+            let command = self.plan_bindings(&catalog, caller, change, &mut applied)?;
+            if change.query.dry_run {
+                return Ok(applied);
+            }
+            if applied.created || !applied.changes.is_empty() {
+                reply = Some(self.change_catalog(caller, id, CatalogCommand::SetBindings(Box::new(command))).await?);
+            }
+        }
+        if let Some(CatalogReply::Published { version, created }) = reply {
+            applied.version = (version > 0).then_some(version);
+            applied.created = created;
+        }
+        // Also without a change, so that a second call completes one that was interrupted.
+        self.api.spread_rules(&caller.org, change.process).await.map_err(not_spread)?;
+        if let Some(version) = applied.version {
+            self.api.spread_roles(&caller.org, change.process, version).await.map_err(not_spread)?;
+        }
+        Ok(applied)
+    }
+
+    /// Checks a change, and describes it in `applied`.
+    fn plan_bindings(
+        &self,
+        catalog: &GroupState,
+        caller: &Caller,
+        change: &Change<'_>,
+        applied: &mut Applied,
+    ) -> Result<SetBindings, OperationError> {
+        let (org, name) = (&caller.org, change.process);
+        let mut present = PresentBindings::read(catalog, org, name)?;
+        if change.query.revision.as_ref().is_some_and(|seen| seen.trim_matches('"') != present.revision()) {
+            let message = format!(
+                "The bindings of {name} have changed since you read them. Repeat your edit on the present ones."
+            );
+            return Err(OperationError::new(Code::Conflict, message));
+        }
+        let draft = self.draft_to_publish(catalog, caller, change)?;
+        let draft = draft.filter(|draft| present.latest.as_ref().is_none_or(|latest| latest.hash != draft.hash));
+        let process = match (&draft, &present.latest) {
+            (Some(draft), _) => draft.process.clone(),
+            (None, Some(latest)) => latest.process.clone(),
+            (None, None) => read::draft(catalog, org, name)?.ok_or_else(|| no_process(name))?.draft.process,
+        };
+        present.file.roles.retain(|role, _| process.roles().contains(&role.as_str()));
+        let target = Target { process: &process, is_new: draft.is_some() };
+        let (mut wanted, warnings) = self.read_bindings(catalog, caller, &present, &target, change.file)?;
+        applied.changes = wanted.changes_since(&present.file);
+        refuse_machine(caller, &applied.changes)?;
+        applied.warnings = warnings;
+        let groups = wanted.roles.values().filter(|group| !present.file.roles.values().any(|old| old == *group));
+        applied.warnings.extend(self.unseen_groups(org, groups));
+        let seen = present.latest.as_ref().map_or((0, 0), |latest| (latest.number, latest.mapping));
+        applied.version = present.latest.as_ref().map(|latest| latest.number);
+        if let Some(draft) = &draft {
+            let read = (self.read_process)(None, draft.source.as_bytes());
+            let issues = self.not_offered(&read, read::feature_level(catalog)?);
+            if !issues.is_empty() {
+                return Err(OperationError::invalid(
+                    format!("This server cannot run the PROCESS.md of {name}."),
+                    issues,
+                ));
+            }
+            let warnings = read.iter().flat_map(|(document, _)| &document.warnings);
+            applied.warnings.extend(warnings.map(|warning| format!("PROCESS.md, {warning}")));
+            applied.version = Some(seen.0 + 1);
+            applied.created = true;
+            applied.difference = read::source(catalog, org, name, seen.0)?.map(|old| difference(&old, &draft.source));
+            wanted.escalations =
+                wanted.escalations.or_else(|| self.organizations.get().get(org)?.escalation_group.clone());
+        }
+        if present.latest.is_some_and(|latest| latest.retired) {
+            applied.warnings.push(format!("{name} is retired; to restore it: quorate process restore {name}"));
+        }
+        Ok(SetBindings {
+            org: org.clone(),
+            process: name.to_owned(),
+            by: caller.id.clone(),
+            seen_number: Some(present.number),
+            seen_version: Some(seen),
+            publish: draft.as_ref().map(|draft| draft.hash.clone()),
+            import: draft.filter(|_| change.source.is_some()),
+            roles: wanted.roles,
+            escalations: wanted.escalations,
+            bindings: wanted.bindings,
+            changes: applied.changes.clone(),
+        })
+    }
+
+    fn draft_to_publish(
+        &self,
+        catalog: &GroupState,
+        caller: &Caller,
+        change: &Change<'_>,
+    ) -> Result<Option<ImportDraft>, OperationError> {
+        let name = change.process;
+        if let Some(source) = change.source {
+            let (document, _) = (self.read_process)(Some(name), source.as_bytes()).map_err(|issues| {
+                OperationError::invalid(
+                    format!("The PROCESS.md of {name} is invalid. Fix all issues."),
+                    to_strings(&issues),
+                )
+            })?;
+            return Ok(Some(ImportDraft {
+                org: caller.org.clone(),
+                source: source.to_owned(),
+                process: document.process,
+                body: document.body,
+                hash: document.hash,
+                by: caller.id.clone(),
+            }));
+        }
+        let Some(hash) = &change.query.publish else { return Ok(None) };
+        let draft = read::draft(catalog, &caller.org, name)?.ok_or_else(|| no_draft(name))?.draft;
+        refuse_changed_draft(&draft, Some(hash)).map_or(Ok(Some(draft)), |changed| Err(changed.into()))
+    }
+
+    /// Reads a file, and returns it with its warnings. Without a file, checks that the present bindings fit the target.
+    pub(super) fn read_bindings(
+        &self,
+        catalog: &GroupState,
+        caller: &Caller,
+        present: &PresentBindings,
+        target: &Target<'_>,
+        sent: Option<&[u8]>,
+    ) -> Result<(BindingsFile, Vec<String>), OperationError> {
+        let (org, name) = (&caller.org, &target.process.name);
+        let before = present.latest.as_ref().filter(|_| !target.is_new).map(|latest| latest.number);
+        let older = read::versions(catalog, org, name, before, VERSIONS_MAX)?;
+        let older: Vec<_> = older.into_iter().map(|row| (row.number, row.process)).collect();
+        let settings = self.organizations.get().get(org).cloned().unwrap_or_default();
+        let check_group = |group: &str| match &settings.groups {
+            Some(groups) if !groups.contains(group) => {
+                Err(format!("the settings of {org} have no group {group}; use one of its groups"))
+            }
+            Some(_) | None => Ok(()),
+        };
+        let check_secret = |secret: &str| match settings.secrets.get(secret) {
+            // A secret that was removed from the settings is no fault of a new version.
+            _ if sent.is_none() => Ok(()),
+            Some(secret) if secret.processes.as_ref().is_none_or(|processes| processes.contains(name)) => Ok(()),
+            Some(_) => {
+                Err(format!("this secret is for other processes; have {name} added to its processes in the settings"))
+            }
+            None => Err(format!(
+                "the settings have no such secret; add it to organizations.{org}.secrets, or start quorate dev with --secret NAME"
+            )),
+        };
+        let context = Context {
+            process: target.process,
+            older: &older,
+            present: &present.file,
+            needs_roles: target.is_new,
+            is_unattended: target.is_new && (sent.is_none() || caller.kind != CallerKind::Human),
+            check_group: &check_group,
+            check_secret: &check_secret,
+        };
+        let kept = BindingsFile { roles: BTreeMap::new(), ..present.file.clone() }.to_yaml();
+        // Lines mean something only in a file that the caller has sent.
+        let texts = |issues: Vec<Issue>| -> Vec<String> {
+            issues.into_iter().map(|issue| Issue { line: sent.and(issue.line), ..issue }.to_string()).collect()
+        };
+        let message = match sent {
+            Some(_) => format!("The bindings of {name} are invalid, so nothing was changed. Fix all issues."),
+            None => format!(
+                "The bindings of {name} do not fit this version. Publish both together: on the Bindings page, or apply a folder with a bindings.yaml."
+            ),
+        };
+        match file::read(sent.unwrap_or(kept.as_bytes()), &context) {
+            Ok((file, warnings)) => Ok((file, texts(warnings))),
+            Err(issues) => Err(OperationError::invalid(message, texts(issues))),
+        }
+    }
+}
+
+/// The version or draft that bindings must fit.
+pub(super) struct Target<'a> {
+    pub process: &'a Process,
+    /// Whether it is being published.
+    pub is_new: bool,
+}
+
+/// A machine may publish, but only people change bindings (ACCESS).
+pub(super) fn refuse_machine(caller: &Caller, changes: &[String]) -> Result<(), Refusal> {
+    if caller.kind == CallerKind::Human || changes.is_empty() {
+        return Ok(());
+    }
+    let message = "A machine cannot change roles or other bindings. An owner of the process must apply these changes.";
+    Err(Refusal::new(Code::Forbidden, message).with_issues(changes.to_vec()))
+}
+
+fn not_spread(refusal: Refusal) -> Refusal {
+    if refusal.code != Code::Retry {
+        return refusal;
+    }
+    Refusal::new(
+        Code::Retry,
+        "The bindings are stored, but a shard has not confirmed them yet. Repeat the same request.",
+    )
+}
+
+fn no_process(process: &str) -> OperationError {
+    OperationError::new(Code::NotFound, format!("There is no process or draft {process}. Import its PROCESS.md first."))
+}

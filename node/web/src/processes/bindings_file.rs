@@ -1,0 +1,123 @@
+//! Shows and edits the bindings of a process or draft, as the text of its `bindings.yaml`.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Form, Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use quorate_model::admin::{Applied, BindingsQuery, ErrorDetails};
+use quorate_service::operations::Viewer;
+use quorate_statemachine::catalog::read;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{Head, catalog, new_request, words};
+use crate::Web;
+use crate::error::PageError;
+use crate::frame::{Frame, Section, html};
+use crate::visitor::Visitor;
+
+#[derive(Template)]
+#[template(path = "bindings.html")]
+struct BindingsPage {
+    frame: Frame,
+    /// `None` if there is only a draft.
+    head: Option<Head>,
+    name: String,
+    title: String,
+    may_edit: bool,
+    request: String,
+    revision: String,
+    text: String,
+    /// The hash of a draft that is not published yet.
+    draft: Option<String>,
+    with_draft: bool,
+    /// What somebody else has saved meanwhile.
+    theirs: Option<String>,
+    applied: Option<Applied>,
+    is_saved: bool,
+    error: Option<ErrorDetails>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct BindingsForm {
+    request: String,
+    revision: String,
+    text: String,
+    publish: Option<String>,
+    check: bool,
+}
+
+pub(super) async fn show(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    visitor: Visitor,
+) -> Result<Response, PageError> {
+    Ok(html(&page(&web, &visitor, &visitor.viewer().await?, &name).await?))
+}
+
+pub(super) async fn send(
+    State(web): State<Arc<Web>>,
+    Path(name): Path<String>,
+    visitor: Visitor,
+    Form(form): Form<BindingsForm>,
+) -> Result<Response, PageError> {
+    let owner = visitor.owner().await?;
+    // Before the change, since owners can remove themselves.
+    let viewer = owner.inspector();
+    let query =
+        BindingsQuery { dry_run: form.check, revision: Some(form.revision.clone()), publish: form.publish.clone() };
+    let change = visitor.form_change(&form.request, json!(["bindings", name, query, form.text]));
+    let (process, text) = (name.clone(), form.text.clone());
+    let result = web
+        .change(change, async move |operations, id| {
+            operations.set_bindings(&owner, id, &process, &query, text.as_bytes()).await
+        })
+        .await;
+    let mut page = page(&web, &visitor, &viewer, &name).await?;
+    let mut status = StatusCode::OK;
+    match result {
+        Ok(applied) => page.applied = Some(applied),
+        Err(PageError::Refused(error)) => {
+            status = match &*error.code {
+                "invalid" => StatusCode::UNPROCESSABLE_ENTITY,
+                "conflict" => StatusCode::CONFLICT,
+                "retry" => StatusCode::SERVICE_UNAVAILABLE,
+                _ => return Err(PageError::Refused(error)),
+            };
+            page.error = Some(error);
+        }
+        Err(error) => return Err(error),
+    }
+    page.is_saved = page.applied.is_some() && !form.check;
+    if !page.is_saved {
+        let present = std::mem::replace(&mut page.text, form.text);
+        page.theirs = (page.revision != form.revision).then_some(present);
+        page.with_draft = page.draft == form.publish;
+    }
+    Ok((status, html(&page)).into_response())
+}
+
+async fn page(web: &Web, visitor: &Visitor, viewer: &Viewer, name: &str) -> Result<BindingsPage, PageError> {
+    let present = web.operations.show_bindings(viewer, name).await?;
+    let draft = read::draft(&catalog(web).await?, &visitor.caller.org, name)?.map(|row| row.draft.hash);
+    let title = words::title(name);
+    Ok(BindingsPage {
+        frame: visitor.frame(&format!("Bindings of {title}"), Section::Processes),
+        head: present.latest.as_ref().map(|latest| Head::new(latest, visitor, "bindings")),
+        name: name.to_owned(),
+        title,
+        may_edit: visitor.owns(name),
+        request: new_request(),
+        revision: present.revision(),
+        text: present.file.to_yaml(),
+        draft: draft.filter(|hash| present.latest.as_ref().is_none_or(|latest| latest.hash != *hash)),
+        with_draft: false,
+        theirs: None,
+        applied: None,
+        is_saved: false,
+        error: None,
+    })
+}

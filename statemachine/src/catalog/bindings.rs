@@ -1,0 +1,66 @@
+//! Reads the bindings of processes (BINDINGS).
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use agentprocess::time::Timestamp;
+use quorate_proto::bindings::{Bindings, InstallRules};
+use quorate_proto::codec;
+use serde::{Deserialize, Serialize};
+
+use super::keys::{self, Key};
+use super::read;
+use crate::key_bytes::Reader;
+use crate::store::{Fatal, Read};
+
+/// The row stays when its bindings become empty, so that its number never falls.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BindingsRow {
+    /// Counts the changes of this row, from 1.
+    pub number: u64,
+    pub bindings: Bindings,
+    pub changed_at: Timestamp,
+    /// The groups for the first version. From then on, each version has its own.
+    pub draft_roles: BTreeMap<String, String>,
+    pub draft_escalations: Option<String>,
+}
+
+/// `None` if the process never had bindings.
+pub fn get(store: &dyn Read, org: &str, process: &str) -> Result<Option<BindingsRow>, Fatal> {
+    read::row(store, &Key::Bindings(org, process))
+}
+
+/// The rules that each shard must have. Cheaper than [`get`], since it decodes only the beginning of the row.
+pub fn rules(store: &dyn Read, org: &str, process: &str) -> Result<Option<InstallRules>, Fatal> {
+    let Some(row) = store.get(&Key::Bindings(org, process).encode())? else { return Ok(None) };
+    let (number, rules) = codec::decode_first(&row)?;
+    Ok(Some(InstallRules { org: org.to_owned(), process: process.to_owned(), number, rules }))
+}
+
+/// The bindings of all processes, each with its organization and process.
+pub fn all(store: &dyn Read) -> Result<Vec<(String, String, BindingsRow)>, Fatal> {
+    scan(store, keys::all(b'B'))
+}
+
+/// The bindings of an organization, sorted by process.
+pub fn of_org(store: &dyn Read, org: &str) -> Result<Vec<(String, BindingsRow)>, Fatal> {
+    let rows = scan(store, keys::processes(b'B', org, None))?;
+    Ok(rows.into_iter().map(|(_, process, row)| (process, row)).collect())
+}
+
+/// Rises whenever any bindings change. An idle job reads only this.
+pub fn changes(store: &dyn Read) -> Result<u64, Fatal> {
+    Ok(read::row(store, &Key::BindingsChanges)?.unwrap_or_default())
+}
+
+fn scan(store: &dyn Read, range: Range<Vec<u8>>) -> Result<Vec<(String, String, BindingsRow)>, Fatal> {
+    let rows = store.scan(range, false, usize::MAX)?.into_iter().map(|(key, row)| {
+        let mut reader = Reader(&key[1..]);
+        let (org, process) = reader
+            .text()
+            .zip(reader.text())
+            .ok_or_else(|| Fatal(format!("the catalog has the invalid key {key:?}")))?;
+        Ok((org, process, codec::decode(&row)?))
+    });
+    rows.collect()
+}
