@@ -1,16 +1,19 @@
 //! `quorate auth`.
 
 use std::io::Read;
-use std::path::PathBuf;
 
 use anyhow::Context;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use quorate_http::auth::Authenticator;
 use quorate_http::auth::explain::{Explanation, Identity};
+use quorate_model::admin::Rights;
 
 use super::config::File;
+use super::connection::Connection;
+use super::reassign::with_query;
+use super::terminal::line;
 
-/// Check access tokens against the settings of `quorate serve`.
+/// Explain access tokens and rights.
 #[derive(Args)]
 pub(super) struct Auth {
     #[command(subcommand)]
@@ -22,27 +25,45 @@ enum AuthCommand {
     Explain(Explain),
 }
 
-/// Explain why the server accepts or refuses an access token
+/// Explain why the server accepts or refuses an access token, or what somebody may do
 ///
 /// Shows the identity that the token gets, and for each rule that does not match, which claims differ. Fetches the keys of the
 /// issuer as the server does. Never prints the token. Exits with status 1 if the server refuses the token.
 ///
 ///   quorate auth explain --config quorate.yaml --token-file token.txt
 ///   pbpaste | quorate auth explain --config quorate.yaml -
+///
+/// With --process or --run, it asks a running server instead, and lists each right with its reason.
+///
+///   quorate auth explain --process leave
+///   quorate auth explain --run RUN --person sam@example.com
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
+#[command(group(ArgGroup::new("target").args(["process", "run"])))]
+#[command(group(ArgGroup::new("other").args(["person", "agent"]).requires("target")))]
 struct Explain {
     /// The token, or `-` to read it from standard input. Other users of this machine can see arguments
-    #[arg(required_unless_present = "token_file")]
+    #[arg(required_unless_present_any = ["token_file", "process", "run"], conflicts_with_all = ["token_file", "process", "run"])]
     token: Option<String>,
-    /// File with the token
-    #[arg(long, value_name = "FILE", conflicts_with = "token")]
-    token_file: Option<PathBuf>,
     #[command(flatten)]
     file: File,
-    /// Print the explanation as JSON
-    #[arg(long)]
-    json: bool,
+    /// Explain the rights for this process
+    #[arg(long, value_name = "NAME")]
+    process: Option<String>,
+    /// Explain the rights for this run and its open steps
+    #[arg(long, value_name = "RUN")]
+    run: Option<String>,
+    /// The rights of this person instead of yours: an e-mail address or an identity id. For operators and auditors
+    #[arg(long, value_name = "ADDRESS")]
+    person: Option<String>,
+    /// The same for an agent
+    #[arg(long, value_name = "ID")]
+    agent: Option<String>,
+    /// The groups of that person or agent (default: those of the person's last sign-in)
+    #[arg(long, value_name = "A,B", requires = "other")]
+    groups: Option<String>,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 impl Auth {
@@ -55,6 +76,9 @@ impl Auth {
 
 impl Explain {
     async fn run(self) -> anyhow::Result<()> {
+        if self.process.is_some() || self.run.is_some() {
+            return self.explain_rights().await;
+        }
         let authenticator = Authenticator::new(&self.file.read_auth()?).map_err(|errors| {
             for error in &errors {
                 eprintln!("{error}");
@@ -63,7 +87,7 @@ impl Explain {
         })?;
         let token = quorate_model::input::token(&self.token()?);
         let explanation = authenticator.explain(&token).await;
-        if self.json {
+        if self.connection.json {
             println!("{}", serde_json::to_string(&explanation)?);
         } else {
             print(&explanation);
@@ -71,8 +95,16 @@ impl Explain {
         if explanation.accepted { Ok(()) } else { Err(anyhow::anyhow!("")) }
     }
 
+    async fn explain_rights(self) -> anyhow::Result<()> {
+        let Self { process, run, person, agent, groups, connection, .. } = self;
+        let given = [("process", process), ("run", run), ("person", person), ("agent", agent), ("groups", groups)];
+        let given: Vec<_> = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let client = connection.open()?;
+        client.print(&client.get(&with_query("/rights", &given)).await?, print_rights)
+    }
+
     fn token(&self) -> anyhow::Result<String> {
-        match (&self.token, &self.token_file) {
+        match (&self.token, &self.connection.token_file) {
             (_, Some(file)) => super::connection::read_token(file),
             (Some(token), None) if token != "-" => Ok(token.clone()),
             (_, None) => {
@@ -81,6 +113,18 @@ impl Explain {
                 Ok(token)
             }
         }
+    }
+}
+
+fn print_rights(Rights { who, groups, process, rights, notes }: &Rights) {
+    let groups = if groups.is_empty() { "no groups".to_owned() } else { groups.join(", ") };
+    println!("{}", line(&format!("Rights of {who} ({groups}) in {process}:")));
+    for right in rights {
+        let action = format!("{} {}", right.action, right.step.as_deref().unwrap_or_default());
+        println!("  {:<3}  {:<20} {}", if right.allowed { "yes" } else { "no" }, line(&action), line(&right.reason));
+    }
+    for note in notes {
+        println!("note: {}", line(note));
     }
 }
 
@@ -106,7 +150,7 @@ fn print(explanation: &Explanation) {
 }
 
 fn print_identity(identity: &Identity) {
-    let Identity { kind, organization, id, email, groups, operator, processes } = identity;
+    let Identity { kind, organization, id, email, groups, operator, processes, grants } = identity;
     let kind = if *operator { "operator" } else { kind };
     println!("accepted: {kind} {id:?} of {organization:?}");
     if let Some(email) = email {
@@ -114,6 +158,9 @@ fn print_identity(identity: &Identity) {
     }
     if !groups.is_empty() {
         println!("  groups: {groups:?}");
+    }
+    for grant in grants {
+        println!("  {grant}");
     }
     if let Some(processes) = processes {
         println!("  may work only on: {processes:?}");

@@ -152,6 +152,7 @@ impl Server {
             stall_timeout: limits.stall_timeout,
             tracker: public_tracker.clone(),
         });
+        let hooks = quorate_http::http::hooks::routes(&node.api, &rate_limit, &public_tracker);
         let routes = public(Public {
             tools: Arc::clone(&node.api) as _,
             rest: quorate_http::http::rest::routes(Arc::clone(&node.api)),
@@ -161,7 +162,7 @@ impl Server {
             upload_bytes_max,
             limits,
             rate_limit,
-            pages,
+            pages: pages.merge(hooks),
             metrics,
             tracker: public_tracker,
         });

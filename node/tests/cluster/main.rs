@@ -4,6 +4,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod agent_keys;
 mod backup;
 mod bootstrap;
 mod checks;

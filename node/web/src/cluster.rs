@@ -57,12 +57,13 @@ impl Limit {
 }
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor) -> Result<Response, PageError> {
-    let limits = web.operations.limits(&visitor.operator()?).await?;
-    let overview = match web.operations.server_operator(&visitor.caller) {
-        Ok(operator) => {
-            let status = web.operations.cluster_status(&operator).await;
+    visitor.operator()?;
+    let limits = web.operations.limits(&visitor.auditor()?).await?;
+    let overview = match web.operations.status_reader(&visitor.caller) {
+        Ok(reader) => {
+            let status = web.operations.cluster_status(&reader).await;
             // Without a leader of the catalog, there is no plan, and the status says so.
-            let plan = web.operations.cluster_plan(&operator).await.ok();
+            let plan = web.operations.cluster_plan(&reader).await.ok();
             Some(Overview::new(&status, plan.as_ref()))
         }
         Err(_) => None,

@@ -1,5 +1,7 @@
 //! What all pages have in common: title, navigation, the person's name.
 
+use std::collections::BTreeSet;
+
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
@@ -26,6 +28,10 @@ pub(super) struct Frame {
     pub(super) person: Option<String>,
     /// Operators see more sections.
     pub(super) is_operator: bool,
+    /// Whether the person is an operator or an auditor.
+    pub(super) reads_everything: bool,
+    /// The processes of an owner who is not an operator.
+    pub(super) owned: BTreeSet<String>,
     /// Whether the person has signed in at `quorate dev`.
     pub(super) is_dev: bool,
     /// The number of items in the person's inbox, if known.
@@ -49,11 +55,21 @@ impl Frame {
             section,
             person: None,
             is_operator: false,
+            reads_everything: false,
+            owned: BTreeSet::new(),
             is_dev: false,
             inbox: None,
             urgent: Vec::new(),
             assets: assets::folder(),
         }
+    }
+
+    pub(super) fn owns(&self, process: &str) -> bool {
+        self.is_operator || self.owned.contains(process)
+    }
+
+    pub(super) fn owns_any(&self) -> bool {
+        self.is_operator || !self.owned.is_empty()
     }
 
     /// For templates.

@@ -3,6 +3,7 @@
 //! A page calls the tools and the operations of the service, and has no rules of its own. It works without
 //! JavaScript. No node remembers who has signed in: the browser's cookie says it ([`session`]).
 
+mod agent_keys;
 mod assets;
 mod audit;
 mod backend;
@@ -65,6 +66,7 @@ pub fn pages(web: Web) -> Router {
         .merge(runs::routes())
         .merge(cluster::routes())
         .merge(audit::routes())
+        .merge(agent_keys::routes())
         .merge(decide::routes())
         .merge(sign_in::routes())
         .merge(tour::routes())

@@ -11,7 +11,7 @@ use super::frame::{Frame, UrgentItem};
 use super::time::Clock;
 
 /// How long a page waits for the number of its navigation.
-const NAVIGATION_LIMIT: Duration = Duration::from_millis(300);
+pub(super) const NAVIGATION_LIMIT: Duration = Duration::from_millis(300);
 /// In the palette.
 const URGENT_MAX: usize = 5;
 

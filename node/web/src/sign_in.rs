@@ -257,13 +257,13 @@ impl Web {
                     format!("The identity provider's answer is not valid: {reason}. The server's log says more.");
                 ("signed_out", message)
             }
-            AuthError::NoIdentity => {
+            AuthError::NoIdentity | AuthError::Machine => {
                 let message =
                     "The identity provider knows you, but this server gives you no access. Ask its operators.";
                 ("forbidden", message.to_owned())
             }
             AuthError::GroupOverage => ("forbidden", format!("You cannot sign in: {error}.")),
-            AuthError::Unavailable => {
+            AuthError::Unavailable | AuthError::CatalogUnavailable => {
                 let message = "The identity provider does not confirm who you are. Try again in a moment.";
                 ("unavailable", message.to_owned())
             }

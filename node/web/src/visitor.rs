@@ -1,5 +1,6 @@
 //! The person who asks for a page.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -9,13 +10,15 @@ use axum::http::{Method, header};
 use quorate_http::http::bearer::UNKNOWN_LENGTH;
 use quorate_http::http::rate_limit::Turn;
 use quorate_proto::{Caller, Inbox, Refusal};
-use quorate_service::operations::{Human, Operator};
+use quorate_service::operations::{Auditor, Human, Inspector, Operations, Operator, Owner, Publisher, Viewer};
+use quorate_statemachine::rights;
 use serde_json::Value;
 
 use super::Web;
 use super::backend::FormChange;
 use super::error::PageError;
 use super::frame::{Frame, Section};
+use super::next_item::NAVIGATION_LIMIT;
 use super::session::cookie;
 use super::time::Clock;
 
@@ -28,6 +31,9 @@ pub(super) struct Visitor {
     inbox: Option<Inbox>,
     /// Whether the server is `quorate dev`.
     pub(super) is_dev: bool,
+    /// The processes that the person owns, for links and buttons. Empty for operators, and if they are not known.
+    owned: BTreeSet<String>,
+    operations: Arc<Operations>,
     _turn: Turn,
 }
 
@@ -52,9 +58,26 @@ impl FromRequestParts<Arc<Web>> for Visitor {
         caller.client.address = address.map(|address| address.to_string());
         let clock = Clock::new(cookie(&parts.headers, "zone"), web.now());
         let is_inbox = parts.uri.path() == "/" || parts.uri.path().starts_with("/inbox/");
-        let inbox = if is_inbox { None } else { web.urgent_items(&caller).await };
-        Ok(Self { caller: Arc::new(caller), clock, inbox, is_dev: !web.dev_people.is_empty(), _turn: turn })
+        let inbox = async { if is_inbox { None } else { web.urgent_items(&caller).await } };
+        let (inbox, owned) = tokio::join!(inbox, owned_processes(web, &caller));
+        Ok(Self {
+            caller: Arc::new(caller),
+            clock,
+            inbox,
+            is_dev: !web.dev_people.is_empty(),
+            owned,
+            operations: Arc::clone(&web.operations),
+            _turn: turn,
+        })
     }
+}
+
+async fn owned_processes(web: &Web, caller: &Caller) -> BTreeSet<String> {
+    if rights::reads_everything(caller) {
+        return BTreeSet::new();
+    }
+    let owned = tokio::time::timeout(NAVIGATION_LIMIT, web.api.owned_processes(caller)).await;
+    owned.ok().and_then(Result::ok).unwrap_or_default()
 }
 
 fn signed_out(parts: &Parts) -> PageError {
@@ -78,6 +101,36 @@ impl Visitor {
         Operator::new(&self.caller)
     }
 
+    pub(super) fn auditor(&self) -> Result<Auditor, Refusal> {
+        Auditor::new(&self.caller)
+    }
+
+    pub(super) async fn owner(&self) -> Result<Owner, Refusal> {
+        self.operations.allow(&self.caller).await
+    }
+
+    pub(super) async fn publisher(&self) -> Result<Publisher, Refusal> {
+        self.operations.allow(&self.caller).await
+    }
+
+    pub(super) async fn inspector(&self) -> Result<Inspector, Refusal> {
+        self.operations.allow(&self.caller).await
+    }
+
+    pub(super) async fn viewer(&self) -> Result<Viewer, Refusal> {
+        self.operations.allow(&self.caller).await
+    }
+
+    /// Whether to offer what owners do. The operation decides again.
+    pub(super) fn owns(&self, process: &str) -> bool {
+        self.caller.operator || self.owned.contains(process)
+    }
+
+    /// Whether to link to what owners and auditors read.
+    pub(super) fn inspects(&self, process: &str) -> bool {
+        rights::reads_everything(&self.caller) || self.owned.contains(process)
+    }
+
     /// See [`FormChange::new`].
     pub(super) fn form_change<'a>(&'a self, request: &'a str, input: Value) -> FormChange<'a> {
         FormChange::new(&self.caller, request, input)
@@ -92,6 +145,8 @@ impl Visitor {
         frame.person = Some(self.name().to_owned());
         frame.is_dev = self.is_dev;
         frame.is_operator = self.caller.operator;
+        frame.reads_everything = rights::reads_everything(&self.caller);
+        frame.owned.clone_from(&self.owned);
         if let Some(inbox) = &self.inbox {
             frame.set_inbox(inbox, &self.clock);
         }

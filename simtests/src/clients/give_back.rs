@@ -76,7 +76,7 @@ async fn end_claim(item: &Value) -> Option<()> {
 
 async fn return_a_group() -> Option<()> {
     let change = operate(move |operations, operator, id| async move {
-        if let Some(group) = operations.escalation_groups(&operator).await?.groups.pop() {
+        if let Some(group) = operations.escalation_groups(&operator.inspector()).await?.groups.pop() {
             let request = ReturnGroupRequest { note: "fixed".to_owned(), until: None, limit: Some(3), dry_run: false };
             operations.return_group(&operator, id, &group.id, request).await?;
         }

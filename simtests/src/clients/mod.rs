@@ -1,6 +1,8 @@
 //! Agents, people and operators who call any node.
 
+pub mod access;
 mod agent;
+mod agent_keys;
 pub mod bound;
 pub mod call;
 pub mod crowd;
@@ -10,6 +12,8 @@ mod person;
 pub mod processes;
 mod repairs;
 mod run_keys;
+pub mod schedules;
+pub mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -64,8 +68,13 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
     let mut clients = vec![
         repeat(1200, owner::manage),
         repeat(6000, owner::manage_deletion),
+        repeat(5000, agent_keys::use_and_revoke),
         repeat(3000, repairs::repair),
         repeat(2000, give_back::race),
+        repeat(5000, access::change),
+        repeat(1500, access::read),
+        repeat(3000, webhooks::send),
+        repeat(2000, schedules::manage),
         repeat(2500, run_keys::race),
         repeat(1200, start_run),
         repeat(1200, start_run),

@@ -138,11 +138,13 @@ pub async fn publish_source(name: &str, source: String) -> Result<(), String> {
     let request = PublishRequest { roles, escalations: None, hash: Some(document.hash.clone()) };
     let name = name.to_owned();
     operate(move |operations, operator, id| async move {
-        operations.import_draft(&operator, id, &ImportQuery { folder: None }, source.as_bytes()).await
+        operations.import_draft(&operator.publisher(), id, &ImportQuery { folder: None }, source.as_bytes()).await
     })
     .await?;
-    operate(move |operations, operator, id| async move { operations.publish(&operator, id, &name, request).await })
-        .await
+    operate(move |operations, operator, id| async move {
+        operations.publish(&operator.publisher(), id, &name, request).await
+    })
+    .await
 }
 
 pub(super) fn change_id() -> ChangeId {

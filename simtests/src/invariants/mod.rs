@@ -23,8 +23,10 @@ macro_rules! eventually {
 }
 
 mod acceptance;
+pub mod access;
 pub mod acknowledged;
 pub mod advice;
+pub mod agent_keys;
 pub mod backup;
 mod clock;
 pub mod digests;
@@ -47,9 +49,11 @@ mod request_ids;
 mod reservations;
 pub mod retention;
 pub mod run_keys;
+pub mod schedules;
 pub mod status;
 mod subscriptions;
 pub mod timers;
+pub mod webhooks;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -70,6 +74,7 @@ pub async fn check_all() {
     // First, because a broken safety rule explains more than the stall that may follow it.
     check_history();
     liveness::check().await;
+    schedules::settle().await;
     homes::wait_until_settled().await;
     placement::check().await;
     subscriptions::check().await;
@@ -85,6 +90,8 @@ pub async fn check_all() {
     homes::check(&states);
     retention::check(&states);
     figures::check(&states);
+    webhooks::check(&states).await;
+    schedules::check(&states);
     check_history();
 }
 
@@ -94,6 +101,7 @@ fn check_history() {
         order::check(run);
         one_actor::check(run);
         acceptance::check(run);
+        access::check(run);
         people_decide::check(run);
         timers::check_none_is_early(run);
     }

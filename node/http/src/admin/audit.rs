@@ -8,7 +8,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, ErrorBody};
 use quorate_service::audit::LineStream;
-use quorate_service::operations::Operator;
+use quorate_service::operations::Auditor;
 
 use super::Admin;
 use super::error::AdminError;
@@ -27,7 +27,7 @@ use crate::http::transfer;
 )]
 pub(super) async fn record(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
     PathParams(run): PathParams<String>,
 ) -> Result<Response, AdminError> {
     Ok(json_lines(admin.operations.run_record(&caller, &run).await?))
@@ -41,7 +41,7 @@ pub(super) async fn record(
 )]
 pub(super) async fn log(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
     QueryParams(query): QueryParams<AuditQuery>,
 ) -> Result<Response, AdminError> {
     Ok(json_lines(admin.operations.audit_log(&caller, &query).await?))
@@ -54,7 +54,7 @@ pub(super) async fn log(
 )]
 pub(super) async fn entries(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
     QueryParams(query): QueryParams<AuditPageQuery>,
 ) -> Result<Json<AuditItemPage>, AdminError> {
     Ok(Json(admin.operations.audit_entries(&caller, query).await?))
@@ -64,7 +64,7 @@ pub(super) async fn entries(
 #[utoipa::path(get, path = "/admin/v1/audit/keys", tag = "audit", responses((status = 200, body = AuditKeys)))]
 pub(super) async fn keys(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
 ) -> Result<Json<AuditKeys>, AdminError> {
     Ok(Json(admin.operations.audit_keys(&caller).await?))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{BackupRequested, BackupStatus, ErrorBody};
-use quorate_service::operations::ServerOperator;
+use quorate_service::operations::BackupStarter;
 
 use super::Admin;
 use super::error::AdminError;
@@ -21,7 +21,7 @@ use super::extract::{Allowed, EmptyChange};
 )]
 pub(super) async fn status(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<ServerOperator>,
+    Allowed(caller): Allowed<BackupStarter>,
 ) -> Result<Json<BackupStatus>, AdminError> {
     Ok(Json(admin.operations.backup_status(&caller).await?))
 }
@@ -37,7 +37,7 @@ pub(super) async fn status(
 )]
 pub(super) async fn request(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<ServerOperator>,
+    Allowed(caller): Allowed<BackupStarter>,
     EmptyChange(_): EmptyChange,
 ) -> Result<Json<BackupRequested>, AdminError> {
     Ok(Json(admin.operations.request_backup(&caller).await?))

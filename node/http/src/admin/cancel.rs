@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{CancelRuns, CancelledRuns, ErrorBody};
-use quorate_service::operations::Operator;
+use quorate_service::operations::Owner;
 
 use super::Admin;
 use super::error::AdminError;
@@ -18,7 +18,7 @@ use super::extract::{Allowed, JsonChange};
 )]
 pub(super) async fn cancel(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     JsonChange(id, request): JsonChange<CancelRuns>,
 ) -> Result<Json<CancelledRuns>, AdminError> {
     Ok(Json(admin.operations.cancel_runs(&caller, id, request).await?))

@@ -10,7 +10,7 @@ use quorate_model::admin::{
     AddShardsRequest, ClusterPlan, ClusterStatus, Drained, ErrorBody, Gate, GateQuery, JoinToken, JoinTokenRequest,
     RemoveQuery, Removed, ShardCount,
 };
-use quorate_service::operations::{CheckGate, ServerOperator};
+use quorate_service::operations::{CheckGate, ServerOperator, StatusReader};
 use tokio::sync::Mutex;
 
 use super::Admin;
@@ -27,7 +27,7 @@ use super::extract::{Allowed, EmptyChange, JsonChange, PathParams, QueryParams};
 )]
 pub(super) async fn plan(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<ServerOperator>,
+    Allowed(caller): Allowed<StatusReader>,
 ) -> Result<Json<ClusterPlan>, AdminError> {
     Ok(Json(admin.operations.cluster_plan(&caller).await?))
 }
@@ -39,7 +39,7 @@ pub(super) async fn plan(
 )]
 pub(super) async fn status(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<ServerOperator>,
+    Allowed(caller): Allowed<StatusReader>,
 ) -> Json<ClusterStatus> {
     Json(admin.operations.cluster_status(&caller).await)
 }
@@ -57,7 +57,7 @@ pub(super) async fn status(
 )]
 pub(super) async fn gate(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<ServerOperator>,
+    Allowed(caller): Allowed<StatusReader>,
     QueryParams(query): QueryParams<GateQuery>,
 ) -> Result<Json<Gate>, AdminError> {
     Ok(Json(admin.operations.cluster_gate(&caller, query).await?))

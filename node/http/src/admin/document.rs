@@ -39,7 +39,8 @@ fn idempotency_key() -> Parameter {
 pub(super) fn finish(mut document: OpenApi) -> OpenApi {
     document.info = Info::new("Quorate administration", env!("CARGO_PKG_VERSION"));
     let description = "For human operators. A request needs the bearer token of an operator, unless it says \
-                       otherwise, and applies to the caller's organization.";
+                       otherwise, and applies to the caller's organization. Owners of processes, auditors and machines \
+                       may call the routes for their rights.";
     document.info.description = Some(description.to_owned());
     document.security = Some(vec![SecurityRequirement::new("bearer", Vec::<String>::new())]);
     let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).bearer_format("JWT").build();

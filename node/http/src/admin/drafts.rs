@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery};
-use quorate_service::operations::Operator;
+use quorate_service::operations::{Publisher, Viewer};
 
 use super::Admin;
 use super::error::AdminError;
@@ -23,7 +23,7 @@ use super::extract::{Allowed, FileChange, PathParams, QueryParams};
 )]
 pub(super) async fn import(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Publisher>,
     QueryParams(query): QueryParams<ImportQuery>,
     FileChange(id, file): FileChange,
 ) -> Result<Json<Draft>, AdminError> {
@@ -37,7 +37,7 @@ pub(super) async fn import(
 )]
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Viewer>,
     QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<DraftPage>, AdminError> {
     Ok(Json(admin.operations.list_drafts(&caller, &page).await?))
@@ -50,7 +50,7 @@ pub(super) async fn list(
 )]
 pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Viewer>,
     PathParams(process): PathParams<String>,
 ) -> Result<Json<Draft>, AdminError> {
     Ok(Json(admin.operations.show_draft(&caller, &process).await?))

@@ -8,7 +8,7 @@ use quorate_model::admin::{
     EndClaimRequest, EndedClaim, ErrorBody, EscalateRequest, EscalatedStep, EscalationGroups, ReturnGroupRequest,
     ReturnedGroup,
 };
-use quorate_service::operations::Operator;
+use quorate_service::operations::{Inspector, Owner};
 
 use super::Admin;
 use super::error::AdminError;
@@ -27,7 +27,7 @@ use super::extract::{Allowed, JsonChange, PathParams};
 )]
 pub(super) async fn escalate(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     PathParams(run): PathParams<String>,
     JsonChange(id, request): JsonChange<EscalateRequest>,
 ) -> Result<Json<EscalatedStep>, AdminError> {
@@ -47,7 +47,7 @@ pub(super) async fn escalate(
 )]
 pub(super) async fn end_claim(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     PathParams(run): PathParams<String>,
     JsonChange(id, request): JsonChange<EndClaimRequest>,
 ) -> Result<Json<EndedClaim>, AdminError> {
@@ -58,7 +58,7 @@ pub(super) async fn end_claim(
 #[utoipa::path(get, path = "/admin/v1/escalations", tag = "runs", responses((status = 200, body = EscalationGroups)))]
 pub(super) async fn escalation_groups(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
 ) -> Result<Json<EscalationGroups>, AdminError> {
     Ok(Json(admin.operations.escalation_groups(&caller).await?))
 }
@@ -75,7 +75,7 @@ pub(super) async fn escalation_groups(
 )]
 pub(super) async fn return_group(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     PathParams(group): PathParams<String>,
     JsonChange(id, request): JsonChange<ReturnGroupRequest>,
 ) -> Result<Json<ReturnedGroup>, AdminError> {

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use agentprocess::json;
 use axum::body::{Body, Bytes};
-use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
+use axum::extract::{FromRequest, FromRequestParts, Path, Query, RawPathParams, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use futures_util::StreamExt;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::{Caller, Code};
 use quorate_service::api::random_bytes;
-use quorate_service::operations::{Human, OperationError, Operator, ServerOperator};
+use quorate_service::operations::{
+    Auditor, BackupStarter, Human, Inspector, OperationError, Operator, Owner, Publisher, ServerOperator, StatusReader,
+    Viewer,
+};
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
@@ -32,29 +35,45 @@ const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 /// and their body is not read.
 pub(super) struct Allowed<T>(pub(super) T);
 
-impl FromRequestParts<Arc<Admin>> for Allowed<Human> {
-    type Rejection = AdminError;
+macro_rules! allowed {
+    ($role:ty: |$operations:pat_param, $caller:ident| $check:expr) => {
+        impl FromRequestParts<Arc<Admin>> for Allowed<$role> {
+            type Rejection = AdminError;
 
-    async fn from_request_parts(parts: &mut Parts, _: &Arc<Admin>) -> Result<Self, AdminError> {
-        Ok(Self(Human::new(caller(parts)?)?))
-    }
+            async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
+                let $operations = &admin.operations;
+                let $caller = caller(parts)?;
+                Ok(Self($check?))
+            }
+        }
+    };
 }
 
-impl FromRequestParts<Arc<Admin>> for Allowed<Operator> {
-    type Rejection = AdminError;
+/// Also checks the process in the path, so that its refusal comes before that of the body.
+macro_rules! allowed_for_process {
+    ($($role:ty),+) => {$(
+        impl FromRequestParts<Arc<Admin>> for Allowed<$role> {
+            type Rejection = AdminError;
 
-    async fn from_request_parts(parts: &mut Parts, _: &Arc<Admin>) -> Result<Self, AdminError> {
-        Ok(Self(Operator::new(caller(parts)?)?))
-    }
+            async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
+                let role: $role = admin.operations.allow(caller(parts)?).await?;
+                let path = RawPathParams::from_request_parts(parts, admin).await;
+                if let Some((_, process)) = path.iter().flatten().find(|(name, _)| *name == "process") {
+                    role.check(process)?;
+                }
+                Ok(Self(role))
+            }
+        }
+    )+};
 }
 
-impl FromRequestParts<Arc<Admin>> for Allowed<ServerOperator> {
-    type Rejection = AdminError;
-
-    async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
-        Ok(Self(admin.operations.server_operator(caller(parts)?)?))
-    }
-}
+allowed_for_process!(Owner, Publisher, Inspector, Viewer);
+allowed!(Human: |_, caller| Human::new(caller));
+allowed!(Auditor: |_, caller| Auditor::new(caller));
+allowed!(Operator: |_, caller| Operator::new(caller));
+allowed!(ServerOperator: |operations, caller| operations.server_operator(caller));
+allowed!(StatusReader: |operations, caller| operations.status_reader(caller));
+allowed!(BackupStarter: |operations, caller| operations.backup_starter(caller));
 
 fn caller(parts: &Parts) -> Result<&Arc<Caller>, AdminError> {
     parts.extensions.get().ok_or_else(|| AdminError::new(Code::Forbidden, "The request is not authenticated."))

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{ErrorBody, FigureRunsQuery, FiguresQuery, ProcessFigures, RunPage};
-use quorate_service::operations::Operator;
+use quorate_service::operations::Inspector;
 
 use super::Admin;
 use super::error::AdminError;
@@ -25,7 +25,7 @@ use super::extract::{Allowed, PathParams, QueryParams};
 )]
 pub(super) async fn show_figures(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
     PathParams(process): PathParams<String>,
     QueryParams(query): QueryParams<FiguresQuery>,
 ) -> Result<Json<ProcessFigures>, AdminError> {
@@ -44,7 +44,7 @@ pub(super) async fn show_figures(
 )]
 pub(super) async fn export_figures(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
     PathParams(process): PathParams<String>,
     QueryParams(query): QueryParams<FiguresQuery>,
 ) -> Result<Response, AdminError> {
@@ -65,7 +65,7 @@ pub(super) async fn export_figures(
 )]
 pub(super) async fn figure_runs(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
     PathParams(process): PathParams<String>,
     QueryParams(query): QueryParams<FigureRunsQuery>,
 ) -> Result<Json<RunPage>, AdminError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::GroupList;
-use quorate_service::operations::Operator;
+use quorate_service::operations::Inspector;
 
 use super::Admin;
 use super::error::AdminError;
@@ -15,7 +15,7 @@ use super::extract::Allowed;
 #[utoipa::path(get, path = "/admin/v1/groups", tag = "processes", responses((status = 200, body = GroupList)))]
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
 ) -> Result<Json<GroupList>, AdminError> {
     Ok(Json(admin.operations.list_groups(&caller).await?))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::OrganizationLimits;
-use quorate_service::operations::Operator;
+use quorate_service::operations::Auditor;
 
 use super::Admin;
 use super::error::AdminError;
@@ -15,7 +15,7 @@ use super::extract::Allowed;
 #[utoipa::path(get, path = "/admin/v1/limits", tag = "limits", responses((status = 200, body = OrganizationLimits)))]
 pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
 ) -> Result<Json<OrganizationLimits>, AdminError> {
     Ok(Json(admin.operations.limits(&caller).await?))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, MapRequest, PublishRequest, Published, Version};
-use quorate_service::operations::Operator;
+use quorate_service::operations::{Owner, Publisher};
 
 use super::Admin;
 use super::error::AdminError;
@@ -24,7 +24,7 @@ use super::extract::{Allowed, JsonChange, PathParams};
 )]
 pub(super) async fn publish(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Publisher>,
     PathParams(process): PathParams<String>,
     JsonChange(id, request): JsonChange<PublishRequest>,
 ) -> Result<Json<Published>, AdminError> {
@@ -39,7 +39,7 @@ pub(super) async fn publish(
 )]
 pub(super) async fn map(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     PathParams((process, version)): PathParams<(String, u32)>,
     JsonChange(id, request): JsonChange<MapRequest>,
 ) -> Result<Json<Version>, AdminError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, PageQuery, RecordPage};
-use quorate_service::operations::Operator;
+use quorate_service::operations::Auditor;
 
 use super::Admin;
 use super::error::AdminError;
@@ -18,7 +18,7 @@ use super::extract::{Allowed, QueryParams};
 )]
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
     QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<RecordPage>, AdminError> {
     Ok(Json(admin.operations.list_changes(&caller, &page).await?))

@@ -37,6 +37,9 @@ pub(super) async fn play(
     Extension(caller): Extension<Arc<Caller>>,
     JsonChange(_, request): JsonChange<RehearsalRequest>,
 ) -> Result<Json<Rehearsal>, AdminError> {
+    if caller.is_machine() {
+        return Err(AdminError::new(Code::Forbidden, "A token that publishes or monitors cannot rehearse."));
+    }
     let now = admin.operations.api.clock().now();
     let played = queue_rehearsal(&caller.org, move |is_late| -> Result<Rehearsal, OperationError> {
         let (document, _) = read_process(None, request.source.as_bytes()).map_err(|issues| {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{DeletionStatus, ErrorBody, PauseDeletionRequest, RetentionPreview, RetentionTimes};
-use quorate_service::operations::{Operator, ServerOperator};
+use quorate_service::operations::{Auditor, ServerOperator};
 
 use super::Admin;
 use super::error::AdminError;
@@ -15,7 +15,7 @@ use super::extract::{Allowed, EmptyChange, JsonChange};
 #[utoipa::path(get, path = "/admin/v1/retention", tag = "runs", responses((status = 200, body = RetentionTimes)))]
 pub(super) async fn retention(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
 ) -> Result<Json<RetentionTimes>, AdminError> {
     Ok(Json(admin.operations.retention_times(&caller).await?))
 }
@@ -30,7 +30,7 @@ pub(super) async fn retention(
 )]
 pub(super) async fn preview(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Auditor>,
 ) -> Result<Json<RetentionPreview>, AdminError> {
     Ok(Json(admin.operations.preview_retention(&caller).await?))
 }

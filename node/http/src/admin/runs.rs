@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{EraseRunRequest, ErasedRun, ErrorBody, HoldRequest, LegalHold, RemindRequest, Reminders};
-use quorate_service::operations::Operator;
+use quorate_service::operations::{Operator, Owner};
 
 use super::Admin;
 use super::error::AdminError;
@@ -79,7 +79,7 @@ pub(super) async fn erase(
 )]
 pub(super) async fn remind(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     JsonChange(id, request): JsonChange<RemindRequest>,
 ) -> Result<Json<Reminders>, AdminError> {
     Ok(Json(admin.operations.remind(&caller, id, request).await?))

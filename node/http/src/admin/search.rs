@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, FoundRun, RunPage, RunQuery, StuckRuns};
-use quorate_service::operations::Operator;
+use quorate_service::operations::Inspector;
 
 use super::Admin;
 use super::error::AdminError;
@@ -22,7 +22,7 @@ use super::extract::{Allowed, PathParams, QueryParams};
 )]
 pub(super) async fn search(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
     QueryParams(query): QueryParams<RunQuery>,
 ) -> Result<Json<RunPage>, AdminError> {
     Ok(Json(admin.operations.search_runs(&caller, &query).await?))
@@ -35,7 +35,7 @@ pub(super) async fn search(
 )]
 pub(super) async fn show(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
     PathParams(run): PathParams<String>,
 ) -> Result<Json<FoundRun>, AdminError> {
     Ok(Json(admin.operations.show_run(&caller, &run).await?))
@@ -45,7 +45,7 @@ pub(super) async fn show(
 #[utoipa::path(get, path = "/admin/v1/runs/stuck", tag = "runs", responses((status = 200, body = StuckRuns)))]
 pub(super) async fn stuck(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Inspector>,
 ) -> Result<Json<StuckRuns>, AdminError> {
     Ok(Json(admin.operations.stuck_runs(&caller).await?))
 }

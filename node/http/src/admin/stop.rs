@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{ErrorBody, FoundRun, StopReason};
-use quorate_service::operations::{Human, Operator};
+use quorate_service::operations::{Human, Owner};
 
 use super::Admin;
 use super::error::AdminError;
@@ -44,7 +44,7 @@ pub(super) async fn request_stop(
 )]
 pub(super) async fn decline_stop(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     PathParams(run): PathParams<String>,
     JsonChange(id, request): JsonChange<StopReason>,
 ) -> Result<Json<FoundRun>, AdminError> {

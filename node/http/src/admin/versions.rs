@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{ErrorBody, PageQuery, ProcessPage, Version, VersionPage};
-use quorate_service::operations::Operator;
+use quorate_service::operations::{Owner, Viewer};
 
 use super::Admin;
 use super::error::AdminError;
@@ -20,7 +20,7 @@ use super::extract::{Allowed, EmptyChange, PathParams, QueryParams};
 )]
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Viewer>,
     QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<ProcessPage>, AdminError> {
     Ok(Json(admin.operations.list_processes(&caller, &page).await?))
@@ -33,7 +33,7 @@ pub(super) async fn list(
 )]
 pub(super) async fn show_process(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Viewer>,
     PathParams(process): PathParams<String>,
     QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<VersionPage>, AdminError> {
@@ -48,7 +48,7 @@ pub(super) async fn show_process(
 )]
 pub(super) async fn show_version(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Viewer>,
     PathParams((process, version)): PathParams<(String, u32)>,
 ) -> Result<Json<Version>, AdminError> {
     Ok(Json(admin.operations.show_version(&caller, &process, version).await?))
@@ -62,7 +62,7 @@ pub(super) async fn show_version(
 )]
 pub(super) async fn source(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Viewer>,
     PathParams((process, version)): PathParams<(String, u32)>,
 ) -> Result<Response, AdminError> {
     let source = admin.operations.version_source(&caller, &process, version).await?;
@@ -76,7 +76,7 @@ pub(super) async fn source(
 )]
 pub(super) async fn retire(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     EmptyChange(id): EmptyChange,
     PathParams(process): PathParams<String>,
 ) -> Result<Json<VersionPage>, AdminError> {
@@ -90,7 +90,7 @@ pub(super) async fn retire(
 )]
 pub(super) async fn restore(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     EmptyChange(id): EmptyChange,
     PathParams(process): PathParams<String>,
 ) -> Result<Json<VersionPage>, AdminError> {
@@ -109,7 +109,7 @@ pub(super) async fn restore(
 )]
 pub(super) async fn retire_version(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     EmptyChange(id): EmptyChange,
     PathParams((process, version)): PathParams<(String, u32)>,
 ) -> Result<Json<Version>, AdminError> {
@@ -128,7 +128,7 @@ pub(super) async fn retire_version(
 )]
 pub(super) async fn restore_version(
     State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
+    Allowed(caller): Allowed<Owner>,
     EmptyChange(id): EmptyChange,
     PathParams((process, version)): PathParams<(String, u32)>,
 ) -> Result<Json<Version>, AdminError> {

@@ -129,6 +129,19 @@ pub struct RuleConfig {
     pub operator_group: Option<String>,
     /// The only processes an agent may work on (WORK-MAY). Default: all processes.
     pub processes: Option<SourceConfig>,
+    /// Callers in this group read all records and change nothing, unless they are operators.
+    pub auditor_group: Option<String>,
+    /// The identity id or e-mail address of the person whose assistant an agent is (FOUR-EYES).
+    pub acts_for: Option<SourceConfig>,
+    /// The processes that an agent imports and publishes. With this or one of the next two, it can do nothing else.
+    #[serde(default)]
+    pub publishes: BTreeSet<String>,
+    /// Whether an agent reads the status of the cluster.
+    #[serde(default)]
+    pub cluster_status: bool,
+    /// Whether an agent starts backups.
+    #[serde(default)]
+    pub backup: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

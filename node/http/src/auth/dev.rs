@@ -21,6 +21,7 @@ pub const AUDIENCE: &str = "urn:quorate:dev:server";
 const LOGIN_CLIENT: &str = "quorate-dev-login";
 /// The operator group of every development organization.
 pub const OPERATOR_GROUP: &str = "g_ops";
+const AUDITOR_GROUP: &str = "g_auditors";
 const KEY_FILE: &str = "dev-issuer-key";
 /// PKCS #8 for an Ed25519 seed is this prefix and the 32 bytes (RFC 8410 §7).
 const PKCS8_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
@@ -62,7 +63,12 @@ impl DevIssuer {
         let mut jwk = Jwk::from_encoding_key(&key, Algorithm::EdDSA)?;
         jwk.common.key_id = Some("dev".to_owned());
         let settings = settings(&jwk);
-        Ok(Self { key, config: serde_json::from_value(settings.clone())?, settings })
+        let mut config: AuthConfig = serde_json::from_value(settings.clone())?;
+        // Not in `settings`, which earlier releases must be able to read.
+        for rule in config.issuers.iter_mut().flat_map(|issuer| &mut issuer.identities) {
+            rule.auditor_group = Some(AUDITOR_GROUP.to_owned());
+        }
+        Ok(Self { key, settings, config })
     }
 
     /// Whether the data folder has an issuer.
@@ -70,7 +76,7 @@ impl DevIssuer {
         dir.join(KEY_FILE).try_exists()
     }
 
-    /// The parsed [`settings`](Self::settings).
+    /// The parsed [`settings`](Self::settings), with a group of auditors.
     pub fn config(&self) -> AuthConfig {
         self.config.clone()
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
-use quorate_proto::{Caller, CallerKind};
+use quorate_proto::{Caller, CallerKind, Grant};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -59,6 +59,8 @@ pub struct Identity {
     pub operator: bool,
     /// The only processes that an agent may work on. `null`: all.
     pub processes: Option<BTreeSet<String>>,
+    /// What else the rule says, such as "publishes leave".
+    pub grants: Vec<String>,
 }
 
 impl From<Caller> for Identity {
@@ -67,8 +69,22 @@ impl From<Caller> for Identity {
             CallerKind::Human => "human",
             CallerKind::Agent => "agent",
         };
-        let Caller { org, id, person, groups, operator, processes, .. } = caller;
-        Self { kind, organization: org, id, email: person, groups, operator, processes }
+        let groups = caller.user_groups().cloned().collect();
+        let grants = caller.grants().map(describe).collect();
+        let Caller { org, id, person, operator, processes, .. } = caller;
+        Self { kind, organization: org, id, email: person, groups, operator, processes, grants }
+    }
+}
+
+fn describe(grant: Grant<'_>) -> String {
+    match grant {
+        Grant::Auditor => "is an auditor".to_owned(),
+        Grant::Publishes(process) => format!("publishes {process}"),
+        Grant::ClusterStatus => "reads the cluster status".to_owned(),
+        Grant::Backup => "starts backups".to_owned(),
+        Grant::Step { process, step } => format!("works on {process}/{step}"),
+        Grant::ActsFor(person) => format!("acts for {person}"),
+        Grant::Trigger => "is a trigger".to_owned(),
     }
 }
 

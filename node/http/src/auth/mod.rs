@@ -1,6 +1,7 @@
 //! OAuth 2.1 resource server: verifies a bearer token and maps it to exactly one caller (AUTH-401).
 
 mod advertised;
+mod agent_keys;
 pub mod config;
 pub mod dev;
 pub mod explain;
@@ -22,12 +23,14 @@ mod validate;
 mod validity;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use quorate_model::settings::{ConfigError, Errors};
 use quorate_proto::Caller;
+use quorate_proto::agent_keys::TOKEN_PREFIX;
+use quorate_service::api::Api;
 use serde_json::Value;
 
 use config::{AuthConfig, IssuerConfig};
@@ -62,6 +65,12 @@ pub enum AuthError {
     /// 503. The issuer does not answer.
     #[error("the server cannot check the access token, because the token issuer does not answer; try again later")]
     Unavailable,
+    /// 503.
+    #[error("this node cannot check the agent key, because it does not reach the catalog's leader; try again later")]
+    CatalogUnavailable,
+    /// 403.
+    #[error("this token is only for the administration API; to work on runs, use the key or token of an agent")]
+    Machine,
 }
 
 impl AuthError {
@@ -72,6 +81,8 @@ impl AuthError {
             Self::NoIdentity => "no identity",
             Self::GroupOverage => "group overage",
             Self::Unavailable => "issuer unavailable",
+            Self::CatalogUnavailable => "catalog unavailable",
+            Self::Machine => "machine",
         }
     }
 }
@@ -85,6 +96,8 @@ pub struct Authenticator {
     refused: TokenCache<AuthError>,
     seen_groups: Arc<SeenGroups>,
     people: Arc<People>,
+    /// For agent keys. The authenticator must not keep the store open.
+    api: Arc<OnceLock<Weak<Api>>>,
     metrics: ProviderMetrics,
 }
 
@@ -97,7 +110,7 @@ impl Authenticator {
     /// Applies new settings. Keeps fetched keys, but no decision about a token.
     pub fn with_config(&self, config: &AuthConfig) -> Result<Self, Vec<ConfigError>> {
         let new = Self::build(config, &self.issuers, Arc::clone(&self.seen_groups), self.metrics.clone())?;
-        Ok(Self { people: Arc::clone(&self.people), ..new })
+        Ok(Self { people: Arc::clone(&self.people), api: Arc::clone(&self.api), ..new })
     }
 
     fn build(
@@ -128,20 +141,28 @@ impl Authenticator {
             refused,
             seen_groups,
             people: Arc::default(),
+            api: Arc::default(),
             metrics,
         })
     }
 
     /// `token` is the bearer token without the word `Bearer`.
     pub async fn authenticate(&self, token: &str) -> Result<Caller, AuthError> {
+        if token.starts_with(TOKEN_PREFIX) {
+            return self.authenticate_key(token).await;
+        }
         if let Some(outcome) = self.cached(token) {
             return outcome;
         }
         self.decide(token).await.map_err(|Refusal { error, detail }| {
             match error {
                 AuthError::Invalid(_) => tracing::debug!(detail, "refused a token"),
-                AuthError::NoIdentity | AuthError::GroupOverage => tracing::warn!(detail, "refused a valid token"),
-                AuthError::Unavailable => tracing::error!(detail, "cannot check tokens"),
+                AuthError::NoIdentity | AuthError::GroupOverage | AuthError::Machine => {
+                    tracing::warn!(detail, "refused a valid token")
+                }
+                AuthError::Unavailable | AuthError::CatalogUnavailable => {
+                    tracing::error!(detail, "cannot check tokens")
+                }
             }
             error
         })
@@ -228,6 +249,11 @@ impl Authenticator {
     fn issuer(&self, token: &str) -> Result<&Issuer, Refusal> {
         if token.len() > TOKEN_BYTES_MAX {
             return Err(Refusal::invalid("too long", format!("the token is longer than {TOKEN_BYTES_MAX} bytes")));
+        }
+        // No issuer may get an agent key.
+        if token.starts_with(TOKEN_PREFIX) {
+            let detail = "it is an agent key, which only a running server can check; see quorate agent-keys list";
+            return Err(Refusal::invalid("malformed", detail.to_owned()));
         }
         let Some(claims) = unverified_claims(token) else {
             // An opaque token does not name its issuer, so at most one issuer can have opaque tokens.

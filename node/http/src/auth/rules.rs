@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Once;
 
-use quorate_proto::{Caller, CallerKind, ClientInfo};
+use quorate_proto::agent_keys::IDENTITY_PREFIX;
+use quorate_proto::{Caller, CallerKind, ClientInfo, Grant};
 use serde_json::Value;
 
 use super::config::{ConditionConfig, IssuerConfig, KindConfig, RuleConfig, SourceConfig};
@@ -88,6 +89,7 @@ fn contains_value(claim: &Value, value: &Value) -> bool {
 fn apply(issuer: &IssuerConfig, rule: &RuleConfig, claims: &Value) -> Result<Caller, String> {
     let human = rule.kind == KindConfig::Human;
     let mut groups = string_set(rule.groups.as_ref(), claims, "groups")?.unwrap_or_default();
+    groups.retain(|group| !Grant::is_reserved(group));
     let operator = human && rule.operator_group.as_ref().is_some_and(|group| groups.contains(group));
     if !human && let Some(group) = &rule.operator_group {
         groups.remove(group);
@@ -97,7 +99,10 @@ fn apply(issuer: &IssuerConfig, rule: &RuleConfig, claims: &Value) -> Result<Cal
     if id == "server" {
         return Err("id: \"server\" is reserved".to_owned());
     }
-    Ok(Caller {
+    if let Some(prefix) = [IDENTITY_PREFIX, "trigger:"].into_iter().find(|prefix| id.starts_with(prefix)) {
+        return Err(format!("id: the prefix {prefix:?} is reserved"));
+    }
+    let mut caller = Caller {
         org: required(&rule.organization, claims, "organization")?,
         kind: if human { CallerKind::Human } else { CallerKind::Agent },
         id,
@@ -106,7 +111,29 @@ fn apply(issuer: &IssuerConfig, rule: &RuleConfig, claims: &Value) -> Result<Cal
         operator,
         processes,
         client: ClientInfo { address: None, id: client_id(rule, claims) },
-    })
+    };
+    add_grants(&mut caller, rule, claims)?;
+    Ok(caller)
+}
+
+fn add_grants(caller: &mut Caller, rule: &RuleConfig, claims: &Value) -> Result<(), String> {
+    // Required, because the person could otherwise approve what the assistant has started.
+    let person = rule.acts_for.as_ref().map(|source| required(source, claims, "acts_for")).transpose()?;
+    // An id can look like an address.
+    let address = person.as_deref().filter(|person| person.contains('@')).map(str::to_ascii_lowercase);
+    let is_auditor = !caller.operator && rule.auditor_group.as_ref().is_some_and(|group| caller.groups.contains(group));
+    let grants = person
+        .iter()
+        .chain(&address)
+        .map(|person| Grant::ActsFor(person))
+        .chain(is_auditor.then_some(Grant::Auditor))
+        .chain(rule.publishes.iter().map(|process| Grant::Publishes(process)))
+        .chain(rule.cluster_status.then_some(Grant::ClusterStatus))
+        .chain(rule.backup.then_some(Grant::Backup));
+    for grant in grants {
+        caller.grant(grant);
+    }
+    Ok(())
 }
 
 /// The OAuth client, for the audit log.

@@ -186,15 +186,39 @@ fn validate_rule(rule: &RuleConfig, path: &str, errors: &mut Errors) {
     if rule.kind == KindConfig::Agent && rule.operator_group.is_some() {
         errors.add(format!("{path}.operator_group"), "an agent cannot be an operator; remove this setting");
     }
-    if rule.kind == KindConfig::Human && rule.processes.is_some() {
-        errors.add(format!("{path}.processes"), "applies to agents only; remove this setting");
-    }
+    validate_rights(rule, path, errors);
     let required = [("organization", Some(&rule.organization)), ("id", Some(&rule.id))];
-    let optional = [("email", &rule.email), ("groups", &rule.groups), ("processes", &rule.processes)];
+    let optional = [
+        ("email", &rule.email),
+        ("groups", &rule.groups),
+        ("processes", &rule.processes),
+        ("acts_for", &rule.acts_for),
+    ];
     for (name, source) in required.into_iter().chain(optional.map(|(name, source)| (name, source.as_ref()))) {
         if let Some(source) = source {
             validate_source(source, &format!("{path}.{name}"), errors);
         }
+    }
+}
+
+fn validate_rights(rule: &RuleConfig, path: &str, errors: &mut Errors) {
+    let of_workers = [("processes", rule.processes.is_some()), ("acts_for", rule.acts_for.is_some())];
+    let of_machines =
+        [("publishes", !rule.publishes.is_empty()), ("cluster_status", rule.cluster_status), ("backup", rule.backup)];
+    let name_if_set = |(name, is_set): (&'static str, bool)| is_set.then_some(name);
+    if rule.kind == KindConfig::Human {
+        for name in of_workers.into_iter().chain(of_machines).filter_map(name_if_set) {
+            errors.add(format!("{path}.{name}"), "applies to agents only; remove this setting");
+        }
+    } else if let Some(right) = of_machines.into_iter().find_map(name_if_set) {
+        for name in
+            of_workers.into_iter().chain([("auditor_group", rule.auditor_group.is_some())]).filter_map(name_if_set)
+        {
+            errors.add(format!("{path}.{name}"), format!("an agent with {right} can do nothing else; use two rules"));
+        }
+    }
+    if rule.auditor_group.is_some() && rule.groups.is_none() {
+        errors.add(format!("{path}.auditor_group"), "needs groups; set groups to the claim that lists them");
     }
 }
 

@@ -2,16 +2,20 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
-use axum::body::HttpBody as _;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::{self, HeaderMap, HeaderValue};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use futures_util::StreamExt as _;
 use quorate_env::live::Live;
+use quorate_proto::agent_keys::TOKEN_PREFIX;
 use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
 
 use super::observe::Metrics;
 use super::rate_limit::RateLimit;
@@ -19,6 +23,7 @@ use crate::auth::{AuthError, Authenticator};
 
 /// Bodies without a `Content-Length` count as this many bytes.
 pub const UNKNOWN_LENGTH: u64 = 1 << 20;
+const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct BearerAuth {
     pub authenticator: Live<Authenticator>,
@@ -26,6 +31,8 @@ pub struct BearerAuth {
     pub rate_limit: Arc<RateLimit>,
     /// Base address of the public listener, without a slash at the end.
     pub public_url: String,
+    /// Whether this is the administration listener. Only that one accepts a [machine](quorate_proto::Caller::is_machine).
+    pub admits_machines: bool,
 }
 
 impl BearerAuth {
@@ -57,8 +64,12 @@ impl BearerAuth {
         let (status, error) = match auth_error {
             None => (StatusCode::UNAUTHORIZED, "access_denied"),
             Some(AuthError::Invalid(_)) => (StatusCode::UNAUTHORIZED, "invalid_token"),
-            Some(AuthError::NoIdentity | AuthError::GroupOverage) => (StatusCode::FORBIDDEN, "access_denied"),
-            Some(AuthError::Unavailable) => (StatusCode::SERVICE_UNAVAILABLE, "access_denied"),
+            Some(AuthError::NoIdentity | AuthError::GroupOverage | AuthError::Machine) => {
+                (StatusCode::FORBIDDEN, "access_denied")
+            }
+            Some(AuthError::Unavailable | AuthError::CatalogUnavailable) => {
+                (StatusCode::SERVICE_UNAVAILABLE, "access_denied")
+            }
         };
         self.metrics.count_auth_refusal(auth_error.map_or("no token", AuthError::reason));
         let text = auth_error.map_or_else(|| "an access token is required".to_owned(), ToString::to_string);
@@ -91,7 +102,9 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
     let Some(token) = token(request.headers()) else { return auth.refuse(None) };
     let address = request.extensions().get::<ConnectInfo<IpAddr>>().map(|info| info.0);
     match auth.authenticator.get().authenticate(token).await {
+        Ok(caller) if caller.is_machine() && !auth.admits_machines => auth.refuse(Some(&AuthError::Machine)),
         Ok(mut caller) => {
+            let key = token.starts_with(TOKEN_PREFIX).then(|| token.to_owned());
             let bytes = request.body().size_hint().upper().unwrap_or(UNKNOWN_LENGTH);
             let _turn = match auth.rate_limit.wait((&caller.org, &caller.id), bytes).await {
                 Ok(turn) => turn,
@@ -102,7 +115,11 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
             };
             caller.client.address = address.map(|address| address.to_string());
             request.extensions_mut().insert(Arc::new(caller));
-            next.run(request).await
+            let response = next.run(request).await;
+            match key {
+                Some(key) => end_with_key(response, auth.authenticator.get(), key),
+                None => response,
+            }
         }
         Err(error) => {
             // Only now, since valid callers can have the same address, that of a proxy.
@@ -110,6 +127,19 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
             auth.refuse(Some(&error))
         }
     }
+}
+
+/// Ends a subscription when its agent key is no longer accepted.
+fn end_with_key(response: Response, authenticator: Arc<Authenticator>, key: String) -> Response {
+    if response.headers().get(header::CONTENT_TYPE).is_none_or(|kind| kind != "text/event-stream") {
+        return response;
+    }
+    let refused = async move {
+        while matches!(timeout(KEY_CHECK_INTERVAL, authenticator.authenticate_key(&key)).await, Ok(Ok(_))) {
+            sleep(KEY_CHECK_INTERVAL).await;
+        }
+    };
+    response.map(|body| Body::from_stream(body.into_data_stream().take_until(refused)))
 }
 
 /// Two `Authorization` headers count as none, since a proxy may have checked the other one.

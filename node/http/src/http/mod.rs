@@ -68,7 +68,7 @@ pub struct Public {
     pub rate_limit: Arc<RateLimit>,
     /// See [`rest::routes`].
     pub rest: Router,
-    /// The pages for people (`quorate-web`).
+    /// The routes that authenticate their callers themselves: the pages (`quorate-web`) and [`hooks`].
     pub pages: Router,
     pub metrics: Arc<Metrics>,
     /// Tracks running calls. [`serve::serve`] must get the same tracker.

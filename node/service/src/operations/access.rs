@@ -4,13 +4,23 @@
 //! signing keys, backup, diagnostics, and the pause of deletion. They reveal or affect the data of all
 //! organizations, so only the operators of one organization may call them.
 //!
-//! Each kind of caller dereferences to the next weaker one: [`ServerOperator`], [`Operator`], [`Human`], [`Caller`].
+//! Each kind of caller dereferences to a weaker one:
+//!
+//! ```text
+//! ServerOperator ─► Operator ─► Owner ─► Human ──► Caller
+//!                Auditor ─► Inspector ─► Viewer ─► Caller
+//!                           Publisher ─► Viewer
+//! ```
+//!
+//! An [`Owner`] or a [`Viewer`] may have its rights for only some processes. So an operation on a process begins with `check`.
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use quorate_proto::{Caller, CallerKind, Code, Refusal};
+use quorate_proto::{Caller, CallerKind, Code, Grant, Refusal};
 use quorate_statemachine::catalog::read;
+use quorate_statemachine::rights;
 use quorate_statemachine::store::Read;
 
 use super::Operations;
@@ -36,7 +46,7 @@ impl OperatedBy {
         }
     }
 
-    fn check(&self, caller: &Operator) -> Result<(), Refusal> {
+    fn check(&self, caller: &Caller) -> Result<(), Refusal> {
         let message = match self {
             Self::Setting(org) | Self::OnlyOrganization(org) if *org == caller.org => return Ok(()),
             Self::Setting(_) => {
@@ -55,33 +65,167 @@ impl OperatedBy {
 #[derive(Clone, Debug)]
 pub struct Human(Arc<Caller>);
 
-impl Human {
-    /// Refuses agents.
-    pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
-        if caller.kind == CallerKind::Human {
-            return Ok(Self(Arc::clone(caller)));
-        }
-        Err(Refusal::new(Code::Forbidden, "Only people may do this."))
-    }
-}
+/// Manages processes and their runs: an operator, or a person whom their bindings name as an owner (ACCESS).
+#[derive(Clone, Debug)]
+pub struct Owner(Human, Viewer);
 
 /// A human operator (PUB-WHO), who manages their own organization.
 #[derive(Clone, Debug)]
-pub struct Operator(Human);
-
-impl Operator {
-    /// Refuses all other callers.
-    pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
-        let human = Human::new(caller).ok().filter(|human| human.operator);
-        human.map(Self).ok_or_else(|| Refusal::new(Code::Forbidden, "Only human operators may do this."))
-    }
-}
+pub struct Operator(Owner);
 
 /// An operator of the organization that manages the server.
 #[derive(Clone, Debug)]
 pub struct ServerOperator(Operator);
 
+/// Reads drafts, versions and bindings: an [`Inspector`] or a [`Publisher`].
+#[derive(Clone, Debug)]
+pub struct Viewer {
+    caller: Arc<Caller>,
+    /// `None`: all processes of the organization.
+    processes: Option<BTreeSet<String>>,
+}
+
+/// Imports and publishes: an [`Owner`], or a machine with that grant.
+#[derive(Clone, Debug)]
+pub struct Publisher(Viewer);
+
+/// Reads figures and stuck runs: an [`Owner`] or an [`Auditor`].
+#[derive(Clone, Debug)]
+pub struct Inspector(Viewer);
+
+/// Reads all records of the organization: an operator or an auditor.
+#[derive(Clone, Debug)]
+pub struct Auditor(Inspector);
+
+/// Reads the status of the cluster: a [`ServerOperator`], or a machine of the same organization with that grant.
+#[derive(Clone, Debug)]
+pub struct StatusReader(());
+
+/// Starts backups: a [`ServerOperator`], or a machine of the same organization with that grant.
+#[derive(Clone, Debug)]
+pub struct BackupStarter(());
+
+impl Human {
+    /// Refuses agents.
+    pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
+        require(caller.kind == CallerKind::Human, "Only people may do this.")?;
+        Ok(Self(Arc::clone(caller)))
+    }
+
+    pub fn shared(&self) -> &Arc<Caller> {
+        &self.0
+    }
+}
+
+impl Operator {
+    /// Refuses all other callers.
+    pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
+        require(caller.kind == CallerKind::Human && caller.operator, "Only human operators may do this.")?;
+        Ok(Self(Owner(Human(Arc::clone(caller)), Viewer { caller: Arc::clone(caller), processes: None })))
+    }
+}
+
+impl Auditor {
+    /// Refuses all other callers.
+    pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
+        require(rights::reads_everything(caller), "Only human operators and auditors may do this.")?;
+        Ok(Self(Inspector(Viewer { caller: Arc::clone(caller), processes: None })))
+    }
+}
+
+impl Viewer {
+    pub fn covers(&self, process: &str) -> bool {
+        self.processes.as_ref().is_none_or(|processes| processes.contains(process))
+    }
+
+    /// Refuses a process for which the caller does not have these rights.
+    pub fn check(&self, process: &str) -> Result<(), Refusal> {
+        let advice = if self.is_machine() {
+            "Its key or identity rule does not name it."
+        } else {
+            "Ask an operator to add you to its owners."
+        };
+        require(
+            self.covers(process),
+            &format!("{} may not manage the process {process}. {advice}", self.person.as_ref().unwrap_or(&self.id)),
+        )
+    }
+
+    /// The caller's processes after a name, sorted. `None`: all processes.
+    pub(super) fn processes_after<'a>(&'a self, after: Option<&'a str>) -> Option<impl Iterator<Item = &'a String>> {
+        Some(self.processes.as_ref()?.iter().filter(move |process| Some(process.as_str()) > after))
+    }
+
+    pub fn shared(&self) -> &Arc<Caller> {
+        &self.caller
+    }
+}
+
+impl Owner {
+    pub fn covers(&self, process: &str) -> bool {
+        self.1.covers(process)
+    }
+
+    /// Refuses a process of other owners.
+    pub fn check(&self, process: &str) -> Result<(), Refusal> {
+        self.1.check(process)
+    }
+
+    pub fn publisher(&self) -> Publisher {
+        Publisher(self.1.clone())
+    }
+
+    pub fn inspector(&self) -> Inspector {
+        Inspector(self.1.clone())
+    }
+}
+
+/// A kind of caller whose rights may be for only some processes. [`Operations::allow`] creates it.
+pub trait ProcessRole: Sized {
+    /// Refuses a viewer who does not have this role.
+    fn of(viewer: Viewer) -> Result<Self, Refusal>;
+}
+
+impl ProcessRole for Viewer {
+    fn of(viewer: Viewer) -> Result<Self, Refusal> {
+        Ok(viewer)
+    }
+}
+
+impl ProcessRole for Publisher {
+    fn of(viewer: Viewer) -> Result<Self, Refusal> {
+        rights::change(&viewer)?;
+        Ok(Self(viewer))
+    }
+}
+
+impl ProcessRole for Inspector {
+    fn of(viewer: Viewer) -> Result<Self, Refusal> {
+        require(!viewer.is_machine(), "Only human operators, owners and auditors may do this.")?;
+        Ok(Self(viewer))
+    }
+}
+
+impl ProcessRole for Owner {
+    fn of(viewer: Viewer) -> Result<Self, Refusal> {
+        rights::change(&viewer)?;
+        Ok(Self(Human::new(&viewer.caller)?, viewer))
+    }
+}
+
 impl Operations {
+    /// Refuses a caller who has this role for no process.
+    pub async fn allow<R: ProcessRole>(&self, caller: &Arc<Caller>) -> Result<R, Refusal> {
+        let processes = match caller.kind {
+            _ if rights::reads_everything(caller) => None,
+            CallerKind::Human => Some(self.api.owned_processes(caller).await?),
+            CallerKind::Agent => Some(caller.publishes().map(str::to_owned).collect()),
+        };
+        let has_any = processes.as_ref().is_none_or(|processes| !processes.is_empty());
+        require(has_any, "Only human operators and the owners of a process may do this.")?;
+        R::of(Viewer { caller: Arc::clone(caller), processes })
+    }
+
     /// Refuses all callers but the operators of the organization that manages the server.
     pub fn server_operator(&self, caller: &Arc<Caller>) -> Result<ServerOperator, Refusal> {
         let operator = Operator::new(caller)?;
@@ -89,32 +233,50 @@ impl Operations {
         Ok(ServerOperator(operator))
     }
 
+    pub fn status_reader(&self, caller: &Arc<Caller>) -> Result<StatusReader, Refusal> {
+        self.check_server_right(caller, Grant::ClusterStatus).map(StatusReader)
+    }
+
+    pub fn backup_starter(&self, caller: &Arc<Caller>) -> Result<BackupStarter, Refusal> {
+        self.check_server_right(caller, Grant::Backup).map(BackupStarter)
+    }
+
+    fn check_server_right(&self, caller: &Arc<Caller>, grant: Grant<'_>) -> Result<(), Refusal> {
+        if !caller.has(grant) {
+            Operator::new(caller)?;
+        }
+        self.operated_by.get().check(caller)
+    }
+
     /// For answers that have a part about the whole server.
-    pub(super) fn manages_server(&self, caller: &Operator) -> bool {
-        self.operated_by.get().check(caller).is_ok()
+    pub(super) fn manages_server(&self, caller: &Auditor) -> bool {
+        self.server_operator(caller.shared()).is_ok()
     }
 }
 
-impl Deref for Human {
-    type Target = Caller;
-
-    fn deref(&self) -> &Caller {
-        &self.0
-    }
+fn require(is_allowed: bool, otherwise: &str) -> Result<(), Refusal> {
+    if is_allowed { Ok(()) } else { Err(Refusal::new(Code::Forbidden, otherwise)) }
 }
 
-impl Deref for Operator {
-    type Target = Human;
+macro_rules! includes {
+    ($($stronger:ident.$field:tt => $weaker:ident,)*) => {$(
+        impl Deref for $stronger {
+            type Target = $weaker;
 
-    fn deref(&self) -> &Human {
-        &self.0
-    }
+            fn deref(&self) -> &$weaker {
+                &self.$field
+            }
+        }
+    )*};
 }
 
-impl Deref for ServerOperator {
-    type Target = Operator;
-
-    fn deref(&self) -> &Operator {
-        &self.0
-    }
+includes! {
+    ServerOperator.0 => Operator,
+    Operator.0 => Owner,
+    Owner.0 => Human,
+    Human.0 => Caller,
+    Auditor.0 => Inspector,
+    Inspector.0 => Viewer,
+    Publisher.0 => Viewer,
+    Viewer.caller => Caller,
 }

@@ -9,20 +9,20 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::store::Fatal;
 
 use super::record::item;
-use super::{OperationError, Operations, Operator};
+use super::{Auditor, OperationError, Operations};
 use crate::api::{AuditRange, AuditSearch, AuditSubject};
 use crate::audit::LineStream;
 
 impl Operations {
     /// Exports the record of a run as JSON Lines: its process, all changes, the submitted files, and a signature.
-    pub async fn run_record(&self, caller: &Operator, run: &str) -> Result<LineStream, OperationError> {
+    pub async fn run_record(&self, caller: &Auditor, run: &str) -> Result<LineStream, OperationError> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         Ok(self.api.run_record(&caller.org, run).await?)
     }
 
     /// Exports what people and operators did as JSON Lines, oldest first: started runs, decisions, cancelled runs, events, and
     /// changes of processes and of the cluster.
-    pub async fn audit_log(&self, caller: &Operator, query: &AuditQuery) -> Result<LineStream, OperationError> {
+    pub async fn audit_log(&self, caller: &Auditor, query: &AuditQuery) -> Result<LineStream, OperationError> {
         let range = range(query)?;
         Ok(self.api.audit_log(&caller.org, range, show).await?)
     }
@@ -30,7 +30,7 @@ impl Operations {
     /// Lists what people and operators did, newest first.
     pub async fn audit_entries(
         &self,
-        caller: &Operator,
+        caller: &Auditor,
         query: AuditPageQuery,
     ) -> Result<AuditItemPage, OperationError> {
         let limit = PageQuery { after: None, limit: query.limit }.limit()?;
@@ -51,7 +51,7 @@ impl Operations {
     }
 
     /// Lists the public keys that sign records and audit logs.
-    pub async fn audit_keys(&self, _: &Operator) -> Result<AuditKeys, OperationError> {
+    pub async fn audit_keys(&self, _: &Auditor) -> Result<AuditKeys, OperationError> {
         Ok(AuditKeys { keys: self.api.audit_keys().await? })
     }
 }

@@ -4,7 +4,7 @@ use futures_util::future::BoxFuture;
 use quorate_model::admin::{BackupRequested, BackupStatus};
 use quorate_proto::Code;
 
-use super::{OperationError, Operations, ServerOperator};
+use super::{BackupStarter, OperationError, Operations};
 
 /// The backup of the cluster.
 pub trait ClusterBackup: Send + Sync {
@@ -16,13 +16,13 @@ pub trait ClusterBackup: Send + Sync {
 
 impl Operations {
     /// Shows how far the cluster is backed up.
-    pub async fn backup_status(&self, _: &ServerOperator) -> Result<BackupStatus, OperationError> {
+    pub async fn backup_status(&self, _: &BackupStarter) -> Result<BackupStatus, OperationError> {
         let status = self.backup()?.status().await;
         status.map_err(|error| OperationError::new(Code::Retry, format!("The backup cannot be read: {error}")))
     }
 
     /// Asks all nodes to back up their groups now, without waiting for `backup.interval_s`.
-    pub async fn request_backup(&self, _: &ServerOperator) -> Result<BackupRequested, OperationError> {
+    pub async fn request_backup(&self, _: &BackupStarter) -> Result<BackupRequested, OperationError> {
         Ok(BackupRequested { at: self.backup()?.request().await })
     }
 

@@ -8,7 +8,7 @@ use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::{run_ended, run_not_found};
 
 use super::search::typed;
-use super::{OperationError, Operations, Operator};
+use super::{OperationError, Operations, Owner};
 
 const RUNS_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 4096;
@@ -19,7 +19,7 @@ impl Operations {
     /// Each run has its own result, since some may have ended meanwhile.
     pub async fn cancel_runs(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         request: CancelRuns,
     ) -> Result<CancelledRuns, OperationError> {
@@ -43,9 +43,10 @@ impl Operations {
     }
 
     /// Refuses a run that has ended.
-    async fn check_open(&self, caller: &Caller, run: &str) -> Result<(), Refusal> {
+    async fn check_open(&self, caller: &Owner, run: &str) -> Result<(), Refusal> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        let run: FoundRun = typed(&self.api.find_run(&caller.org, run).await?)?;
+        let run: FoundRun = typed(&self.api.find_run(caller, run).await?)?;
+        caller.check(&run.process)?;
         if matches!(&*run.state, "active" | "waiting") { Ok(()) } else { Err(run_ended()) }
     }
 

@@ -8,13 +8,13 @@ use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed
 
 use super::runs::check_reason;
 use super::search::typed;
-use super::{OperationError, Operations, Operator};
+use super::{OperationError, Operations, Owner};
 
 impl Operations {
     /// Makes a claimed step ready at once. The holder is not stopped, but can no longer submit.
     pub async fn end_claim(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         run: &str,
         EndClaimRequest { step, holder, reason, dry_run }: EndClaimRequest,
@@ -23,7 +23,8 @@ impl Operations {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let ended = EndedClaim { run: run.to_string(), step: step.clone(), holder: None, dry_run };
         if dry_run {
-            let found: FoundRun = typed(&self.api.find_run(&caller.org, run).await?)?;
+            let found: FoundRun = typed(&self.api.find_run(caller, run).await?)?;
+            caller.check(&found.process)?;
             let open = found.open.into_iter().find(|open| open.id == step);
             let present = open.and_then(|open| open.claimed_by).ok_or_else(not_claimed)?;
             if holder.is_some_and(|holder| holder != present) {

@@ -14,7 +14,7 @@ use quorate_proto::catalog::{CatalogCommand, ChangeId, NodeCommand};
 use quorate_proto::{Caller, Code, FeatureLevels};
 use quorate_raft::groups::Unavailable;
 
-use super::{OperationError, Operations, ServerOperator};
+use super::{OperationError, Operations, ServerOperator, StatusReader};
 
 const JOIN_TOKEN_TTL: Span = Span(3_600_000);
 const JOIN_TOKEN_TTL_MAX: Span = Span(30 * 24 * 3_600_000);
@@ -37,17 +37,17 @@ const SAFE_ADVICE: &str = "Keep its data folder until quorate cluster wait --can
 
 impl Operations {
     /// Checks whether the cluster has settled, or whether nodes can be stopped. All groups confirm an open gate with a majority.
-    pub async fn cluster_gate(&self, _: &ServerOperator, query: GateQuery) -> Result<Gate, OperationError> {
+    pub async fn cluster_gate(&self, _: &StatusReader, query: GateQuery) -> Result<Gate, OperationError> {
         (self.gate)(query).await
     }
 
     /// Shows on which nodes the replicas of the shards belong, and the planner's next step.
-    pub async fn cluster_plan(&self, _: &ServerOperator) -> Result<ClusterPlan, OperationError> {
+    pub async fn cluster_plan(&self, _: &StatusReader) -> Result<ClusterPlan, OperationError> {
         Ok((self.plan)().await?)
     }
 
     /// Shows the status of all nodes and Raft groups, including unreachable nodes.
-    pub async fn cluster_status(&self, _: &ServerOperator) -> ClusterStatus {
+    pub async fn cluster_status(&self, _: &StatusReader) -> ClusterStatus {
         (self.status)().await
     }
 

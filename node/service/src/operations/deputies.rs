@@ -7,6 +7,7 @@ use quorate_proto::{Absence, Assigned, Caller, Code, FeatureLevels};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::deputies::{absences, deputy_at};
 use quorate_statemachine::catalog::names::label;
+use quorate_statemachine::rights;
 
 use super::assignees::{self, invalid, own};
 use super::{Human, OperationError, Operations};
@@ -80,7 +81,7 @@ impl Operations {
 
     fn deputies(&self, catalog: &GroupState, caller: &Caller) -> Result<DeputyList, OperationError> {
         let (mut rows, own, now) = (absences(catalog, &caller.org)?, own(caller), self.api.clock().now());
-        rows.retain(|row| !row.absence.is_over(now) && (caller.operator || row.person.is_same(&own)));
+        rows.retain(|row| !row.absence.is_over(now) && (rights::reads_everything(caller) || row.person.is_same(&own)));
         let all = rows.iter().flat_map(|row| [row.person.name(), row.absence.deputy.name()]);
         let people = assignees::people(all, |who| label(catalog, &caller.org, who).ok().flatten());
         let items = rows

@@ -18,7 +18,7 @@ use quorate_statemachine::shard::data::hex;
 use sha2::{Digest, Sha256};
 
 use super::search::typed;
-use super::{OperationError, Operations, Operator};
+use super::{Inspector, OperationError, Operations, Owner};
 use crate::api::envelope::retry;
 
 const GROUPS_MAX: usize = 200;
@@ -66,7 +66,7 @@ fn group_id(process: &str, step: &str, line: &str) -> String {
 
 impl Operations {
     /// Groups the open escalations by process, step and note.
-    pub async fn escalation_groups(&self, caller: &Operator) -> Result<EscalationGroups, OperationError> {
+    pub async fn escalation_groups(&self, caller: &Inspector) -> Result<EscalationGroups, OperationError> {
         let (mut groups, mut read) = (BTreeMap::new(), 0);
         let add = |listed: &Object| {
             read += 1;
@@ -84,7 +84,7 @@ impl Operations {
             }
             Ok(true)
         };
-        let is_complete = self.api.read_escalations(&caller.org, add).await?;
+        let is_complete = self.api.read_escalations(caller, add).await?;
         let mut groups: Vec<_> = groups.into_values().collect();
         groups.sort_by(|a, b| b.count.cmp(&a.count).then_with(|| a.first.cmp(&b.first)));
         let has_more = !is_complete || groups.len() > GROUPS_MAX;
@@ -96,7 +96,7 @@ impl Operations {
     /// escalated again.
     pub async fn return_group(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         group: &str,
         request: ReturnGroupRequest,
@@ -116,7 +116,7 @@ impl Operations {
             items.extend(is_member.then_some(found.item));
             Ok(true)
         };
-        let is_complete = self.api.read_escalations(&caller.org, add).await?;
+        let is_complete = self.api.read_escalations(caller, add).await?;
         let mut result =
             ReturnedGroup { has_more: !is_complete && !is_past_until, dry_run, ..ReturnedGroup::default() };
         if dry_run {

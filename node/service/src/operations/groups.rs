@@ -7,14 +7,14 @@ use quorate_proto::Caller;
 use quorate_statemachine::catalog::read;
 
 use super::directory::OFFERED_MAX;
-use super::{Human, OperationError, Operations, Operator};
+use super::{Human, Inspector, OperationError, Operations};
 
 /// Only the groups of so many processes are listed.
 const PROCESSES_MAX: usize = 1000;
 
 impl Operations {
     /// Lists the groups of the settings.
-    pub async fn list_groups(&self, caller: &Operator) -> Result<GroupList, OperationError> {
+    pub async fn list_groups(&self, caller: &Inspector) -> Result<GroupList, OperationError> {
         self.groups(caller).await
     }
 
@@ -30,7 +30,7 @@ impl Operations {
         let names = if let Some(names) = declared {
             names
         } else {
-            let mut names: BTreeSet<String> = caller.groups.iter().cloned().collect();
+            let mut names: BTreeSet<String> = caller.user_groups().cloned().collect();
             let catalog = self.catalog().await?;
             for version in read::list(&catalog, org, None, PROCESSES_MAX)? {
                 names.extend(version.roles.into_values().chain(version.escalations));

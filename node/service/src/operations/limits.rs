@@ -2,11 +2,11 @@
 
 use quorate_model::admin::{LimitStatus, OrganizationLimits};
 
-use super::{OperationError, Operations, Operator};
+use super::{Auditor, OperationError, Operations};
 
 impl Operations {
     /// Shows the limits of this organization, and what it uses of them.
-    pub async fn limits(&self, caller: &Operator) -> Result<OrganizationLimits, OperationError> {
+    pub async fn limits(&self, caller: &Auditor) -> Result<OrganizationLimits, OperationError> {
         let (used, limits) = self.api.usage(&caller.org).await?;
         Ok(OrganizationLimits {
             organization: caller.org.clone(),

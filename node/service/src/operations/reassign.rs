@@ -5,21 +5,23 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use quorate_model::admin::{
-    AssignedTo, ErrorDetails, FoundRun, ReassignRequest, ReassignedItem, Reassignment, Subject, WORK_ITEMS_MAX,
+    AssignedTo, ErrorDetails, FoundRun, ItemRules, ReassignRequest, ReassignedItem, Reassignment, Subject,
+    WORK_ITEMS_MAX,
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Reassign, Refusal, WorkItemId};
+use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Reassign, Refusal, WorkItemId, share_name};
 use quorate_raft::groups::GroupState;
-use quorate_statemachine::catalog::names::label;
+use quorate_statemachine::catalog::names::{alias, label};
 use quorate_statemachine::catalog::{deputies, read};
-use quorate_statemachine::shard::refuse::{item_not_open, not_own_item};
+use quorate_statemachine::shard::refuse::{excluded_assignee, forbidden, item_not_open, not_own_item, taken_item};
 use quorate_statemachine::store::Fatal;
 use tokio::time::{Instant, timeout};
 
 use super::assignees::{invalid, people};
 use super::runs::check_reason;
 use super::search::typed;
+use super::take::item_id;
 use super::{Human, OperationError, Operations};
 use crate::api::envelope::retry;
 
@@ -37,6 +39,9 @@ struct Found {
     subject: Option<Subject>,
     from: AssignedTo,
     is_test: bool,
+    rules: ItemRules,
+    /// For an approval: the names of the person who requested the run.
+    requester: Vec<String>,
 }
 
 /// An item of the request.
@@ -52,14 +57,18 @@ struct Entry {
 struct Bulk<'a> {
     operations: &'a Operations,
     caller: &'a Caller,
+    /// The caller's processes, unless the caller is an operator.
+    owned: BTreeSet<String>,
     id: ChangeId,
     to: &'a Assigned,
+    /// The identity id and the address of the new assignee. A group has none.
+    names: Vec<String>,
     reason: &'a str,
     deadline: Instant,
 }
 
 impl Operations {
-    /// Gives work items to another person or group, who gets one message about all of them. People who are not operators
+    /// Gives work items to another person or group, who gets one message about all of them. People who are neither operators nor owners
     /// can reassign only the items that are assigned to them alone.
     pub async fn reassign(
         &self,
@@ -81,12 +90,24 @@ impl Operations {
         if !dry_run {
             self.reserve_change(caller, id).await?;
         }
-        let bulk =
-            Bulk { operations: self, caller, id, to: &to, reason: &reason, deadline: Instant::now() + TIME_LIMIT };
+        let owned = if caller.operator { BTreeSet::new() } else { self.api.owned_processes(caller).await? };
+        let alias = alias(&self.catalog().await?, &caller.org, &to)?;
+        let name = (!matches!(to, Assigned::Group(_))).then(|| to.name().to_owned());
+        let bulk = Bulk {
+            names: name.into_iter().chain(alias).collect(),
+            operations: self,
+            owned,
+            caller,
+            id,
+            to: &to,
+            reason: &reason,
+            deadline: Instant::now() + TIME_LIMIT,
+        };
         let entries = futures_util::stream::iter(items).map(|name| bulk.plan(name));
         let mut entries: Vec<Entry> = entries.buffered(CONCURRENCY).collect().await;
         let catalog = self.catalog().await?;
-        let warnings = unknown.into_iter().chain(later_steps(&catalog, &caller.org, &entries)?).collect();
+        let own = bulk.own_requests(&catalog, &entries)?;
+        let warnings = own.into_iter().chain(unknown).chain(later_steps(&catalog, &caller.org, &entries)?).collect();
         let people = people(entries.iter().filter_map(Entry::former_person).chain([to.name()]), |who| {
             label(&catalog, &caller.org, who).ok().flatten()
         });
@@ -118,26 +139,75 @@ impl Bulk<'_> {
         };
         let is_own = is_assigned(&Assigned::Identity(self.caller.id.clone()))
             || self.caller.person.clone().is_some_and(|address| is_assigned(&Assigned::Person(address)));
-        let (result, is_due) = match (is_assigned(self.to), self.caller.operator || is_own) {
+        let manages = self.caller.operator || self.owned.contains(&found.process);
+        let (result, is_due) = match (is_assigned(self.to), manages || is_own) {
             // The item may wait for an address that looks like this id. Only the shard can tell.
             (true, true) if matches!(self.to, Assigned::Identity(id) if agentprocess::is_valid_person(id)) => {
                 (Ok(()), true)
             }
             (true, _) => (Ok(()), false),
-            (false, true) => (Ok(()), true),
+            (false, true) => {
+                self.obstacle(&found.rules, manages).map_or((Ok(()), true), |refusal| (Err(refusal), false))
+            }
             (false, false) => (Err(not_own_item()), false),
         };
         Entry { name, found: Some(found), result, is_due }
     }
 
+    fn is_new_assignee(&self, person: &[String]) -> bool {
+        share_name(person, self.names.iter().map(String::as_str))
+    }
+
+    fn obstacle(&self, rules: &ItemRules, manages: bool) -> Option<Refusal> {
+        if !manages && rules.taken_from.is_some() {
+            return Some(taken_item());
+        }
+        if !manages && let Some(reason) = rules.exclusion(self.caller) {
+            return Some(forbidden(&format!("{reason} An owner or an operator has to reassign it.")));
+        }
+        let excluded = rules.excluded.iter().find(|person| !person.as_deputy && self.is_new_assignee(&person.names));
+        excluded.map(|person| excluded_assignee(&person.reason))
+    }
+
+    /// Warns if people could approve their own requests afterwards (FOUR-EYES).
+    fn own_requests(&self, catalog: &GroupState, entries: &[Entry]) -> Result<Option<String>, Fatal> {
+        let mut count = 0;
+        for found in entries.iter().filter(|entry| entry.is_due).filter_map(|entry| entry.found.as_ref()) {
+            let mut gets_it = self.is_new_assignee(&found.requester);
+            if let Assigned::Group(group) = self.to {
+                for id in &found.requester {
+                    gets_it |= read::person(catalog, &self.caller.org, id)?.is_some_and(|it| it.groups.contains(group));
+                }
+            }
+            let requester = || found.requester.iter().map(String::as_str);
+            let is_excluded = found.rules.excluded.iter().any(|it| !it.as_deputy && share_name(&it.names, requester()));
+            count += usize::from(gets_it && !is_excluded);
+        }
+        let member = if self.names.is_empty() { "A member of " } else { "" };
+        let name = self.to.name();
+        Ok((count > 0).then(|| format!("{member}{name} can then approve their own request. Such approvals: {count}.")))
+    }
+
     async fn find(&self, name: &str) -> Result<Found, Refusal> {
-        let unknown = |_| Refusal::new(Code::NotFound, "This is not the id of a work item, which starts with w_.");
-        let id: WorkItemId = name.parse().map_err(unknown)?;
-        let run: FoundRun = typed(&self.operations.api.find_run(&self.caller.org, id.run).await?)?;
+        let id = item_id(name)?;
+        let mut run: FoundRun = typed(&self.operations.api.find_run(self.caller, id.run).await?)?;
         let step =
             run.open.into_iter().find(|step| step.work_item.as_deref() == Some(name)).ok_or_else(item_not_open)?;
         let (from, is_test) = (step.assigned_to.ok_or_else(item_not_open)?, run.mode == "test");
-        Ok(Found { id, process: run.process, version: run.version, step: step.id, subject: run.subject, from, is_test })
+        let rules = run.item_rules.remove(name).unwrap_or_default();
+        let requester =
+            run.requester_aliases.into_iter().chain([run.started_by]).filter(|_| step.kind == "approve").collect();
+        Ok(Found {
+            id,
+            process: run.process,
+            version: run.version,
+            step: step.id,
+            subject: run.subject,
+            from,
+            is_test,
+            rules,
+            requester,
+        })
     }
 
     /// Reassigns the first item together with the notice about all. So the new assignee is told, even if the node fails afterwards.

@@ -10,14 +10,14 @@ use quorate_proto::retention::ExpiredRuns;
 use quorate_statemachine::catalog::read;
 
 use super::runs::check_reason;
-use super::{OperationError, Operations, Operator, ServerOperator};
+use super::{Auditor, OperationError, Operations, ServerOperator};
 use crate::jobs::retention::{Agreement, Rules, explain};
 
 const PAUSED: &str = "Deletion is paused on this server. Its operators can say why, and resume it.";
 
 impl Operations {
     /// Shows how long runs are kept after their end, together with their files and request ids.
-    pub async fn retention_times(&self, caller: &Operator) -> Result<RetentionTimes, OperationError> {
+    pub async fn retention_times(&self, caller: &Auditor) -> Result<RetentionTimes, OperationError> {
         // Nodes have not reported their rules yet.
         if self.api.check_deletion_level().is_err() {
             return Ok(times(&self.retention, &caller.org));
@@ -26,7 +26,7 @@ impl Operations {
     }
 
     /// Shows the rules that all nodes have agreed on, whether deletion is paused, and how many runs the rules delete now.
-    pub async fn preview_retention(&self, caller: &Operator) -> Result<RetentionPreview, OperationError> {
+    pub async fn preview_retention(&self, caller: &Auditor) -> Result<RetentionPreview, OperationError> {
         let (catalog, now) = (self.catalog().await?, self.api.clock().now());
         let agreement = Agreement::read(&catalog)?;
         let (mut own, mut elsewhere) = (BTreeMap::new(), 0);

@@ -1,14 +1,15 @@
 //! Legal holds, erasure, escalation and reminders.
 
 use quorate_model::admin::{
-    EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, HoldRequest, LegalHold, RemindRequest, Reminders,
-    RunReminder,
+    EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, FoundRun, HoldRequest, LegalHold, RemindRequest,
+    Reminders, RunReminder,
 };
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::{Caller, Code, ReminderRefusal, RunId, WorkItemId};
+use quorate_proto::{Caller, Code, Refusal, ReminderRefusal, RunId, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
-use super::{OperationError, Operations, Operator};
+use super::search::typed;
+use super::{OperationError, Operations, Operator, Owner};
 
 const REASON_BYTES_MAX: usize = 4096;
 const REMINDED_RUNS_MAX: usize = 1000;
@@ -58,7 +59,7 @@ impl Operations {
     /// Gives an agent step to the escalation group of its process.
     pub async fn escalate_step(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         run: &str,
         EscalateRequest { step, reason }: EscalateRequest,
@@ -72,7 +73,7 @@ impl Operations {
     /// Reminds people of the open work items of runs: of each item once a day, and three times at most.
     pub async fn remind(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         RemindRequest { runs, dry_run }: RemindRequest,
     ) -> Result<Reminders, OperationError> {
@@ -82,7 +83,7 @@ impl Operations {
         if !dry_run {
             self.reserve_change(caller, id).await?;
         }
-        let known: Vec<RunId> = runs.iter().filter_map(|run| run.parse().ok()).collect();
+        let known = self.managed_runs(caller, runs.iter().filter_map(|run| run.parse().ok()).collect()).await?;
         let results = self.api.remind(caller, &known, dry_run).await?;
         let runs = runs.into_iter().map(|run| {
             let result = results.iter().find(|result| result.run.to_string() == run);
@@ -92,6 +93,22 @@ impl Operations {
             RunReminder { run, items, reason: refused.map(|refused| reason(refused).to_owned()) }
         });
         Ok(Reminders { dry_run, runs: runs.collect() })
+    }
+
+    /// Leaves out the runs of other owners. The shards cannot do that, since a reminder has no caller.
+    async fn managed_runs(&self, caller: &Owner, runs: Vec<RunId>) -> Result<Vec<RunId>, Refusal> {
+        if caller.operator {
+            return Ok(runs);
+        }
+        let mut managed = Vec::new();
+        for run in runs {
+            match self.api.find_run(caller, run).await.and_then(|found| typed::<FoundRun>(&found)) {
+                Ok(found) => managed.extend(caller.covers(&found.process).then_some(run)),
+                Err(refusal) if refusal.code == Code::NotFound => {}
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        Ok(managed)
     }
 
     async fn set_legal_hold(

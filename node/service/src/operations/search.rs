@@ -7,7 +7,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use serde::de::DeserializeOwned;
 
 use super::assignees::people;
-use super::{OperationError, Operations, Operator};
+use super::{Inspector, OperationError, Operations};
 use crate::api::Names;
 use crate::api::envelope::retry;
 
@@ -16,22 +16,22 @@ const LIMIT_MAX: usize = 100;
 
 impl Operations {
     /// Finds runs by words of their inputs, process, version, state, outcome, people and age.
-    pub async fn search_runs(&self, caller: &Operator, query: &RunQuery) -> Result<RunPage, OperationError> {
+    pub async fn search_runs(&self, caller: &Inspector, query: &RunQuery) -> Result<RunPage, OperationError> {
         let limit = query.limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX);
-        let found = self.api.search_runs(&caller.org, query, limit).await?;
+        let found = self.api.search_runs(caller, query, limit).await?;
         let names = self.names(&caller.org).await;
         Ok(run_page(&found.items, found.next, &names)?)
     }
 
     /// Shows a run, and who is to act.
-    pub async fn show_run(&self, caller: &Operator, run: &str) -> Result<FoundRun, OperationError> {
+    pub async fn show_run(&self, caller: &Inspector, run: &str) -> Result<FoundRun, OperationError> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        Ok(typed(&self.api.find_run(&caller.org, run).await?)?)
+        Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
 
     /// Lists steps that do not go on without help, by cause.
-    pub async fn stuck_runs(&self, caller: &Operator) -> Result<StuckRuns, OperationError> {
-        let found = self.api.stuck_steps(&caller.org).await?;
+    pub async fn stuck_runs(&self, caller: &Inspector) -> Result<StuckRuns, OperationError> {
+        let found = self.api.stuck_steps(caller).await?;
         let names = self.names(&caller.org).await;
         let causes = found.into_iter().map(|found| {
             let steps = found.items.iter().filter_map(|item| item.as_object()).map(typed).collect::<Result<_, _>>()?;

@@ -8,7 +8,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
 use super::search::typed;
-use super::{Human, OperationError, Operations, Operator};
+use super::{Human, OperationError, Operations, Owner};
 
 impl Operations {
     /// Asks the operators to cancel a run. The shard checks that the caller has started it.
@@ -22,13 +22,13 @@ impl Operations {
         check_reason(&reason)?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         self.api.repair_run(caller, id, run, Action::RequestStop { run, reason }).await?;
-        Ok(typed(&self.api.find_run(&caller.org, run).await?)?)
+        Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
 
     /// Declines the request to stop a run.
     pub async fn decline_stop(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         run: &str,
         StopReason { reason }: StopReason,
@@ -36,6 +36,6 @@ impl Operations {
         check_reason(&reason)?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         self.api.repair_run(caller, id, run, Action::DeclineStop { run, reason }).await?;
-        Ok(typed(&self.api.find_run(&caller.org, run).await?)?)
+        Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
 }

@@ -7,14 +7,23 @@ use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::store::Read;
 
-use super::{OperationError, Operations, Operator};
+use super::{OperationError, Operations, Owner, Viewer};
 
 impl Operations {
     /// Lists the published processes, sorted by name.
-    pub async fn list_processes(&self, caller: &Operator, page: &PageQuery) -> Result<ProcessPage, OperationError> {
+    pub async fn list_processes(&self, caller: &Viewer, page: &PageQuery) -> Result<ProcessPage, OperationError> {
         let limit = page.limit()?;
         let catalog = self.catalog().await?;
-        let heads = read::heads(&catalog, &caller.org, page.after.as_deref(), limit + 1)?;
+        let heads = match caller.processes_after(page.after.as_deref()) {
+            None => read::heads(&catalog, &caller.org, page.after.as_deref(), limit + 1)?,
+            Some(own) => {
+                let mut heads = Vec::new();
+                for process in own {
+                    heads.extend(read::head(&catalog, &caller.org, process)?.map(|head| (process.clone(), head)));
+                }
+                heads
+            }
+        };
         let next = (heads.len() > limit).then(|| heads[limit - 1].0.clone());
         let item = |(process, head): (String, read::HeadRow)| ProcessItem {
             process,
@@ -27,29 +36,22 @@ impl Operations {
     /// Shows a process and its versions, newest first.
     pub async fn show_process(
         &self,
-        caller: &Operator,
+        caller: &Viewer,
         process: &str,
         page: &PageQuery,
     ) -> Result<VersionPage, OperationError> {
+        caller.check(process)?;
         self.versions(&caller.org, process, page).await
     }
 
-    pub async fn show_version(
-        &self,
-        caller: &Operator,
-        process: &str,
-        version: u32,
-    ) -> Result<Version, OperationError> {
+    pub async fn show_version(&self, caller: &Viewer, process: &str, version: u32) -> Result<Version, OperationError> {
+        caller.check(process)?;
         self.version(&caller.org, process, version).await
     }
 
     /// Returns the PROCESS.md of a version, exactly as imported.
-    pub async fn version_source(
-        &self,
-        caller: &Operator,
-        process: &str,
-        version: u32,
-    ) -> Result<String, OperationError> {
+    pub async fn version_source(&self, caller: &Viewer, process: &str, version: u32) -> Result<String, OperationError> {
+        caller.check(process)?;
         let catalog = self.catalog().await?;
         let source = read::source(&catalog, &caller.org, process, version)?;
         source.ok_or_else(|| no_version(process, version))
@@ -58,40 +60,44 @@ impl Operations {
     /// Retires a process: it cannot be started any more and is hidden from agents.
     pub async fn retire_process(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         process: &str,
     ) -> Result<VersionPage, OperationError> {
+        caller.check(process)?;
         self.set_retired(id, caller, process, true).await
     }
 
     pub async fn restore_process(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         process: &str,
     ) -> Result<VersionPage, OperationError> {
+        caller.check(process)?;
         self.set_retired(id, caller, process, false).await
     }
 
     /// Retires a version: it cannot be started any more.
     pub async fn retire_version(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         process: &str,
         version: u32,
     ) -> Result<Version, OperationError> {
+        caller.check(process)?;
         self.set_version_retired(id, caller, (process, version), true).await
     }
 
     pub async fn restore_version(
         &self,
-        caller: &Operator,
+        caller: &Owner,
         id: ChangeId,
         process: &str,
         version: u32,
     ) -> Result<Version, OperationError> {
+        caller.check(process)?;
         self.set_version_retired(id, caller, (process, version), false).await
     }
 

@@ -82,7 +82,7 @@ pub(super) async fn ask(
     visitor: Visitor,
     Path((node, action)): Path<(String, String)>,
 ) -> Result<Response, PageError> {
-    let status = web.operations.cluster_status(&web.operations.server_operator(&visitor.caller)?).await;
+    let status = web.operations.cluster_status(&web.operations.status_reader(&visitor.caller)?).await;
     let (node, action) = (number(&node)?, Action::find(&action)?);
     if status.nodes.iter().all(|status| status.node != node) {
         return Err(PageError::not_found("There is no such node. It may have been removed."));

@@ -72,7 +72,7 @@ fn steps_of(process: &Process, role: &str) -> String {
 }
 
 pub(super) async fn groups(web: &Web, visitor: &Visitor) -> Result<GroupList, PageError> {
-    Ok(web.operations.list_groups(&visitor.operator()?).await?)
+    Ok(web.operations.list_groups(&visitor.inspector().await?).await?)
 }
 
 /// The groups that a form has chosen, by role.
@@ -143,7 +143,7 @@ impl Rebound {
 async fn may_have_open_runs(web: &Web, visitor: &Visitor, row: &VersionRow) -> Result<bool, PageError> {
     let (process, version) = (Some(row.process.name.clone()), Some(row.number.to_string()));
     let query = RunQuery { process, version, state: Some("open".to_owned()), ..RunQuery::default() };
-    let found = web.api.search_runs(&visitor.caller.org, &query, 1).await?;
+    let found = web.api.search_runs(&visitor.caller, &query, 1).await?;
     Ok(!found.items.is_empty() || found.next.is_some())
 }
 
@@ -158,12 +158,12 @@ pub(super) async fn bind(
     let number = number.map_err(|_| PageError::refused("invalid", "The version must be a number, such as 1."))?;
     let before = version(&catalog(&web).await?, &visitor, &name, number)?;
     let request = form.get("request").map_or("", String::as_str);
-    let operator = visitor.operator()?;
+    let owner = visitor.owner().await?;
     let (process, number) = (name.clone(), before.number);
     let input = MapRequest { roles: chosen(&form) };
     let change = visitor.form_change(request, json!(["map_roles", process, number, input]));
     let after = web
-        .change(change, async move |operations, id| operations.map_roles(&operator, id, &process, number, input).await)
+        .change(change, async move |operations, id| operations.map_roles(&owner, id, &process, number, input).await)
         .await?;
     let frame = visitor.frame("The groups are saved", Section::Processes);
     let mut page =

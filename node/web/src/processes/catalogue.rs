@@ -62,17 +62,18 @@ pub(super) async fn show(
     visitor: Visitor,
 ) -> Result<Response, PageError> {
     let frame = visitor.frame("Processes", Section::Processes);
-    let drafts = if frame.is_operator && filter.after.is_none() { drafts(&web, &visitor).await? } else { Vec::new() };
+    let drafts = if frame.owns_any() && filter.after.is_none() { drafts(&web, &visitor).await? } else { Vec::new() };
     let catalog = catalog(&web).await?;
-    let (items, last) =
-        page(&catalog, &visitor.caller.org, &filter, frame.is_operator).map_err(|fatal| damaged(&fatal))?;
+    let (items, last) = page(&catalog, &visitor.caller.org, &filter, &|name| visitor.inspects(name))
+        .map_err(|fatal| damaged(&fatal))?;
     let next =
         last.map(|last| format!("/processes?q={}&after={last}", utf8_percent_encode(&filter.q, NON_ALPHANUMERIC)));
     Ok(html(&Catalogue { frame, q: filter.q, items, next, drafts }))
 }
 
 async fn drafts(web: &Web, visitor: &Visitor) -> Result<Vec<DraftItem>, PageError> {
-    let page = web.operations.list_drafts(&visitor.operator()?, &PageQuery { after: None, limit: Some(100) }).await?;
+    let page =
+        web.operations.list_drafts(&visitor.viewer().await?, &PageQuery { after: None, limit: Some(100) }).await?;
     let item = |draft: Draft| DraftItem {
         title: words::title(&draft.process),
         name: draft.process,
@@ -82,12 +83,12 @@ async fn drafts(web: &Web, visitor: &Visitor) -> Result<Vec<DraftItem>, PageErro
     Ok(page.items.into_iter().filter(|draft| !draft.identical).map(item).collect())
 }
 
-/// One page, and the `after` of the next one. Only operators see retired processes.
+/// One page, and the `after` of the next one. Only operators, owners and auditors see retired processes.
 fn page(
     catalog: &dyn Read,
     org: &str,
     filter: &Filter,
-    with_retired: bool,
+    shows_retired: &dyn Fn(&str) -> bool,
 ) -> Result<(Vec<Item>, Option<String>), Fatal> {
     let wanted = filter.q.trim().to_lowercase().replace(' ', "-");
     let (mut items, mut after): (Vec<Item>, _) = (Vec::new(), filter.after.clone());
@@ -96,7 +97,7 @@ fn page(
         let Some((last, _)) = heads.last() else { return Ok((items, None)) };
         after = Some(last.clone());
         for (name, head) in heads {
-            if !name.contains(&wanted) || (head.retired && !with_retired) {
+            if !name.contains(&wanted) || (head.retired && !shows_retired(&name)) {
                 continue;
             }
             if items.len() == PER_PAGE {

@@ -20,7 +20,7 @@ use super::examples::{self, Example};
 use super::import::import_draft;
 use super::reference::{self, Heading};
 use super::rehearsal::{self, Panel};
-use super::{Maps, catalog, damaged, for_operators, new_request, version, words};
+use super::{Maps, catalog, damaged, new_request, version, words};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{Posted, people_list};
@@ -106,7 +106,7 @@ async fn source(web: &Web, visitor: &Visitor, origin: Origin) -> Result<Option<(
         let number = version(&catalog, visitor, &name, origin.version)?.number;
         (format!("process/{name}"), read::source(&catalog, org, &name, number).map_err(|fatal| damaged(&fatal))?)
     } else if let Some(name) = origin.draft {
-        for_operators(visitor)?;
+        visitor.publisher().await?;
         let catalog = catalog(web).await?;
         let row = read::draft(&catalog, org, &name).map_err(|fatal| damaged(&fatal))?;
         (format!("draft/{name}"), row.map(|row| row.draft.source))

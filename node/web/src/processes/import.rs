@@ -13,7 +13,7 @@ use quorate_proto::Code;
 use serde_json::json;
 
 use super::lines::{Issue, Line, issue, with_issues};
-use super::{for_operators, new_request, refused};
+use super::{new_request, refused};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -39,7 +39,7 @@ impl Import {
 }
 
 pub(super) async fn show(visitor: Visitor) -> Result<Response, PageError> {
-    for_operators(&visitor)?;
+    visitor.publisher().await?;
     Ok(html(&Import::new(&visitor, String::new(), Vec::new())))
 }
 
@@ -56,7 +56,7 @@ pub(super) async fn import(
     visitor: Visitor,
     form: Multipart,
 ) -> Result<Response, PageError> {
-    for_operators(&visitor)?;
+    visitor.publisher().await?;
     let Sent { request, text, file } = read(form).await?;
     let file = match String::from_utf8(file) {
         Ok(file) => file,
@@ -83,10 +83,10 @@ pub(super) async fn import_draft(
     request: &str,
     text: String,
 ) -> Result<Draft, PageError> {
-    let operator = visitor.operator()?;
+    let publisher = visitor.publisher().await?;
     let change = visitor.form_change(request, json!(["import_draft", text]));
     web.change(change, async move |operations, id| {
-        operations.import_draft(&operator, id, &ImportQuery { folder: None }, text.as_bytes()).await
+        operations.import_draft(&publisher, id, &ImportQuery { folder: None }, text.as_bytes()).await
     })
     .await
 }

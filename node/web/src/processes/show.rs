@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::bindings::{RoleForm, groups};
+use super::schedules::Schedules;
 use super::steps::{StepText, steps};
 use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, words};
 use crate::Web;
@@ -37,6 +38,7 @@ struct ProcessPage {
     latest: u32,
     maps: Maps,
     steps: Vec<StepText>,
+    schedules: Schedules,
     roles: Vec<(String, String)>,
     /// `None`: the operators.
     escalations: Option<String>,
@@ -49,7 +51,7 @@ struct ProcessPage {
     manage: Option<Manage>,
 }
 
-/// What operators can change.
+/// What operators and owners can change.
 struct Manage {
     request: String,
     roles: RoleForm,
@@ -68,11 +70,12 @@ pub(super) async fn show(
     let row = version(&catalog, &visitor, &name, options.version)?;
     let head = read::head(&catalog, &visitor.caller.org, &name).map_err(|fatal| damaged(&fatal))?;
     let latest = head.map_or(row.number, |head| head.latest);
-    let manage = if visitor.caller.operator && row.number == latest {
+    let manage = if visitor.owns(&name) && row.number == latest {
         Some(Manage::new(groups(&web, &visitor).await?, &row, options.published == Some(latest)))
     } else {
         None
     };
+    let schedules = Schedules::read(&web, &visitor, &name).await?;
     let process = &row.process;
     let source = read::source(&catalog, &visitor.caller.org, &name, row.number).map_err(|fatal| damaged(&fatal))?;
     let workflows = workflows_of(&source.unwrap_or_default());
@@ -88,6 +91,7 @@ pub(super) async fn show(
         latest,
         maps: Maps::of(process),
         steps: steps(process, &workflows),
+        schedules,
         roles: roles.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
@@ -134,13 +138,13 @@ async fn set_retired(
     form: &ChangeForm,
     is_retired: bool,
 ) -> Result<Response, PageError> {
-    let (operator, process) = (visitor.operator()?, name.to_owned());
+    let (owner, process) = (visitor.owner().await?, name.to_owned());
     let change = visitor.form_change(&form.request, json!(["retire_process", process, is_retired]));
     web.change(change, async move |operations, id| {
         if is_retired {
-            operations.retire_process(&operator, id, &process).await
+            operations.retire_process(&owner, id, &process).await
         } else {
-            operations.restore_process(&operator, id, &process).await
+            operations.restore_process(&owner, id, &process).await
         }
     })
     .await?;

@@ -112,13 +112,13 @@ async fn set_retired(
     is_retired: bool,
     form: &ChangeForm,
 ) -> Result<Redirect, PageError> {
-    let (operator, process) = (visitor.operator()?, name.to_owned());
+    let (owner, process) = (visitor.owner().await?, name.to_owned());
     let change = visitor.form_change(&form.request, json!(["retire_version", process, number, is_retired]));
     web.change(change, async move |operations, id| {
         if is_retired {
-            operations.retire_version(&operator, id, &process, number).await
+            operations.retire_version(&owner, id, &process, number).await
         } else {
-            operations.restore_version(&operator, id, &process, number).await
+            operations.restore_version(&owner, id, &process, number).await
         }
     })
     .await?;

@@ -48,11 +48,11 @@ impl Change {
     async fn send(self, web: &Web, visitor: &Visitor, form: &Posted, dry_run: bool) -> Result<Results, PageError> {
         let (runs, key) = (form.all("run"), form.one("request").unwrap_or_default());
         if self == Self::Remind {
-            let operator = visitor.operator()?;
+            let owner = visitor.owner().await?;
             let input = RemindRequest { runs: runs.to_vec(), dry_run };
             let change = visitor.form_change(key, json!(["remind", input]));
             let found =
-                web.change(change, async move |operations, id| operations.remind(&operator, id, input).await).await?;
+                web.change(change, async move |operations, id| operations.remind(&owner, id, input).await).await?;
             let reason = |run: &RunReminder| run.reason.clone().unwrap_or_else(|| "Nobody is to act on it.".to_owned());
             let result = |run: RunReminder| (run.run.clone(), run.items.is_empty().then(|| reason(&run)));
             return Ok(found.runs.into_iter().map(result).collect());
@@ -66,12 +66,11 @@ impl Change {
             ));
         }
         for runs in runs.chunks(RUNS_PER_REQUEST) {
-            let operator = visitor.operator()?;
+            let owner = visitor.owner().await?;
             let input = CancelRuns { runs: runs.to_vec(), reason: reason.to_owned(), dry_run };
             let change = visitor.form_change(key, json!(["cancel_runs", input]));
-            let found = web
-                .change(change, async move |operations, id| operations.cancel_runs(&operator, id, input).await)
-                .await?;
+            let found =
+                web.change(change, async move |operations, id| operations.cancel_runs(&owner, id, input).await).await?;
             results.extend(found.runs.into_iter().map(|result| (result.run, result.error.map(|error| error.message))));
         }
         Ok(results)
@@ -81,7 +80,7 @@ impl Change {
 /// Adds the open runs of the version that the form names. Returns whether there may be more.
 async fn add_version(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<bool, PageError> {
     let WorkQuery { process, version, .. } = read_query(form)?;
-    let operator = visitor.operator()?;
+    let owner = visitor.owner().await?;
     let mut query = RunQuery {
         process,
         version: version.map(|number| number.to_string()),
@@ -90,7 +89,7 @@ async fn add_version(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<
         ..RunQuery::default()
     };
     for _ in 0..REQUESTS_MAX {
-        let page = web.operations.search_runs(&operator, &query).await?;
+        let page = web.operations.search_runs(&owner.inspector(), &query).await?;
         for run in page.items {
             form.add("run".to_owned(), run.id);
         }
@@ -130,10 +129,9 @@ impl BulkPage {
         results: Results,
         is_done: bool,
     ) -> Result<Self, PageError> {
-        let org = &visitor.caller.org;
         let names = join_all(results.iter().map(async |(id, _)| {
             let run: RunId = id.parse().ok()?;
-            let found = typed(&web.api.find_run(org, run).await.ok()?).ok()?;
+            let found = typed(&web.api.find_run(&visitor.caller, run).await.ok()?).ok()?;
             Some((id.clone(), name(&found)))
         }));
         let names: BTreeMap<_, _> = names.await.into_iter().flatten().collect();

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use quorate_model::admin::{EndClaimRequest, EscalationGroup, ReturnGroupRequest, ReturnedGroup};
 use quorate_model::sentence::{quantity, title};
 use quorate_proto::RunId;
-use quorate_service::operations::Operator;
+use quorate_service::operations::Owner;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
 use serde_json::json;
@@ -81,7 +81,7 @@ struct Done {
 }
 
 async fn list(State(web): State<Arc<Web>>, visitor: Visitor, Query(done): Query<Done>) -> Result<Response, PageError> {
-    let found = web.operations.escalation_groups(&visitor.operator()?).await?;
+    let found = web.operations.escalation_groups(&visitor.inspector().await?).await?;
     Ok(html(&ListPage {
         frame: visitor.frame("Escalations", Section::Runs),
         total: quantity(found.groups.iter().map(|group| group.count as u64).sum(), "step"),
@@ -97,14 +97,14 @@ async fn try_return(
     visitor: Visitor,
     Path(id): Path<String>,
 ) -> Result<Response, PageError> {
-    let operator = visitor.operator()?;
-    let groups = web.operations.escalation_groups(&operator).await?.groups;
+    let owner = visitor.owner().await?;
+    let groups = web.operations.escalation_groups(&owner.inspector()).await?.groups;
     let group = groups.into_iter().find(|group| group.id == id);
     let group = group.ok_or_else(|| PageError::not_found("This group has no open escalation any more."))?;
     let (request, until) = (new_request()?, Some(group.last.clone()));
     let input = ReturnGroupRequest { note: String::new(), until, limit: Some(RUNS_SHOWN), dry_run: true };
     let oldest = send(&web, &visitor, &request, id, input).await?.returned;
-    let runs = join_all(oldest.into_iter().map(|run| with_name(&web, &operator, run))).await;
+    let runs = join_all(oldest.into_iter().map(|run| with_name(&web, &owner, run))).await;
     Ok(html(&GroupPage {
         frame: visitor.frame("Give steps back", Section::Runs),
         steps: quantity(group.count as u64, "step"),
@@ -115,8 +115,8 @@ async fn try_return(
     }))
 }
 
-async fn with_name(web: &Web, operator: &Operator, run: String) -> (String, String) {
-    let found = web.operations.show_run(operator, &run).await;
+async fn with_name(web: &Web, owner: &Owner, run: String) -> (String, String) {
+    let found = web.operations.show_run(&owner.inspector(), &run).await;
     (run.clone(), found.map_or(run, |found| name(&found)))
 }
 
@@ -127,9 +127,9 @@ async fn send(
     group: String,
     input: ReturnGroupRequest,
 ) -> Result<ReturnedGroup, PageError> {
-    let operator = visitor.operator()?;
+    let owner = visitor.owner().await?;
     let change = visitor.form_change(request, json!(["return_group", group, input]));
-    web.change(change, async move |operations, id| operations.return_group(&operator, id, &group, input).await).await
+    web.change(change, async move |operations, id| operations.return_group(&owner, id, &group, input).await).await
 }
 
 #[derive(Deserialize)]
@@ -167,10 +167,10 @@ async fn end_claim(
     Form(form): Form<EndClaimForm>,
 ) -> Result<Redirect, PageError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    let operator = visitor.operator()?;
+    let owner = visitor.owner().await?;
     let input = EndClaimRequest { step: form.step, holder: Some(form.holder), reason: form.reason, dry_run: false };
     let change = visitor.form_change(&form.request, json!(["end_claim", run.to_string(), input]));
-    web.change(change, async move |operations, id| operations.end_claim(&operator, id, &run.to_string(), input).await)
+    web.change(change, async move |operations, id| operations.end_claim(&owner, id, &run.to_string(), input).await)
         .await?;
     Ok(Redirect::to(&format!("/runs/{run}")))
 }

@@ -97,19 +97,24 @@ pub(super) struct Move {
 }
 
 /// Those who are late come first, and the server last.
-pub(super) fn moves(run: &FoundRun, caller: &Caller, clock: &Clock) -> Vec<Move> {
+pub(super) fn moves(run: &FoundRun, caller: &Caller, is_owner: bool, clock: &Clock) -> Vec<Move> {
     let mut open: Vec<_> = run.open.iter().collect();
     open.sort_by_key(|step| (!step.overdue, step.assigned_to.is_none(), step.kind.starts_with("wait")));
     let moves = open.into_iter().map(|step| {
         let time = |text: &Option<String>| Some(clock.exact(Timestamp::parse(text.as_deref()?)?).text);
         let waits = if step.state == "ready" { "Paused until" } else { "Until" };
         let until = time(&step.fires).map(|time| format!("{waits} {time}"));
-        let hint = until.or_else(|| time(&step.due).map(|time| format!("Due {time}")));
+        let obstacle = run.obstacle(step, caller).filter(|_| is_asked(step, caller));
+        let hint = obstacle.clone().or(until).or_else(|| time(&step.due).map(|time| format!("Due {time}")));
         let item = step.work_item.as_ref().filter(|_| is_asked(step, caller));
         let link = item.map(|item| format!("/runs/{}/items/{item}", run.id));
-        let is_own = link.is_some() && step.assigned_to.as_ref().is_some_and(|assigned| assigned.group.is_none());
-        let reassignable = step.work_item.clone().filter(|_| caller.operator || is_own);
-        let endable = step.claimed_by.clone().filter(|_| caller.operator).map(|holder| (step.id.clone(), holder));
+        let is_taken = item.and_then(|item| run.item_rules.get(item)).is_some_and(|rules| rules.taken_from.is_some());
+        let is_own = link.is_some()
+            && obstacle.is_none()
+            && !is_taken
+            && step.assigned_to.as_ref().is_some_and(|assigned| assigned.group.is_none());
+        let reassignable = step.work_item.clone().filter(|_| is_owner || is_own);
+        let endable = step.claimed_by.clone().filter(|_| is_owner).map(|holder| (step.id.clone(), holder));
         Move { tag: Tag::of_step(step), step: title(&step.id), who: Who::of(step), hint, link, reassignable, endable }
     });
     moves.collect()

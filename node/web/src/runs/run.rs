@@ -128,7 +128,7 @@ async fn show(
     let files = web.api.file_infos(&caller.org, &cited_files(&story)).await?;
     let reader = Reader { view: &view, process, clock, files: &files, names: &names, tables: 0.into() };
     let timeline = rows(&reader, &story);
-    let mut moves = moves(&found, caller, &visitor.clock);
+    let mut moves = moves(&found, caller, visitor.owns(&found.process), &visitor.clock);
     for next in &mut moves {
         next.who.use_name(&names);
     }
@@ -197,7 +197,7 @@ async fn cancel(
 /// The signed record, which `quorate audit verify` checks.
 async fn record(State(web): State<Arc<Web>>, visitor: Visitor, Path(run): Path<String>) -> Result<Response, PageError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    let lines = async { web.operations.run_record(&visitor.operator()?, &run.to_string()).await };
+    let lines = async { web.operations.run_record(&visitor.auditor()?, &run.to_string()).await };
     let Ok(lines) = lines.await else {
         let message = "The record of this run is not available. Only operators can export it, while the run exists.";
         return Err(PageError::not_found(message));

@@ -135,7 +135,7 @@ async fn show(
     let catalog = web.catalog().await.map_err(Refusal::from)?;
     let vocabulary = Vocabulary::read(&catalog, org, &query)?;
     let meant = vocabulary.query(&query, &visitor.clock);
-    let found = web.api.search_runs(org, &meant, query.limit.unwrap_or(LIMIT).clamp(1, LIMIT)).await?;
+    let found = web.api.search_runs(&visitor.caller, &meant, query.limit.unwrap_or(LIMIT).clamp(1, LIMIT)).await?;
     let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
     let is_only_page = query.cursor.is_none() && found.next.is_none();
     if is_only_page
@@ -147,8 +147,9 @@ async fn show(
     let versions = Versions::read(&catalog, org, runs.iter().map(|run| (&*run.process, run.version)).collect())?;
     let ids = runs.iter().filter_map(|run| run.id.parse().ok()).collect();
     let on_page = RunCount { runs: runs.len(), has_more: false };
-    let count = async { if is_only_page { Some(on_page) } else { web.api.count_found_runs(org, &meant).await } };
-    let (cases, count, names) = tokio::join!(web.api.cases(org, ids), count, web.names(org));
+    let count =
+        async { if is_only_page { Some(on_page) } else { web.api.count_found_runs(&visitor.caller, &meant).await } };
+    let (cases, count, names) = tokio::join!(web.api.cases(&visitor.caller, ids), count, web.names(org));
     let people = people_list(&web, &visitor).await;
     let row = |run: FoundRun| {
         let case = run.id.parse::<RunId>().ok().and_then(|id| cases.get(&id));
@@ -165,7 +166,7 @@ async fn show(
         export: address("/runs.csv", &query, None),
         limit: text_limit(web.api.groups().feature_level()),
         next: found.next.map(|cursor| address("/runs", &query, Some(&cursor))),
-        cancel: cancel_address(&meant).filter(|_| visitor.caller.operator),
+        cancel: cancel_address(&meant).filter(|_| visitor.owns(meant.process.as_deref().unwrap_or_default())),
         mine: format!("/runs?person={}", utf8_percent_encode(visitor.name(), NON_ALPHANUMERIC)),
         query,
     }))

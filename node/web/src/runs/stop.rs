@@ -48,12 +48,10 @@ async fn decline(
     Form(form): Form<Reason>,
 ) -> Result<Redirect, PageError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    let operator = visitor.operator()?;
+    let owner = visitor.owner().await?;
     let input = StopReason { reason: form.reason };
     let change = visitor.form_change(&form.request, json!(["decline_stop", run.to_string(), input]));
-    web.change(change, async move |operations, id| {
-        operations.decline_stop(&operator, id, &run.to_string(), input).await
-    })
-    .await?;
+    web.change(change, async move |operations, id| operations.decline_stop(&owner, id, &run.to_string(), input).await)
+        .await?;
     Ok(Redirect::to(&format!("/runs/{run}")))
 }

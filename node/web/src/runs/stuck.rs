@@ -70,6 +70,11 @@ impl Cause {
                 "Nobody can do it",
                 format!("The group “{group}” has no members. Add people to it at your identity provider, or reassign its work."),
             ),
+            "no_approver" => (
+                "Nobody may approve",
+                "Each known assignee, or the deputy of an absent one, has requested the run or given another approval. Reassign the work."
+                    .to_owned(),
+            ),
             "stop_requested" => {
                 ("Asked to stop", "Those who started these runs ask you to cancel them. To decline, open the run.".to_owned())
             }
@@ -163,7 +168,7 @@ struct Done {
 }
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor, Query(done): Query<Done>) -> Result<Response, PageError> {
-    let found = web.operations.stuck_runs(&visitor.operator()?).await?;
+    let found = web.operations.stuck_runs(&visitor.inspector().await?).await?;
     let names = web.names(&visitor.caller.org).await;
     let causes: Vec<_> = found.causes.into_iter().map(|cause| Cause::new(cause, &visitor.clock, &names)).collect();
     let runs: std::collections::BTreeSet<_> = causes.iter().flat_map(|cause| &cause.rows).map(|row| &row.run).collect();

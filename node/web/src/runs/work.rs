@@ -134,6 +134,7 @@ async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, 
     let who = query.person.as_deref().map(quorate_model::input::person);
     let is_own = who.as_deref().is_some_and(|person| person.eq_ignore_ascii_case(own_name(visitor)));
     let may_change = visitor.caller.operator || is_own;
+    let may_reassign = may_change || items.iter().any(|item| visitor.owns(&item.process));
     let person = WorkQuery { person: query.person.clone(), ..WorkQuery::default() };
     let with_address = |group: String| (group.clone(), address_of(AssignedTo { group: Some(group), person: None }));
     Ok(Found {
@@ -141,7 +142,7 @@ async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, 
         count: items.len(),
         has_more: next.is_some(),
         rows: items.into_iter().take(ROWS_MAX).map(|item| Row::new(item, &visitor.clock)).collect(),
-        reassign: may_change.then(|| address("/reassign", query)),
+        reassign: may_reassign.then(|| address("/reassign", query)),
         deputy: (may_change && person.person.is_some()).then(|| address("/deputies", &person)),
         groups: groups.into_iter().map(with_address).collect(),
     })

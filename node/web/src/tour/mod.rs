@@ -46,12 +46,12 @@ async fn start(State(web): State<Arc<Web>>) -> Result<Response, PageError> {
 async fn publish(web: &Web) -> Result<(), PageError> {
     let caller = Arc::new(web.dev_person("ops@example.com").await?);
     let request = Uuid::new_v4().to_string();
-    let operator = Operator::new(&caller)?;
+    let operator = Operator::new(&caller)?.publisher();
     web.change(FormChange::new(&caller, &request, json!("import")), |operations, id| async move {
         operations.import_draft(&operator, id, &ImportQuery { folder: None }, SOURCE.as_bytes()).await
     })
     .await?;
-    let operator = Operator::new(&caller)?;
+    let operator = Operator::new(&caller)?.publisher();
     let roles = [("finance".to_owned(), FINANCE.to_owned())].into();
     web.change(FormChange::new(&caller, &request, json!("publish")), |operations, id| async move {
         operations.publish(&operator, id, TOUR_PROCESS, PublishRequest { roles, ..PublishRequest::default() }).await

@@ -211,6 +211,7 @@ async fn an_auditor_reads_all_that_an_operator_reads_and_changes_nothing() {
 async fn a_key_calls_only_the_routes_of_its_rights() {
     let server = TestServer::new();
     let publishing = [
+        "POST /processes/{process}/apply",
         "GET /drafts",
         "POST /drafts",
         "GET /drafts/{process}",

@@ -46,6 +46,7 @@ pub(crate) enum TestCaller {
     OtherOperator,
     Person,
     Agent,
+    Auditor,
 }
 
 /// The operations of a single node that `demo` manages.
@@ -110,7 +111,15 @@ impl<G: Groups> TestServer<G> {
             issuer.token(&DevToken { who, organization, groups, operator, ttl }).unwrap()
         };
         let human = |name: &str| DevIdentity::Human(format!("{name}@example.com"));
+        let auditor = DevToken {
+            who: human("ada"),
+            organization: "demo".to_owned(),
+            groups: vec!["g_auditors".to_owned()],
+            operator: false,
+            ttl: Duration::from_mins(10),
+        };
         let tokens = BTreeMap::from([
+            (TestCaller::Auditor, issuer.token(&auditor).unwrap()),
             (TestCaller::Operator, token(human("ops"), "demo", true)),
             (TestCaller::OtherOperator, token(human("boss"), "other", true)),
             (TestCaller::Person, token(human("mira"), "demo", false)),
@@ -118,6 +127,7 @@ impl<G: Groups> TestServer<G> {
         ]);
         let api = Arc::new(Api::new(Arc::clone(&groups) as _, Settings::new("http://127.0.0.1:8080"), clock));
         let authenticator = Live::fixed(Authenticator::new(&issuer.config()).unwrap());
+        authenticator.get().accept_agent_keys(&api);
         let operations = Arc::new(operations(&api));
         let mut server = Self { router: Router::new(), operations, api, groups, tokens, authenticator };
         let names = tools().iter().map(|tool| tool.name).collect();

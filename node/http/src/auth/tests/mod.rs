@@ -4,6 +4,7 @@
 mod advertised;
 mod directories;
 mod explain;
+mod grants;
 mod health;
 mod hostile_issuers;
 mod identities;

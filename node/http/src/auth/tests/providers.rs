@@ -49,8 +49,9 @@ async fn check(server: &Authenticator, person: &Value, agent: &Value, ids: (&str
 async fn check_assistant(server: &Authenticator, person: &Value, client: Value) {
     let mira = caller(server, person, json!({})).await.unwrap();
     let assistant = caller(server, person, client).await.unwrap();
-    assert_eq!((assistant.kind, assistant.id), (CallerKind::Agent, format!("assistant:{}", mira.id)));
-    assert!(assistant.person.is_none() && assistant.groups.is_empty() && !assistant.operator);
+    assert!(assistant.acts_for().eq([&*mira.id]));
+    assert_eq!((assistant.kind, assistant.id.clone()), (CallerKind::Agent, format!("assistant:{}", mira.id)));
+    assert!(assistant.person.is_none() && assistant.user_groups().next().is_none() && !assistant.operator);
     assert!(!server.scopes().is_empty());
 }
 

@@ -4,6 +4,7 @@ use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Caller, FeatureLevels, Refusal, RunId};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest, Sha256};
@@ -14,6 +15,7 @@ use crate::api::envelope::{ToolError, retry};
 impl Api {
     /// Executes an action on a run. A repeated change takes effect once for each run, or for each work item that it reassigns.
     pub async fn repair_run(&self, caller: &Caller, id: ChangeId, run: RunId, action: Action) -> Result<(), Refusal> {
+        rights::change(caller)?;
         self.require_level(FeatureLevels::REPAIRS).await?;
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());

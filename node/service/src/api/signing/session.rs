@@ -6,7 +6,7 @@ use std::io::Read as _;
 use agentprocess::time::Timestamp;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
-use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Refusal, codec};
+use quorate_proto::{Caller, Code, FeatureLevels, Grant, GroupId, Refusal, codec};
 use quorate_statemachine::catalog::read::person;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -30,12 +30,17 @@ pub struct Session {
 impl Api {
     /// The text for the browser's cookies. For a person in many groups, it has only their digest.
     pub async fn sign_session(&self, session: &Session) -> Result<String, Refusal> {
+        // A node of an older release would accept the cookie, and propose writes that newer replicas refuse.
+        if session.caller.has(Grant::Auditor) {
+            self.require_level(FeatureLevels::BINDINGS).await?;
+        }
         let mut bytes = compress(&codec::encode(session))?;
         if bytes.len() > COMPRESSED_BYTES_MAX && self.groups.feature_level() >= FeatureLevels::DIRECTORY_GROUPS {
             match self.remember_person(&session.caller, None).await {
                 Ok(()) => {
                     let mut short = session.clone();
-                    let groups = std::mem::take(&mut short.caller.groups);
+                    let groups = session.caller.user_groups().cloned().collect();
+                    short.caller.groups.retain(|name| Grant::is_reserved(name));
                     bytes = compress(&codec::encode(&(short, digest(&groups))))?;
                 }
                 // The catalog has no room for more people.
@@ -64,7 +69,7 @@ impl Api {
     async fn with_groups(&self, mut session: Session, signed: [u8; 32]) -> Result<Option<Session>, Refusal> {
         let known = self.read(GroupId::Catalog, |catalog| person(catalog, &session.caller.org, &session.caller.id));
         let Some(known) = known.await?.filter(|known| digest(&known.groups) == signed) else { return Ok(None) };
-        session.caller.groups = known.groups;
+        session.caller.groups.extend(known.groups);
         Ok(Some(session))
     }
 

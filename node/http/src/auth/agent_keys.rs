@@ -1,0 +1,25 @@
+//! Accepts agent keys beside the tokens of issuers.
+
+use std::sync::{Arc, Weak};
+
+use quorate_proto::Caller;
+use quorate_service::api::{Api, KeyError};
+
+use super::{AuthError, Authenticator};
+
+impl Authenticator {
+    /// Accepts the agent keys of this node's catalog from now on, also after the settings have changed.
+    pub fn accept_agent_keys(&self, api: &Arc<Api>) {
+        self.api.get_or_init(|| Arc::downgrade(api));
+    }
+
+    pub(crate) async fn authenticate_key(&self, token: &str) -> Result<Caller, AuthError> {
+        let api = self.api.get().and_then(Weak::upgrade).ok_or(AuthError::CatalogUnavailable)?;
+        // In a box, since most requests have no key.
+        Box::pin(api.authenticate_key(token)).await.map_err(|error| match error {
+            KeyError::Unknown => AuthError::Invalid("unknown or revoked key"),
+            KeyError::Expired => AuthError::Invalid("expired key"),
+            KeyError::Unavailable => AuthError::CatalogUnavailable,
+        })
+    }
+}

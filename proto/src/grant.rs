@@ -1,0 +1,154 @@
+//! Rights and limits that an identity rule or an agent key gives to a caller (ACCESS).
+//!
+//! [`Caller`] is a released format and cannot get fields, so grants travel in `Caller::groups`. Each begins with a control
+//! character, which authentication accepts in no group.
+
+use std::collections::BTreeSet;
+
+use crate::{Caller, CallerKind, ClientInfo};
+
+const PREFIX: char = '\u{1}';
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grant<'a> {
+    /// Reads all records of the organization, and changes nothing.
+    Auditor,
+    /// Imports and publishes this process.
+    Publishes(&'a str),
+    ClusterStatus,
+    /// Starts a backup, and reads how far it is.
+    Backup,
+    /// Works only this step of the process, and those of other such grants.
+    Step {
+        process: &'a str,
+        step: &'a str,
+    },
+    /// An assistant of this person: an e-mail address in lower case, or an identity id. It gets none of the person's rights.
+    ActsFor(&'a str),
+    /// A schedule or an inbound webhook.
+    Trigger,
+}
+
+impl<'a> Grant<'a> {
+    /// Whether a name cannot be that of a group.
+    pub fn is_reserved(name: &str) -> bool {
+        name.starts_with(PREFIX)
+    }
+
+    /// Log entries hold these texts, so they never change.
+    fn encode(self) -> String {
+        match self {
+            Self::Auditor => format!("{PREFIX}auditor:"),
+            Self::Publishes(process) => format!("{PREFIX}publishes:{process}"),
+            Self::ClusterStatus => format!("{PREFIX}status:"),
+            Self::Backup => format!("{PREFIX}backup:"),
+            Self::Step { process, step } => format!("{PREFIX}step:{process}/{step}"),
+            Self::ActsFor(person) => format!("{PREFIX}for:{person}"),
+            Self::Trigger => format!("{PREFIX}trigger:"),
+        }
+    }
+
+    fn decode(text: &'a str) -> Option<Self> {
+        match text.strip_prefix(PREFIX)?.split_once(':')? {
+            ("auditor", _) => Some(Self::Auditor),
+            ("publishes", process) => Some(Self::Publishes(process)),
+            ("status", _) => Some(Self::ClusterStatus),
+            ("backup", _) => Some(Self::Backup),
+            ("step", path) => path.split_once('/').map(|(process, step)| Self::Step { process, step }),
+            ("for", person) => Some(Self::ActsFor(person)),
+            ("trigger", _) => Some(Self::Trigger),
+            _ => None,
+        }
+    }
+}
+
+impl Caller {
+    /// The agent as which a schedule or an inbound webhook calls tools (BINDINGS). Authentication refuses tokens with such an id.
+    pub fn trigger(org: &str, process: &str, name: &str) -> Self {
+        Self {
+            org: org.to_owned(),
+            kind: CallerKind::Agent,
+            id: format!("trigger:{process}/{name}"),
+            person: None,
+            groups: BTreeSet::from([Grant::Trigger.encode()]),
+            operator: false,
+            processes: Some(BTreeSet::from([process.to_owned()])),
+            client: ClientInfo::default(),
+        }
+    }
+
+    pub fn grant(&mut self, grant: Grant<'_>) {
+        self.groups.insert(grant.encode());
+    }
+
+    pub fn has(&self, grant: Grant<'_>) -> bool {
+        self.grants().any(|own| own == grant)
+    }
+
+    pub fn grants(&self) -> impl Iterator<Item = Grant<'_>> {
+        // They sort before all groups.
+        let first = self.groups.iter().take_while(|name| name.chars().next() <= Some(PREFIX));
+        first.filter_map(|name| Grant::decode(name))
+    }
+
+    /// The groups without the grants. Use it to show or to remember groups.
+    pub fn user_groups(&self) -> impl Iterator<Item = &String> {
+        self.groups.iter().filter(|name| !Grant::is_reserved(name))
+    }
+
+    /// Whether the caller is a program that administers, such as a CI job. It calls no tool and reads no run.
+    pub fn is_machine(&self) -> bool {
+        self.grants().any(|grant| matches!(grant, Grant::Publishes(_) | Grant::ClusterStatus | Grant::Backup))
+    }
+
+    /// The only steps of the process that the caller works. There are none if it has no such limit.
+    pub fn only_steps<'a>(&'a self, of: &'a str) -> impl Iterator<Item = &'a str> {
+        self.grants().filter_map(move |grant| {
+            let Grant::Step { process, step } = grant else { return None };
+            (process == of).then_some(step)
+        })
+    }
+
+    /// The processes that a machine publishes.
+    pub fn publishes(&self) -> impl Iterator<Item = &str> {
+        self.grants().filter_map(|grant| if let Grant::Publishes(process) = grant { Some(process) } else { None })
+    }
+
+    /// The names of the person whose assistant the caller is.
+    pub fn acts_for(&self) -> impl Iterator<Item = &str> {
+        self.grants().filter_map(|grant| if let Grant::ActsFor(person) = grant { Some(person) } else { None })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn grants_and_groups_stay_apart() {
+        let groups = ["", " a", "auditor:"];
+        for grant in [
+            Grant::Auditor,
+            Grant::Publishes("leave"),
+            Grant::ClusterStatus,
+            Grant::Backup,
+            Grant::Step { process: "leave", step: "check" },
+            Grant::ActsFor("idp:7f/3a"),
+            Grant::Trigger,
+        ] {
+            let mut caller = Caller {
+                org: "demo".to_owned(),
+                kind: CallerKind::Agent,
+                id: "a".to_owned(),
+                person: None,
+                groups: groups.map(str::to_owned).into(),
+                operator: false,
+                processes: None,
+                client: ClientInfo::default(),
+            };
+            caller.grant(grant);
+            assert_eq!(caller.grants().collect::<Vec<_>>(), [grant]);
+            assert!(caller.user_groups().eq(groups));
+        }
+    }
+}
