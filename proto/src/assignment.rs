@@ -44,6 +44,30 @@ pub struct Reassign {
     pub announced: u32,
 }
 
+/// The reason of the reassignment with which a member takes the work item of a group.
+pub const TAKEN_REASON: &str = "Taken from the group.";
+/// The reason of the reassignment that undoes it.
+pub const RELEASED_REASON: &str = "Released to the group.";
+
+/// Whether two lists of identity ids and addresses may mean the same person (FOUR-EYES). An id that looks like an address counts as
+/// that address. So use it only to refuse something.
+pub fn share_name<'a>(names: &[String], others: impl IntoIterator<Item = &'a str>) -> bool {
+    let is_same = |one: &str, other: &str| one == other || (one.contains('@') && agentprocess::same_person(one, other));
+    others.into_iter().any(|other| names.iter().any(|name| is_same(name, other)))
+}
+
+/// What the leader of a shard has found out about an open approval, from the catalog and its settings.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApprovalReview {
+    pub item: WorkItemId,
+    /// The review has no effect if the item has another assignee by now.
+    pub assigned: Assigned,
+    /// The assignee is excluded, or each known member of the group is.
+    pub has_no_approver: bool,
+    /// The assignee is still absent, and the deputy is still excluded.
+    pub is_kept: bool,
+}
+
 /// A time in which a deputy gets the work items of a person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Absence {

@@ -23,6 +23,13 @@ pub struct Caller {
     pub client: ClientInfo,
 }
 
+impl Caller {
+    /// The identity id, and the address if it is known.
+    pub fn own_names(&self) -> impl Iterator<Item = &str> + Clone {
+        [self.id.as_str()].into_iter().chain(self.person.as_deref())
+    }
+}
+
 /// The program that sent a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientInfo {

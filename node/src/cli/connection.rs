@@ -26,7 +26,7 @@ pub(super) struct Connection {
     server: Option<String>,
     /// File with an access token (default: the variable `QUORATE_TOKEN`, then your login)
     #[arg(long, value_name = "FILE", global = true)]
-    token_file: Option<PathBuf>,
+    pub(super) token_file: Option<PathBuf>,
     /// PEM file with the authorities to trust for HTTPS, instead of those of the system
     #[arg(long, value_name = "FILE", global = true)]
     ca_file: Option<PathBuf>,

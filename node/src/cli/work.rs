@@ -7,13 +7,15 @@ use agentprocess::json::Object;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use futures_util::future::{join_all, try_join_all};
+use quorate_model::admin::FoundRun;
 use quorate_model::view::{RunContext, RunView, WorkItem, instruction};
 use quorate_proto::WorkItemId;
 use quorate_statemachine::shard::subject::shorten;
+use reqwest::Method;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::client::Connection;
+use super::client::{Client, Connection};
 use super::decide::Decide;
 use super::deputy::Deputy;
 use super::fields::warn_of_unknown_process;
@@ -63,6 +65,16 @@ enum WorkCommand {
         item: String,
     },
     Decide(Decide),
+    /// Take a work item of your group, so that no other member does it, too
+    Take {
+        /// Id of the work item
+        item: String,
+    },
+    /// Give a taken work item back to its group
+    Release {
+        /// Id of the work item
+        item: String,
+    },
     Waiting(Waiting),
     Reassign(Reassign),
     Deputy(Deputy),
@@ -83,11 +95,25 @@ impl Work {
             WorkCommand::List { process, limit } => list(&tools().await?, process, limit).await,
             WorkCommand::Show { item } => show(&tools().await?, &item).await,
             WorkCommand::Decide(decide) => decide.run(&tools().await?).await,
+            WorkCommand::Take { item } => move_item(&self.connection.open()?, &item, "take").await,
+            WorkCommand::Release { item } => move_item(&self.connection.open()?, &item, "release").await,
             WorkCommand::Waiting(waiting) => waiting.run(&self.connection.open()?).await,
             WorkCommand::Reassign(reassign) => reassign.run(&self.connection.open()?).await,
             WorkCommand::Deputy(deputy) => deputy.run(&self.connection.open()?).await,
         }
     }
+}
+
+/// `verb` is `take` or `release`.
+async fn move_item(client: &Client, item: &str, verb: &str) -> anyhow::Result<()> {
+    let print = |run: &FoundRun| {
+        let step = run.open.iter().find(|step| step.work_item.as_deref() == Some(item));
+        match step.and_then(|step| step.assigned_to.as_ref()) {
+            Some(assignee) => println!("{item} is now assigned to {}", line(assignee.name())),
+            None => println!("{item} is not open any more"),
+        }
+    };
+    client.run(Method::POST, &format!("/work/{}/{verb}", item_id(item)?), "", print).await
 }
 
 async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
@@ -189,11 +215,11 @@ pub(super) async fn find(mcp: &Mcp, item: &str) -> anyhow::Result<(RunView, usiz
 }
 
 async fn run_of(mcp: &Mcp, item: &str) -> anyhow::Result<Box<RawValue>> {
-    let id: WorkItemId = item
-        .parse()
-        .ok()
-        .with_context(|| format!("{item} is no id of a work item; to see them: {}", suggest("work list")))?;
-    get_run(mcp, &id.run.to_string()).await
+    get_run(mcp, &item_id(item)?.run.to_string()).await
+}
+
+fn item_id(item: &str) -> anyhow::Result<WorkItemId> {
+    item.parse().ok().with_context(|| format!("{item} is no id of a work item; to see them: {}", suggest("work list")))
 }
 
 fn position(view: &RunView, item: &str) -> anyhow::Result<usize> {

@@ -3,7 +3,7 @@
 //! Names stay longer than the people who get notices: a record is read years after its approver has left.
 
 use quorate_proto::catalog::CatalogReply;
-use quorate_proto::codec;
+use quorate_proto::{Assigned, codec};
 use serde::{Deserialize, Serialize};
 
 use super::apply::CommandResult;
@@ -37,6 +37,15 @@ pub fn by_id(store: &dyn Read, org: &str, id: &str) -> Result<Option<NameRow>, F
 /// The identity id of the person with this address, if the two differ.
 pub fn id_of(store: &dyn Read, org: &str, address: &str) -> Result<Option<String>, Fatal> {
     row(store, &Key::Address(org, &address.to_ascii_lowercase()))
+}
+
+/// The identity id of a person who is named by address, or the other way round.
+pub fn alias(store: &dyn Read, org: &str, person: &Assigned) -> Result<Option<String>, Fatal> {
+    match person {
+        Assigned::Person(address) => id_of(store, org, address),
+        Assigned::Identity(id) => Ok(by_id(store, org, id)?.and_then(|row| row.address)),
+        Assigned::Group(_) => Ok(None),
+    }
 }
 
 /// Such as “Mira Lee (mira@example.com)” for an identity id or an address. `None` if nobody is known by it.

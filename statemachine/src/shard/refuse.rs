@@ -3,6 +3,7 @@
 use quorate_proto::{Code, ReachedLimit, Refusal, RunId, UsageLimit};
 
 use super::run::event::Event;
+use crate::rights::Denied;
 use crate::store::Fatal;
 
 /// Why a command failed. The caller gets a refusal. A `Fatal` stops the replica. Neither becomes the other.
@@ -37,6 +38,12 @@ impl From<Refusal> for CommandError {
     }
 }
 
+impl From<Denied> for CommandError {
+    fn from(denied: Denied) -> Self {
+        Self::Refused(denied.into())
+    }
+}
+
 /// The same answer whether another organization has such a run or not (AUTH-401).
 pub fn run_not_found() -> Refusal {
     Refusal::new(Code::NotFound, "No such run in this organization. Check the runId, or list runs with list_runs.")
@@ -53,6 +60,14 @@ pub fn item_not_open() -> Refusal {
 
 pub fn not_own_item() -> Refusal {
     forbidden("Only an operator reassigns the work of a group or of another person.")
+}
+
+pub fn taken_item() -> Refusal {
+    forbidden("You took this work item from a group. Release it, so that another member can take it.")
+}
+
+pub fn excluded_assignee(reason: &str) -> Refusal {
+    conflict("excluded", &format!("{reason} Give it to somebody else."))
 }
 
 pub fn request_id_reused() -> Refusal {

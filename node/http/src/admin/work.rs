@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{ErrorBody, WorkPage, WorkQuery};
+use quorate_model::admin::{ErrorBody, FoundRun, WorkPage, WorkQuery};
 use quorate_service::operations::Human;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Allowed, QueryParams};
+use super::extract::{Allowed, EmptyChange, PathParams, QueryParams};
 
 /// Lists the open work items of a person or a group, the oldest first. For all people, since they can read all runs.
 #[utoipa::path(
@@ -26,4 +26,40 @@ pub(super) async fn list_work(
     QueryParams(query): QueryParams<WorkQuery>,
 ) -> Result<Json<WorkPage>, AdminError> {
     Ok(Json(admin.operations.list_work(&caller, query).await?))
+}
+
+/// Takes a work item of one of your groups. The other members then no longer get it.
+#[utoipa::path(
+    post, path = "/admin/v1/work/{item}/take", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
+    responses(
+        (status = 200, body = FoundRun),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The item is closed or belongs to a person, or the cluster uses a feature level below 3"),
+    )
+)]
+pub(super) async fn take_item(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Human>,
+    PathParams(item): PathParams<String>,
+    EmptyChange(id): EmptyChange,
+) -> Result<Json<FoundRun>, AdminError> {
+    Ok(Json(admin.operations.set_taken(&caller, id, &item, true).await?))
+}
+
+/// Gives a taken work item back to its group. For the person who took it, owners and operators.
+#[utoipa::path(
+    post, path = "/admin/v1/work/{item}/release", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
+    responses(
+        (status = 200, body = FoundRun),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The item is closed or not taken, or the cluster uses a feature level below 3"),
+    )
+)]
+pub(super) async fn release_item(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Human>,
+    PathParams(item): PathParams<String>,
+    EmptyChange(id): EmptyChange,
+) -> Result<Json<FoundRun>, AdminError> {
+    Ok(Json(admin.operations.set_taken(&caller, id, &item, false).await?))
 }

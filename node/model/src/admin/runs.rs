@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
-use super::ErrorDetails;
+use super::{ErrorDetails, ItemRules};
 
 /// Selects runs that match all given parameters. An empty parameter counts as omitted.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
@@ -78,6 +78,12 @@ pub struct FoundRun {
     /// Set while the person who started the run asks to stop it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_request: Option<StopRequest>,
+    /// By the id of the open work item. Lists omit it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub item_rules: BTreeMap<String, ItemRules>,
+    /// Other names of the starter, or of the person for whom it acted.
+    #[serde(default, skip_serializing)]
+    pub requester_aliases: Vec<String>,
     /// The events that no step has taken, at most 20. Omitted in lists, and if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held_events: Vec<HeldEvent>,
@@ -86,6 +92,11 @@ pub struct FoundRun {
 }
 
 impl FoundRun {
+    /// Why the caller may not decide an open step, even as its assignee.
+    pub fn obstacle(&self, step: &OpenStep, caller: &quorate_proto::Caller) -> Option<String> {
+        self.item_rules.get(step.work_item.as_ref()?)?.obstacle(caller)
+    }
+
     /// Who started it, and the people for whom it waits.
     pub fn people(&self) -> impl Iterator<Item = &str> {
         let asked = self.open.iter().filter_map(|step| step.assigned_to.as_ref()?.person.as_deref());
@@ -189,6 +200,7 @@ pub struct StuckCause {
     /// `stop_requested`: the person who started the run asks to stop it. `undecided`: a work item without a due time, open for a week.
     /// `given_back`: agents gave the step back with a pause at least three times.
     /// `unawaited_event`: the run got an event that no step of its process awaits.
+    /// `no_approver`: an approval excludes each known assignee, or the deputy of its absent assignee.
     pub cause: String,
     /// The group, for `no_members`.
     pub group: Option<String>,

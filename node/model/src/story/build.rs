@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
+use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
 
 use super::{Act, Actor, Entry, Fact, Wording};
 use crate::sentence::{quantity, title};
@@ -165,7 +166,12 @@ impl Builder<'_> {
             EventKind::Rewound { steps } => steps.iter().for_each(|step| self.supersede(step)),
             EventKind::Reassigned { from, to, reason } => {
                 let moved = format!("from {} to {}", (wording.name)(from.name()), (wording.name)(to.name()));
-                self.push(change, event, Act::Reassigned, &change.by).line("Moved", moved).said("Reason", Some(reason));
+                let (act, reason) = match reason.as_str() {
+                    TAKEN_REASON => (Act::Taken, None),
+                    RELEASED_REASON => (Act::Released, None),
+                    typed => (Act::Reassigned, Some(typed)),
+                };
+                self.push(change, event, act, &change.by).line("Moved", moved).said("Reason", reason);
             }
             EventKind::EventHeld { name, data } => {
                 self.push(change, event, Act::EventSent(name.clone()), &change.by).values(data);

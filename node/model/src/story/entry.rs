@@ -49,6 +49,9 @@ pub enum Act {
     Failed,
     ClaimEnded,
     Reassigned,
+    /// A member took the work item of a group.
+    Taken,
+    Released,
     Overdue,
     /// With the name of the event.
     EventSent(String),
@@ -126,6 +129,8 @@ impl Entry {
             Act::Failed => "ended as failed",
             Act::ClaimEnded => "claim ended",
             Act::Reassigned => "reassigned",
+            Act::Taken => "taken",
+            Act::Released => "released",
             Act::Overdue => "overdue",
             Act::EventSent(name) => &format!("event “{name}” sent"),
             Act::Ended(outcome) => &format!("outcome: {outcome}"),

@@ -66,7 +66,7 @@ impl RunView {
     }
 }
 
-/// What the person with this identity id has done in the run, in sentences. Nothing forbids to approve one's own request, or to
+/// What the person with this identity id has done in the run, in sentences. Only bindings forbid to approve one's own request, or to
 /// approve twice. So people are told.
 pub fn own_part(view: &RunView, id: &str) -> Vec<String> {
     let mut sentences = Vec::new();

@@ -11,6 +11,7 @@ use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, FeatureLevels, GroupId};
 use quorate_raft::groups::{GroupState, Groups, Unavailable, for_each_shard};
 use quorate_statemachine::catalog::deputies::{absent_at, deputy_at};
+use quorate_statemachine::catalog::names::alias;
 use quorate_statemachine::shard::has_items;
 use quorate_statemachine::store::Fatal;
 
@@ -28,7 +29,7 @@ pub async fn run(
     // Usually there is nothing to do. An outdated state only delays the work until a later round.
     let is_idle = |shard: GroupId| {
         let (Ok(catalog), Ok(state)) = (local(GroupId::Catalog), local(shard)) else { return true };
-        commands(&catalog, &state, clock.now()).is_ok_and(|due| due.is_empty())
+        commands(&catalog, &state, groups.feature_level(), clock.now()).is_ok_and(|due| due.is_empty())
     };
     let all = for_each_shard(groups, async |shard| {
         loop {
@@ -54,7 +55,7 @@ pub async fn hand_over(groups: &dyn Groups, shard: GroupId, now: Timestamp) -> R
             let state = groups.state_with_own_writes(shard).await.map_err(|e| e.0)?;
             // A deputy that was removed a moment ago must get nothing.
             let catalog = groups.state(GroupId::Catalog).await.map_err(|e| e.0)?;
-            commands(&catalog, &state, now).map_err(|e| e.0)?
+            commands(&catalog, &state, groups.feature_level(), now).map_err(|e| e.0)?
         };
         if due.is_empty() {
             break;
@@ -68,13 +69,17 @@ pub async fn hand_over(groups: &dyn Groups, shard: GroupId, now: Timestamp) -> R
 }
 
 /// One command for each absent person who has work in the shard.
-fn commands(catalog: &GroupState, shard: &GroupState, now: Timestamp) -> Result<Vec<ShardCommand>, Fatal> {
+fn commands(catalog: &GroupState, shard: &GroupState, level: u32, now: Timestamp) -> Result<Vec<ShardCommand>, Fatal> {
     let mut commands = Vec::new();
     for row in absent_at(catalog, now)? {
-        if has_items(shard, &row.org, &row.person)?
-            && let Some(deputy) = deputy_at(catalog, &row.org, &row.person, now)?
+        if let Some(deputy) = deputy_at(catalog, &row.org, &row.person, now)?
+            && has_items(shard, &row.org, &row.person, &deputy)?
         {
-            commands.push(ShardCommand::HandOver { org: row.org, person: row.person, deputy });
+            let (org, person) = (row.org, row.person);
+            commands.push(match alias(catalog, &org, &deputy)?.filter(|_| level >= FeatureLevels::BINDINGS) {
+                Some(alias) => ShardCommand::HandOverWithAlias { org, person, deputy, alias },
+                None => ShardCommand::HandOver { org, person, deputy },
+            });
         }
     }
     Ok(commands)

@@ -12,6 +12,7 @@ mod page;
 mod run;
 mod send;
 mod start_form;
+mod take;
 #[cfg(test)]
 mod tests;
 mod upload;
@@ -43,6 +44,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
         .route("/runs/{run}/items/{item}", get(show).post(decide))
         .route("/runs/{run}/items/{item}/changes", get(watch::changes))
+        .route("/runs/{run}/items/{item}/take", post(take::post))
         .route("/runs/{run}/files/{file}", get(files::get))
         .route("/uploads", post(upload::post))
 }

@@ -14,6 +14,7 @@ use super::changes::{StepChanges, seen, since};
 use super::decided::Done;
 use super::run::{Item, Run};
 use super::start_form::start_form;
+use super::take::Standing;
 use super::upload::Limit;
 use crate::Web;
 use crate::backend::read_view;
@@ -71,6 +72,7 @@ pub(super) struct Page {
     work: Option<Work>,
     /// `None` if the visitor may not decide.
     ballot: Option<Ballot>,
+    standing: Standing,
     deciders: String,
     due: Option<Moment>,
     /// For paper.
@@ -111,12 +113,18 @@ impl Page {
         let is_first = draft.posted.one("request").is_none();
         let posted = if is_first { start_form(run, item, clock, done.is_some()) } else { draft.posted };
         let (org, id) = (&visitor.caller.org, run.view.run.id.parse().map_err(|_| run_not_found())?);
-        let (journal, names) = tokio::join!(web.api.last_changes(org, id, None), web.names(org));
+        let standing = Standing::read(web, visitor, id, item);
+        let (journal, names, standing) =
+            tokio::join!(web.api.last_changes(&visitor.caller, id, None), web.names(org), standing);
+        let standing = standing?;
         let changes: Vec<Change> = journal?.changes.iter().map(read_view).collect::<Result<_, _>>()?;
         let mut story = Story::new(&run.view, &changes, Wording { name: &|who| names.of(who), time: &clock.writer() });
         story.shorten();
         let mut cited = cited_files(&story);
-        cited.extend(posted.all("uploaded").iter().cloned());
+        let uploaded: Vec<_> = posted.all("uploaded").iter().filter_map(|file| file.parse().ok()).collect();
+        let hidden = web.api.hidden_files(&visitor.caller, &uploaded).await?;
+        cited.extend(uploaded.iter().filter(|file| !hidden.contains(*file)).map(ToString::to_string));
+        let keeper = form::keeper(&visitor.caller, &web.api.bindings(org, &run.process.name).await?.rules.access);
         let files = web.api.file_infos(org, &cited).await?;
         let reader = Reader {
             view: &run.view,
@@ -171,7 +179,8 @@ impl Page {
             started_by: names.of(&run.view.run.started_by),
             started: reader.moment(&run.view.run.started_at),
             work,
-            ballot: item.may_decide(&visitor.caller).then(|| Ballot::new(run, item, &posted)),
+            ballot: standing.can_decide.then(|| Ballot::new(run, item, &posted)),
+            standing,
             deciders: named_deciders(&reader, run, item),
             due: item.view.due.as_deref().and_then(Timestamp::parse).map(|due| clock.moment(due)),
             exact_due: item.view.due.as_deref().and_then(|due| reader.moment(due)),
@@ -181,7 +190,7 @@ impl Page {
             seen: seen(run),
             people: form::address_list(web, visitor, &item.view.output).await,
             posted,
-            keeper: visitor.caller.id.clone(),
+            keeper,
         };
         if draft.is_repeat {
             let sent = |name| page.posted.one(name).unwrap_or_default().to_owned();

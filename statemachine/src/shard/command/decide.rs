@@ -6,7 +6,7 @@ use agentprocess::{StepIndex, StepKind, Work};
 use quorate_proto::shard::{Decide, Decision, Submission};
 use quorate_proto::{Code, Refusal, WorkItemId};
 
-use super::{Call, CommandResult, work};
+use super::{Call, CommandResult, take, work};
 use crate::shard::refuse;
 use crate::shard::refuse::CommandError;
 use crate::shard::run::advance::{complete, end, fail_step, follow, position};
@@ -32,6 +32,7 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
         let message = "Only the people this work item is assigned to decide it, never an agent.";
         return Err(refuse::forbidden(message).into());
     }
+    take::check_assignee(call, &change, step)?;
     call.check_evaluation(&change.head.steps[step])?;
     let definition = Arc::clone(&change.definition);
     let kind = &definition.process.steps[step].kind;

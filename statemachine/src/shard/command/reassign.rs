@@ -3,7 +3,8 @@
 use agentprocess::json::Object;
 use quorate_proto::{Assigned, CallerKind, Reassign};
 
-use super::{Call, CommandResult};
+use super::{Call, CommandResult, take};
+use crate::shard::people::four_eyes::Excluded;
 use crate::shard::people::reassign;
 use crate::shard::people::reminders::Receivers;
 use crate::shard::refuse;
@@ -19,8 +20,15 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
         return Err(refuse::conflict("already_assigned", "This work item has this assignee already.").into());
     }
     let is_own = !matches!(from, Assigned::Group(_)) && can_decide(caller, &from);
-    if caller.kind != CallerKind::Human || !(caller.operator || is_own) {
+    if caller.kind != CallerKind::Human || !(call.manages(&change.head)? || is_own) {
         return Err(refuse::not_own_item().into());
+    }
+    if !call.manages(&change.head)? && take::check_assignee(call, &change, step)?.taken_from.is_some() {
+        return Err(refuse::taken_item().into());
+    }
+    let excluded = Excluded::with(call.store, &change.head, change.process(), step, false)?;
+    if let Some(reason) = excluded.reason([to.name()]).filter(|_| !matches!(to, Assigned::Group(_))) {
+        return Err(refuse::excluded_assignee(&reason.to_string()).into());
     }
     reassign::emit(&mut change, step, (&from, to), reason)?;
     match announced {

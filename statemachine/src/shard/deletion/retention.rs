@@ -15,8 +15,10 @@ use quorate_proto::shard::{Notification, ReservedRequest};
 use quorate_proto::{Attempt, Code, FileId, Outcome, Refusal, Reply, Reservation, RunId, codec};
 
 use super::attached_files;
+use crate::shard::access::readers;
 use crate::shard::audit::{cited_files, submitted_work};
 use crate::shard::lists::search_index;
+use crate::shard::people::four_eyes;
 use crate::shard::read;
 use crate::shard::request_ids::{homes, request};
 use crate::shard::run::event::{Event, JournalRow};
@@ -44,6 +46,7 @@ pub(crate) fn delete_runs(store: &mut dyn Store, at: Timestamp, runs: &[RunId], 
             && !crate::shard::figures::is_marked(store, &head)?
         {
             crate::shard::figures::delete_rows(store, &head)?;
+            crate::shard::webhooks::forget_run(store, at, &head)?;
             hide(store, &head)?;
         }
         if left == 0 {
@@ -62,6 +65,8 @@ fn can_delete(head: &Head, at: Timestamp, ended_for: Span) -> bool {
 /// From now on, nobody finds the run.
 fn hide(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
     search_index::delete_rows(store, head)?;
+    four_eyes::forget_names(store, head)?;
+    readers::delete_rows(store, head)?;
     store.delete(Key::Head { run: head.run }.encode());
     for key in index::rows(head) {
         store.delete(key);

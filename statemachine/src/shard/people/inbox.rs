@@ -10,6 +10,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, Step};
 use quorate_proto::{CallerKind, Inbox, InboxEscalation, InboxItem, InboxQuery, WorkItemId, WorkKey};
 
+use super::decidable;
 use super::subject::{shorten, subject};
 use crate::shard::lists::search_terms::{fold, folded_inputs};
 use crate::shard::read;
@@ -33,7 +34,7 @@ const NOTE_LENGTH_MAX: usize = 200;
 /// The most urgent work items that the caller may decide.
 pub fn inbox(store: &dyn Read, definitions: &Definitions, query: &InboxQuery) -> Result<Inbox, Fatal> {
     let mut inbox = Inbox::default();
-    let places = places(store, query)?;
+    let places = places(store, definitions, query)?;
     for (_, place) in &places {
         inbox.open += 1;
         inbox.new += u64::from(place.since > query.seen);
@@ -50,13 +51,18 @@ pub fn inbox(store: &dyn Read, definitions: &Definitions, query: &InboxQuery) ->
     Ok(inbox)
 }
 
-fn places(store: &dyn Read, query: &InboxQuery) -> Result<BTreeSet<(Timestamp, WorkKey)>, Fatal> {
+fn places(
+    store: &dyn Read,
+    definitions: &Definitions,
+    query: &InboxQuery,
+) -> Result<BTreeSet<(Timestamp, WorkKey)>, Fatal> {
     let mut places = BTreeSet::new();
     if query.caller.kind != CallerKind::Human {
         return Ok(places);
     }
     for assigned in work::assigned_to(&query.caller) {
-        for (key, _) in store.scan(inbox_range(&query.caller.org, &assigned), false, ITEMS_MAX)? {
+        let list = inbox_range(&query.caller.org, &assigned);
+        for (key, _) in decidable::scan(store, definitions, &query.caller, list, ITEMS_MAX)?.rows {
             let Some(Key::Inbox { due, place, .. }) = Key::decode(&key) else {
                 return Err(Fatal("an inbox row without an inbox key".to_owned()));
             };

@@ -1,8 +1,12 @@
 //! What people need beyond the tools: their inbox, reminders and reassignments.
 
 pub mod closed_item;
+pub(crate) mod decidable;
+pub mod four_eyes;
 pub mod inbox;
+pub mod marks;
 pub(crate) mod reassign;
 pub mod reminders;
 pub(crate) mod requester;
+pub mod review;
 pub mod subject;

@@ -1,14 +1,16 @@
 //! Changes the assignee of work items (ITEM-REASSIGN). An item keeps its id, its due time and the schedule of its reminders.
 
-use std::ops::Range;
-
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
-use quorate_proto::Assigned;
+use quorate_proto::{Assigned, FeatureLevels, RELEASED_REASON, WorkKey, share_name};
 
+use super::four_eyes::{Excluded, is_approval, requester};
+use super::marks::{self, Marks};
 use super::reminders::Receivers;
+use super::review;
+use crate::digest::key_after;
 use crate::shard::run::advance::position;
-use crate::shard::run::change::{Change, SERVER};
+use crate::shard::run::change::{Change, SERVER, WriteBatch};
 use crate::shard::run::event::Event;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::index::index_form;
@@ -19,6 +21,8 @@ use crate::store::{Fatal, Read, Store};
 
 /// One entry gives at most this many items to a deputy, so that it does not block the shard.
 const ITEMS_PER_ENTRY_MAX: usize = 200;
+/// If this many approvals must stay with an absent person, later items stay, too.
+const KEPT_MAX: usize = 2000;
 const DEPUTY_REASON: &str = "Deputy for a time of absence.";
 
 pub(crate) fn emit(
@@ -31,39 +35,104 @@ pub(crate) fn emit(
     change.emit(Event::Reassigned { step: position(step)?, from, to, reason })
 }
 
-fn items(org: &str, assigned: &Assigned) -> Range<Vec<u8>> {
-    item_range(org, &index_form(assigned), None, None)
+/// Returns a taken item to its group.
+pub(crate) fn release(change: &mut Change, step: StepIndex, from: &Assigned, group: String) -> Result<(), Fatal> {
+    let group = Assigned::Group(group);
+    emit(change, step, (from, &group), RELEASED_REASON)?;
+    change.tell("work_opened", step, Receivers::of(&group));
+    Ok(())
 }
 
-/// Whether a person or a group has open work items.
-pub fn has_items(store: &dyn Read, org: &str, assigned: &Assigned) -> Result<bool, Fatal> {
-    Ok(!store.scan(items(org, assigned), false, 1)?.is_empty())
+pub(crate) fn finish_as_server(change: Change) -> Result<WriteBatch, Fatal> {
+    let (store, org, at) = (change.store, change.head.org.clone(), change.at);
+    let row = (change.head.run, change.head.revision);
+    let mut writes = change.finish(SERVER)?;
+    audit::add_to_log(store, &org, at, row, &mut writes)?;
+    Ok(writes)
 }
 
-/// Gives the oldest items of an absent person to the deputy. Repeat it while [`has_items`].
+/// The oldest items of a person, except those that are kept from this deputy.
+fn items(
+    store: &dyn Read,
+    org: &str,
+    (person, deputy): (&Assigned, &Assigned),
+    limit: usize,
+) -> Result<Vec<WorkKey>, Fatal> {
+    let mut unread = item_range(org, &index_form(person), None, None);
+    let mut places = Vec::new();
+    for _ in 0..KEPT_MAX / ITEMS_PER_ENTRY_MAX {
+        let rows = store.scan(unread.clone(), false, ITEMS_PER_ENTRY_MAX)?;
+        for (key, _) in &rows {
+            let Some(Key::Item { place, .. }) = Key::decode(key) else {
+                return Err(Fatal("a work row without a work key".to_owned()));
+            };
+            if marks::at(store, org, place)?.kept_from.as_ref() != Some(deputy) {
+                places.push(place);
+            }
+            if places.len() == limit {
+                return Ok(places);
+            }
+        }
+        let Some((last, _)) = rows.get(ITEMS_PER_ENTRY_MAX - 1) else { break };
+        unread.start = key_after(last);
+    }
+    Ok(places)
+}
+
+/// Whether a person has open work items that the deputy may get.
+pub fn has_items(store: &dyn Read, org: &str, person: &Assigned, deputy: &Assigned) -> Result<bool, Fatal> {
+    Ok(!items(store, org, (person, deputy), 1)?.is_empty())
+}
+
+/// Gives the oldest items of an absent person to the deputy. Repeat it while [`has_items`]. `alias` is another name of the deputy.
 pub(crate) fn hand_over(
     store: &mut dyn Store,
     definitions: &Definitions,
     at: Timestamp,
     org: &str,
     (person, deputy): (&Assigned, &Assigned),
+    alias: Option<&str>,
 ) -> Result<(), Fatal> {
     if person.is_same(deputy) {
         return Ok(());
     }
-    for (key, _) in store.scan(items(org, person), false, ITEMS_PER_ENTRY_MAX)? {
-        let Some(Key::Item { place, .. }) = Key::decode(&key) else {
-            return Err(Fatal("a work row without a work key".to_owned()));
-        };
+    for place in items(store, org, (person, deputy), ITEMS_PER_ENTRY_MAX)? {
         let head = read::any_head(store, place.run)?;
         let head = head.ok_or_else(|| Fatal(format!("run {}: a work row without its work", place.run)))?;
-        let (mut change, step) = (Change::open(store, definitions, head, at)?, place.position as usize);
-        emit(&mut change, step, (person, deputy), DEPUTY_REASON)?;
-        change.tell("work_opened", step, Receivers::of(deputy));
-        let row = (place.run, change.head.revision);
-        let mut writes = change.finish(SERVER)?;
-        audit::add_to_log(store, org, at, row, &mut writes)?;
-        writes.apply(store);
+        let change = Change::open(store, definitions, head, at)?;
+        hand_over_item(change, place.position as usize, (person, deputy), alias)?.apply(store);
     }
     Ok(())
+}
+
+/// A taken item goes back to its group instead. An approval stays if the deputy has requested the run, or is excluded (FOUR-EYES).
+fn hand_over_item(
+    mut change: Change,
+    step: StepIndex,
+    (person, deputy): (&Assigned, &Assigned),
+    alias: Option<&str>,
+) -> Result<WriteBatch, Fatal> {
+    let (store, head) = (change.store, change.head.clone());
+    let marks = marks::get(store, &head, step)?;
+    if let Some(group) = marks.taken_from.clone() {
+        release(&mut change, step, person, group)?;
+        return finish_as_server(change);
+    }
+    let is_guarded = is_approval(change.process(), step) && read::feature_level(store)? >= FeatureLevels::BINDINGS;
+    if is_guarded && !matches!(deputy, Assigned::Group(_)) {
+        let excluded = Excluded::with(store, &head, change.process(), step, true)?;
+        if excluded.reason(alias.into_iter().chain([deputy.name()])).is_some() {
+            let mut writes = review::tell(store, &head, change.process(), step, (review::DEPUTY_EXCLUDED, change.at))?;
+            marks::set(&mut writes, &head, step, &Marks { kept_from: Some(deputy.clone()), ..marks })?;
+            return Ok(writes);
+        }
+    }
+    emit(&mut change, step, (person, deputy), DEPUTY_REASON)?;
+    change.tell("work_opened", step, Receivers::of(deputy));
+    let mut writes = finish_as_server(change)?;
+    // The requester can be a member of the deputy group, or have a name that only the next token shows.
+    if is_guarded && (marks.is_with_deputy || !share_name(&requester(store, &head)?, [person.name()])) {
+        marks::set(&mut writes, &head, step, &Marks { is_with_deputy: true, ..Marks::default() })?;
+    }
+    Ok(writes)
 }

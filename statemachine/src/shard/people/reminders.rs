@@ -80,6 +80,12 @@ impl Receivers {
     }
 
     #[must_use]
+    pub fn and_person(mut self, person: &Assigned) -> Self {
+        self.people.extend(Self::of(person).people);
+        self
+    }
+
+    #[must_use]
     pub fn and_group(mut self, group: String) -> Self {
         if !self.groups.contains(&group) {
             self.groups.push(group);

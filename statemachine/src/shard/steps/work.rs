@@ -1,7 +1,6 @@
 //! `get_work`: the steps that an agent may claim, or the work items that a person may decide. Reads only the runs of
 //! the page.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use agentprocess::json::{Object, Value};
@@ -10,6 +9,8 @@ use quorate_proto::{Caller, CallerKind, Page, PageSize, WorkKey, WorkListItem};
 
 use super::item::{self, mode, overdue};
 use super::repeated_leases;
+use crate::shard::access::agents::{self, ReadySteps};
+use crate::shard::people::decidable;
 use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::head::{Assigned, Head};
@@ -38,9 +39,13 @@ pub fn work_page(
     size: PageSize,
     at: Timestamp,
 ) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
-    let mut keys = BTreeSet::new();
-    for range in ranges(caller, process, after) {
-        for (key, _) in store.scan(range, false, size.items + 1)? {
+    let of_limited_agent = agents::ready_steps(store, definitions, caller, process, (after, size.items + 1))?;
+    let ranges = if of_limited_agent.is_some() { Vec::new() } else { ranges(caller, process, after) };
+    let ReadySteps { places: mut keys, mut end } = of_limited_agent.unwrap_or_default();
+    for range in ranges {
+        let found = decidable::scan(store, definitions, caller, range, size.items + 1)?;
+        end = end.into_iter().chain(found.cut).min();
+        for (key, _) in found.rows {
             match Key::decode(&key) {
                 Some(Key::Ready { place, .. } | Key::Item { place, .. }) => keys.insert(place),
                 Some(_) | None => return Err(Fatal("a work row without a work key".to_owned())),
@@ -48,7 +53,7 @@ pub fn work_page(
         }
     }
     let (mut page, mut bytes) = (Page { rows: Vec::new(), more: None }, 0);
-    for key in keys {
+    for key in keys.into_iter().take_while(|key| end.is_none_or(|end| *key <= end)) {
         if page.rows.len() == size.items || bytes >= size.bytes {
             return Ok(page);
         }
@@ -57,7 +62,7 @@ pub fn work_page(
         page.rows.push((key, item));
         page.more = Some(key);
     }
-    page.more = None;
+    page.more = end;
     Ok(page)
 }
 

@@ -11,7 +11,7 @@ use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups};
-use quorate_statemachine::catalog::names::{NameRow, by_id, label};
+use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::subject::subject;
 
@@ -45,6 +45,11 @@ impl Names {
     /// Such as “Mira Lee (mira@example.com)” for an identity id or an address. An agent or an unknown person stays as it is.
     pub fn of(&self, who: &str) -> String {
         self.find(who).unwrap_or_else(|| who.to_owned())
+    }
+
+    /// The identity id of the person with this address, if the two differ.
+    pub fn id_of(&self, address: &str) -> Option<String> {
+        id_of(self.catalog.as_ref()?, &self.org, address).ok()?
     }
 
     /// `None` if no person is known by this identity id or address.
@@ -107,12 +112,16 @@ impl Api {
         let (org, run) = (&caller.org, &view.run);
         let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
         let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        let OpenRun { stop_request, held_events, more_held_events } = self.open_run(caller, run).await?;
+        let OpenRun { stop_request, held_events, more_held_events, item_rules } = self.open_run(caller, run).await?;
         let names = Names::read(&*self.groups, org).await;
         let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
         let requester = Some(names.of(&run.started_by));
-        let own_part = own_part(&view, &caller.id);
+        let mut own_part = own_part(&view, &caller.id);
+        for item in &view.work_items {
+            let excluded = item_rules.get(&item.id).and_then(|rules| rules.exclusion(caller));
+            own_part.extend(excluded.map(|reason| format!("You cannot decide the step {}. {reason}", item.step_id)));
+        }
         let reports =
             self.reports(caller, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
         let input_files = self.input_files(caller, &view).await?;
@@ -149,6 +158,7 @@ impl Api {
 #[derive(Default, serde::Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct OpenRun {
+    item_rules: BTreeMap<String, quorate_model::admin::ItemRules>,
     stop_request: Option<StopRequest>,
     held_events: Vec<HeldEvent>,
     more_held_events: bool,

@@ -1,8 +1,9 @@
 //! Legal holds. Operators set and release them with the administration API.
 
+use agentprocess::json::{Object, Value};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, Refusal, RunId};
+use quorate_proto::{Caller, EventName, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest, Sha256};
@@ -38,4 +39,25 @@ impl Api {
             Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),
         }
     }
+}
+
+/// Only operators and auditors learn why a hold was set or released. The field stays, because released commands require it.
+pub(super) fn hide_reasons(change: &mut Object) {
+    let is_hold = |event: &Object| {
+        let name = event.get("what").and_then(Value::as_str).and_then(EventName::parse);
+        matches!(name, Some(EventName::HoldSet | EventName::HoldReleased))
+    };
+    let events = change.get("events").and_then(Value::as_array).unwrap_or_default();
+    if !events.iter().filter_map(Value::as_object).any(is_hold) {
+        return;
+    }
+    let mut events = events.to_vec();
+    for event in &mut events {
+        if let Value::Object(event) = event
+            && is_hold(event)
+        {
+            event.set("reason", "");
+        }
+    }
+    change.set("events", events);
 }

@@ -14,9 +14,11 @@ use quorate_proto::{
     StuckList, WorkFilter, WorkListItem, codec,
 };
 use quorate_statemachine::rights;
+use quorate_statemachine::rights::reads_everything;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::reindex;
 
+use super::hold::hide_reasons;
 use crate::api::Api;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{invalid, retry, storage_error};
@@ -49,7 +51,8 @@ pub struct FoundRuns {
 /// Steps that do not go on for the same reason.
 #[derive(Debug)]
 pub struct StuckSteps {
-    /// `stop_requested`, `no_members`, `overdue`, `undecided`, `escalated`, `failing`, `given_back`, `unawaited_event` or `unclaimed`.
+    /// `stop_requested`, `no_members`, `no_approver`, `overdue`, `undecided`, `escalated`, `failing`, `given_back`,
+    /// `unawaited_event` or `unclaimed`.
     pub cause: &'static str,
     /// The group without members.
     pub group: Option<String>,
@@ -143,7 +146,11 @@ impl Api {
         let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
-        part.ok_or_else(run_not_found)
+        let mut part = part.ok_or_else(run_not_found)?;
+        if !reads_everything(reader) {
+            part.changes.iter_mut().for_each(hide_reasons);
+        }
+        Ok(part)
     }
 
     /// A number that grows with each change in the journal of a run.
@@ -159,6 +166,9 @@ impl Api {
         let mut lists = Vec::new();
         lists.extend(is_new_level.then_some(("stop_requested", StuckList::Cause(StuckCause::StopRequested))));
         lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
+        if self.check_level(FeatureLevels::BINDINGS).is_ok() {
+            lists.push(("no_approver", StuckList::Cause(StuckCause::NoApprover)));
+        }
         lists.push(("overdue", StuckList::Cause(StuckCause::Overdue)));
         lists.extend(is_new_level.then_some(("undecided", StuckList::Undecided { since: ago(UNDECIDED_MS) })));
         lists.extend([

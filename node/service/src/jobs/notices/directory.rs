@@ -15,7 +15,7 @@ use crate::organization::Organization;
 /// How many people of a group are told, if the settings do not list its addresses. The latest to sign in come first.
 const GROUP_PEOPLE_MAX: usize = 50;
 /// How long after the last sign-in a person counts as a member of their groups.
-const MEMBER_FOR: Span = Span(90 * 24 * 3_600_000);
+pub(crate) const MEMBER_FOR: Span = Span(90 * 24 * 3_600_000);
 
 /// The people of each organization with their identity ids, and when they were read.
 pub(super) type KnownPeople = BTreeMap<String, (Instant, Vec<(String, PersonRow)>)>;

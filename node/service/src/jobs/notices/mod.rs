@@ -9,6 +9,7 @@ mod directory;
 mod letter;
 mod metrics;
 mod plan;
+mod restricted;
 mod sending;
 #[cfg(test)]
 mod tests;
@@ -35,6 +36,7 @@ use tokio_util::sync::CancellationToken;
 use crate::jobs::outbox::Backoff;
 use crate::organization::Organization;
 
+pub(crate) use directory::MEMBER_FOR;
 pub use metrics::{NoticeMetrics, unsent_since};
 pub use plan::QUIET_TIME;
 

@@ -11,12 +11,13 @@ use quorate_proto::GroupId;
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::data::hex;
+use quorate_statemachine::shard::people::four_eyes::Excluded;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout};
 
 use super::directory::is_address_of;
-use super::letter::write_letter;
 use super::plan::Audience;
+use super::restricted::letter_for;
 use super::{BACKOFF, Notices, POLL_INTERVAL, updates};
 use crate::api::Names;
 
@@ -93,15 +94,21 @@ impl Notices<'_> {
         let mine = audiences.iter().filter(|audience| audience.receivers.contains(&receiver));
         let sequences: BTreeSet<_> =
             mine.flat_map(|audience| &audience.notices).filter(|n| (message.from..message.until).contains(n)).collect();
-        let notices: Vec<_> = sequences.into_iter().filter_map(|n| self.waiting.get(n)).cloned().collect();
-        let (news, notices): (Vec<_>, Vec<_>) = notices.into_iter().partition(updates::is_update);
+        let mut notices: Vec<_> = sequences.into_iter().filter_map(|n| self.waiting.get(n)).cloned().collect();
         let people = self.people.get(&receiver.org).map_or(&[][..], |(_, people)| people);
         let person = people.iter().find(|(_, person)| is_address_of(person, &receiver.address));
         let zone = person.and_then(|(_, person)| person.choices.zone.as_deref());
         let (public_url, delivery) = (self.context.public_url.clone(), self.context.delivery.get());
         let names = names.in_organization(&receiver.org);
-        let letter = write_letter(state, self.definitions, &notices, (&public_url, zone, &names));
-        let letter = letter.and_then(|letter| updates::add_to(letter, state, self.definitions, &news, &public_url));
+        let identity = person.map(|(id, _)| id.clone()).or_else(|| names.id_of(&receiver.address));
+        let excludes = |item| {
+            let own = identity.as_deref().into_iter().chain([receiver.address.as_str()]);
+            Excluded::of_item(state, self.definitions, item).is_ok_and(|excluded| excluded.reason(own).is_some())
+        };
+        // Nobody is asked for an approval that excludes them.
+        notices.retain(|notice| updates::is_update(notice) || !updates::work_item(notice).is_some_and(excludes));
+        let reader = (receiver.address.as_str(), person.map(|(id, _)| id.as_str()));
+        let letter = letter_for(reader, state, self.definitions, notices, (&public_url, zone, &names));
         let id = message_id(self.shard, &receiver, message);
         self.in_flight.insert(receiver.clone());
         let attempt = tokio::spawn(async move {

@@ -1,5 +1,5 @@
-//! Messages that ask for no single decision: many items were reassigned, a run has ended, or somebody wants to stop one. They become part
-//! of the letter about work, if the receiver gets one at the same time.
+//! Messages that ask for no single decision: many items were reassigned, a run has ended, somebody wants to stop one, or nobody may
+//! approve. They become part of the letter about work, if the receiver gets one at the same time.
 
 use agentprocess::json::Value;
 use askama::Template;
@@ -8,8 +8,10 @@ use quorate_model::admin::FoundRun;
 use quorate_model::sentence::{subject_name, title};
 use quorate_model::view;
 use quorate_model::view::shown::one_line as cut;
+use quorate_proto::WorkItemId;
 use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
+use quorate_statemachine::shard::people::review::{self, DEPUTY_EXCLUDED, NO_APPROVER};
 use quorate_statemachine::shard::{Definitions, read, search};
 use quorate_statemachine::store::Fatal;
 
@@ -42,19 +44,23 @@ pub(super) fn is_for_requester(kind: &str) -> bool {
     matches!(kind, "run_ended" | "stop_declined")
 }
 
-pub(super) fn is_update(notice: &Notification) -> bool {
-    is_for_requester(&notice.kind) || matches!(notice.kind.as_str(), "work_reassigned" | "stop_requested")
+pub(super) fn work_item(notice: &Notification) -> Option<WorkItemId> {
+    notice.details.as_object()?.get("item")?.as_str()?.parse().ok()
 }
 
-/// Adds updates to the letter about work, or writes a letter of their own.
+pub(super) fn is_update(notice: &Notification) -> bool {
+    is_for_requester(&notice.kind)
+        || matches!(notice.kind.as_str(), "work_reassigned" | "stop_requested" | NO_APPROVER | DEPUTY_EXCLUDED)
+}
+
+/// Adds updates and finished items to the letter about work, or writes a letter of their own.
 pub(super) fn add_to(
     work: Option<Letter>,
     state: &GroupState,
     definitions: &Definitions,
-    updates: &[Notification],
+    (updates, mut items): (&[Notification], Vec<Item>),
     public_url: &str,
 ) -> Result<Option<Letter>, Fatal> {
-    let mut items = Vec::new();
     for notice in updates {
         items.extend(item(state, definitions, notice, public_url)?);
     }
@@ -76,7 +82,7 @@ pub(super) fn add_to(
     Ok(Some(letter))
 }
 
-/// `None` if the run was deleted, or the request to stop it was answered.
+/// `None` if the run was deleted, or the problem is solved.
 fn item(
     state: &GroupState,
     definitions: &Definitions,
@@ -100,6 +106,23 @@ fn item(
         }
         "stop_requested" if run.stop_request.is_none() => return Ok(None),
         "stop_requested" => format!("Request to stop a run: {name}"),
+        NO_APPROVER | DEPUTY_EXCLUDED => {
+            let Some(item) = work_item(notice) else { return Ok(None) };
+            if !review::is_stuck(state, item)? {
+                return Ok(None);
+            }
+            url = format!("{public_url}/reassign?item={item}");
+            let (ask, why) = if notice.kind == NO_APPROVER {
+                ("Nobody may approve", "Each known assignee has requested the run, or given another approval.")
+            } else {
+                (
+                    "An approval stays with an absent person",
+                    "The deputy has requested the run, or given another approval.",
+                )
+            };
+            note = Some(format!("{}: {why} Reassign it to somebody else.", title(&notice.step)));
+            format!("{ask}: {name}")
+        }
         "stop_declined" => format!("Your run is not stopped: {name}"),
         _ => {
             note = read::run_summary(state, &notice.org, notice.run)?.and_then(|summary| summary.ended?.note);

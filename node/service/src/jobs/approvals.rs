@@ -1,0 +1,158 @@
+//! Finds the approvals that nobody is left to give (FOUR-EYES), with what the catalog and the settings know about people.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::time::Duration;
+
+use agentprocess::time::Timestamp;
+use quorate_env::clock::Clock;
+use quorate_env::live::Live;
+use quorate_proto::shard::ShardCommand;
+use quorate_proto::{ApprovalReview, Assigned, Command, FeatureLevels, GroupId};
+use quorate_raft::groups::{GroupState, Groups, for_each_shard};
+use quorate_raft::raft::RaftGroups;
+use quorate_statemachine::catalog::deputies::deputy_at;
+use quorate_statemachine::catalog::names::alias;
+use quorate_statemachine::catalog::read::people;
+use quorate_statemachine::shard::Definitions;
+use quorate_statemachine::shard::people::four_eyes::Excluded;
+use quorate_statemachine::shard::people::review::{OpenApproval, Sweep};
+use quorate_statemachine::store::Fatal;
+
+use super::notices::MEMBER_FOR;
+use crate::organization::Organization;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const RUNS_PER_ROUND: usize = 250;
+/// For how many rounds the members of groups are cached.
+const CACHED_ROUNDS: u64 = 15;
+/// A group with this many members always has somebody left.
+const MEMBERS_MAX: usize = 64;
+
+type Organizations = BTreeMap<String, Organization>;
+/// The names of each known member, by group.
+type Members = BTreeMap<String, Vec<Vec<String>>>;
+
+/// Works on all shards that this node leads. Never returns. It reads local replicas: a later round corrects an outdated result.
+pub async fn run(groups: &RaftGroups, clock: &Clock, organizations: &Live<Organizations>) {
+    let all = for_each_shard(groups, async |shard| {
+        let mut reviewer = Reviewer::default();
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if !groups.leads(shard) || Groups::feature_level(groups) < FeatureLevels::BINDINGS {
+                continue;
+            }
+            let found = match (groups.local_state(GroupId::Catalog), groups.local_state(shard)) {
+                (Ok(catalog), Ok(state)) => reviewer.round(&catalog, &state, &organizations.get(), clock.now()),
+                (Err(_), _) | (_, Err(_)) => continue,
+            };
+            let error = match found {
+                Ok(reviews) if reviews.is_empty() => continue,
+                Ok(reviews) => {
+                    let command = Command::Shard(ShardCommand::ReviewApprovals(reviews));
+                    Groups::propose(groups, shard, command).await.err().map(|error| error.0)
+                }
+                Err(error) => Some(error.0),
+            };
+            if let Some(error) = error {
+                tracing::warn!(?shard, error, "cannot review the open approvals");
+            }
+        }
+    });
+    all.await;
+}
+
+/// For one shard.
+#[derive(Default)]
+pub struct Reviewer {
+    sweep: Sweep,
+    definitions: Definitions,
+    /// By organization.
+    members: BTreeMap<String, Members>,
+    rounds: u64,
+}
+
+impl Reviewer {
+    /// Reads the next open approvals, and returns the reviews that change something.
+    pub fn round(
+        &mut self,
+        catalog: &GroupState,
+        shard: &GroupState,
+        organizations: &Organizations,
+        now: Timestamp,
+    ) -> Result<Vec<ApprovalReview>, Fatal> {
+        let approvals = self.sweep.advance(shard, &self.definitions, RUNS_PER_ROUND)?;
+        self.rounds += 1;
+        let mut known = Known { catalog, organizations, now, members: &mut self.members };
+        if !self.rounds.is_multiple_of(CACHED_ROUNDS) && known.changes(&approvals)?.is_empty() {
+            return Ok(Vec::new());
+        }
+        // An outdated list of members must alarm nobody.
+        known.members.clear();
+        known.changes(&approvals)
+    }
+}
+
+struct Known<'a> {
+    catalog: &'a GroupState,
+    organizations: &'a Organizations,
+    now: Timestamp,
+    members: &'a mut BTreeMap<String, Members>,
+}
+
+impl Known<'_> {
+    fn changes(&mut self, approvals: &[OpenApproval]) -> Result<Vec<ApprovalReview>, Fatal> {
+        let mut reviews = Vec::new();
+        for OpenApproval { org, item, assigned, marks, excluded, excluded_deputies } in approvals {
+            let has_no_approver = self.is_excluded(org, assigned, excluded)?;
+            let is_kept = match &marks.kept_from {
+                Some(deputy) => {
+                    deputy_at(self.catalog, org, assigned, self.now)?.as_ref() == Some(deputy)
+                        && self.is_excluded(org, deputy, excluded_deputies)?
+                }
+                None => false,
+            };
+            if has_no_approver != marks.has_no_approver || is_kept != marks.kept_from.is_some() {
+                reviews.push(ApprovalReview { item: *item, assigned: assigned.clone(), has_no_approver, is_kept });
+            }
+        }
+        Ok(reviews)
+    }
+
+    /// A group is excluded if it has known members, and each of them is.
+    fn is_excluded(&mut self, org: &str, who: &Assigned, excluded: &Excluded) -> Result<bool, Fatal> {
+        if excluded.is_empty() {
+            return Ok(false);
+        }
+        let is_excluded = |names: &Vec<String>| excluded.reason(names.iter().map(String::as_str)).is_some();
+        let Assigned::Group(group) = who else { return Ok(is_excluded(&names(self.catalog, org, who)?)) };
+        let groups = match self.members.entry(org.to_owned()) {
+            Entry::Occupied(cached) => cached.into_mut(),
+            Entry::Vacant(unread) => unread.insert(members(self.catalog, org, self.organizations.get(org), self.now)?),
+        };
+        Ok(groups.get(group).is_some_and(|members| members.len() < MEMBERS_MAX && members.iter().all(is_excluded)))
+    }
+}
+
+fn names(catalog: &GroupState, org: &str, person: &Assigned) -> Result<Vec<String>, Fatal> {
+    Ok(alias(catalog, org, person)?.into_iter().chain([person.name().to_owned()]).collect())
+}
+
+/// Those whom the settings list, and those who have signed in to the pages.
+fn members(catalog: &GroupState, org: &str, settings: Option<&Organization>, now: Timestamp) -> Result<Members, Fatal> {
+    let mut all = Members::new();
+    for (group, listed) in settings.into_iter().flat_map(|settings| &settings.members) {
+        for address in listed.iter().filter(|address| !address.contains("://")).take(MEMBERS_MAX) {
+            all.entry(group.clone()).or_default().push(names(catalog, org, &Assigned::Person(address.clone()))?);
+        }
+    }
+    for (id, person) in people(catalog, org)?.into_iter().filter(|(_, person)| now < person.seen_at.plus(MEMBER_FOR)) {
+        for group in person.groups {
+            let members = all.entry(group).or_default();
+            if members.len() < MEMBERS_MAX {
+                members.push(person.address.iter().chain([&id]).cloned().collect());
+            }
+        }
+    }
+    Ok(all)
+}

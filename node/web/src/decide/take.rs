@@ -1,0 +1,63 @@
+//! Whether the visitor can decide, take or release a work item, and the last two.
+
+use std::sync::Arc;
+
+use axum::extract::{Form, Path, State};
+use axum::response::Redirect;
+use quorate_model::admin::FoundRun;
+use quorate_proto::{FeatureLevels, Refusal, RunId};
+use quorate_service::operations::typed;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::run::Item;
+use crate::Web;
+use crate::error::PageError;
+use crate::visitor::Visitor;
+
+/// The shard decides again when the visitor acts.
+pub(super) struct Standing {
+    pub(super) can_decide: bool,
+    /// Why the visitor cannot decide, although the item is assigned to them.
+    pub(super) obstacle: Option<String>,
+    pub(super) can_take: bool,
+    /// The group, if the visitor can release the item.
+    pub(super) releases_to: Option<String>,
+}
+
+impl Standing {
+    pub(super) async fn read(web: &Web, visitor: &Visitor, run: RunId, item: &Item) -> Result<Self, Refusal> {
+        let mut run: FoundRun = typed(&web.api.find_run(&visitor.caller, run).await?)?;
+        let rules = run.item_rules.remove(&item.view.id).unwrap_or_default();
+        let is_assigned = item.may_decide(&visitor.caller);
+        let obstacle = rules.obstacle(&visitor.caller).filter(|_| is_assigned);
+        let can_decide = is_assigned && obstacle.is_none();
+        let has_level = web.api.check_level(FeatureLevels::BINDINGS).is_ok();
+        Ok(Self {
+            can_decide,
+            obstacle,
+            can_take: can_decide && has_level && item.view.assigned_to.group.is_some(),
+            releases_to: rules.taken_from.filter(|_| is_assigned || visitor.owns(&run.process)),
+        })
+    }
+}
+
+#[derive(Deserialize)]
+pub(super) struct Choice {
+    taken: bool,
+    change: String,
+}
+
+pub(super) async fn post(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path((_, item)): Path<(String, String)>,
+    Form(Choice { taken, change }): Form<Choice>,
+) -> Result<Redirect, PageError> {
+    let human = visitor.human()?;
+    let page = format!("items/{item}");
+    let change = visitor.form_change(&change, json!(["take", item, taken]));
+    let run =
+        web.change(change, async move |operations, id| operations.set_taken(&human, id, &item, taken).await).await?;
+    Ok(Redirect::to(&format!("/runs/{}/{page}", run.id)))
+}

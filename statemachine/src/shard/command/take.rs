@@ -1,0 +1,64 @@
+//! A member takes a work item of a group, so that two people do not do the same work, and can release it again.
+//!
+//! Both are reassignments. The item remembers its group: the member cannot pass it on, and decides only while being a member.
+
+use agentprocess::StepIndex;
+use quorate_proto::{Assigned, Reply, TAKEN_REASON, WorkItemId};
+
+use super::{Call, CommandResult};
+use crate::shard::people::four_eyes::Excluded;
+use crate::shard::people::marks::{self, Marks};
+use crate::shard::people::reassign;
+use crate::shard::refuse::{self, CommandError};
+use crate::shard::run::change::Change;
+use crate::shard::submission::submit_checks::can_decide;
+
+pub(super) fn take(call: &Call, item: WorkItemId) -> CommandResult {
+    let mut change = call.open(item.run)?;
+    let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
+    let (caller, from) = (call.caller(), open.assigned.clone());
+    let Assigned::Group(group) = &from else {
+        let message = format!("{} has this work item. Only the item of a group can be taken.", from.name());
+        return Err(refuse::conflict("already_assigned", &message).into());
+    };
+    if !can_decide(caller, &from) {
+        return Err(refuse::forbidden("Only a member of its group can take this work item.").into());
+    }
+    let marks = check_assignee(call, &change, step)?;
+    call.check_evaluation(&change.head.steps[step])?;
+    let member = caller.person.clone().map_or_else(|| Assigned::Identity(caller.id.clone()), Assigned::Person);
+    reassign::emit(&mut change, step, (&from, &member), TAKEN_REASON)?;
+    let (head, reply) = (change.head.clone(), Reply::Run(change.run_revision()));
+    let (mut writes, reply) = call.finish(change, reply)?;
+    marks::set(&mut writes, &head, step, &Marks { taken_from: Some(group.clone()), has_no_approver: false, ..marks })?;
+    Ok((writes, reply))
+}
+
+pub(super) fn release(call: &Call, item: WorkItemId) -> CommandResult {
+    let mut change = call.open(item.run)?;
+    let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
+    let from = open.assigned.clone();
+    let Some(group) = marks::get(call.store, &change.head, step)?.taken_from else {
+        return Err(refuse::conflict("not_taken", "Nobody has taken this work item from a group.").into());
+    };
+    if !can_decide(call.caller(), &from) && !call.manages(&change.head)? {
+        let message = "Only the person who took this work item, an owner or an operator can release it.";
+        return Err(refuse::forbidden(message).into());
+    }
+    reassign::release(&mut change, step, &from, group)?;
+    call.settle_and_finish(change)
+}
+
+/// Refuses an assignee who is excluded (FOUR-EYES), or who has left the group of a taken item (GROUP-LIVE).
+pub(super) fn check_assignee(call: &Call, change: &Change, step: StepIndex) -> Result<Marks, CommandError> {
+    let marks = marks::get(call.store, &change.head, step)?;
+    if let Some(group) = marks.taken_from.as_ref().filter(|group| !call.caller().groups.contains(*group)) {
+        let message = format!("You took this work item from {group}, and are no longer a member. Release it.");
+        return Err(refuse::forbidden(&message).into());
+    }
+    let excluded = Excluded::with(call.store, &change.head, change.process(), step, marks.is_with_deputy)?;
+    match excluded.reason(call.caller().own_names()) {
+        Some(reason) => Err(refuse::forbidden(&format!("{reason} Somebody else has to decide it.")).into()),
+        None => Ok(marks),
+    }
+}

@@ -1,0 +1,70 @@
+//! Reads a person's work list without the approvals that exclude the person (FOUR-EYES).
+
+use std::ops::Range;
+
+use quorate_proto::{Caller, CallerKind, WorkKey};
+
+use super::four_eyes::Excluded;
+use super::marks;
+use crate::digest::key_after;
+use crate::key_bytes::{Writer, range};
+use crate::shard::read;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::keys::Key;
+use crate::store::{Fatal, Read, Row};
+
+/// One read of a list skips about this many items at most.
+const SKIPPED_MAX: usize = 5000;
+
+pub(crate) struct Decidable {
+    pub(crate) rows: Vec<Row>,
+    /// Set if the read gave up here, before it had enough rows.
+    pub(crate) cut: Option<WorkKey>,
+}
+
+/// The first `limit` rows of a work list or an inbox that the caller is not excluded from.
+pub(crate) fn scan(
+    store: &dyn Read,
+    definitions: &Definitions,
+    caller: &Caller,
+    mut list: Range<Vec<u8>>,
+    limit: usize,
+) -> Result<Decidable, Fatal> {
+    let mut batch = store.scan(list.clone(), false, limit)?;
+    let has_items = caller.kind == CallerKind::Human && !batch.is_empty();
+    let has_rows = |tag| -> Result<bool, Fatal> {
+        Ok(has_items && !store.scan(range(Writer::new(tag).text(&caller.org), None), false, 1)?.is_empty())
+    };
+    let has_rules = has_rows(0x29)?;
+    if !has_rules && !has_rows(0x2a)? {
+        return Ok(Decidable { rows: batch, cut: None });
+    }
+    let mut rows = Vec::new();
+    let mut skipped = 0;
+    while let Some((last, _)) = batch.last() {
+        list.start = key_after(last);
+        for row in batch {
+            let Some(Key::Item { place, .. } | Key::Inbox { place, .. }) = Key::decode(&row.0) else {
+                return Err(Fatal("a work row without a work key".to_owned()));
+            };
+            let may_exclude = has_rules || marks::at(store, &caller.org, place)?.is_with_deputy;
+            if may_exclude && is_excluded(store, definitions, caller, place)? {
+                skipped += 1;
+            } else {
+                rows.push(row);
+            }
+            if rows.len() == limit || skipped == SKIPPED_MAX {
+                return Ok(Decidable { rows, cut: (skipped == SKIPPED_MAX).then_some(place) });
+            }
+        }
+        batch = store.scan(list.clone(), false, limit)?;
+    }
+    Ok(Decidable { rows, cut: None })
+}
+
+fn is_excluded(store: &dyn Read, definitions: &Definitions, caller: &Caller, place: WorkKey) -> Result<bool, Fatal> {
+    let head = read::any_head(store, place.run)?;
+    let head = head.ok_or_else(|| Fatal(format!("run {}: a work row without its work", place.run)))?;
+    let excluded = Excluded::of(store, &head, &definitions.of(store, &head)?.process, place.position as usize)?;
+    Ok(excluded.reason(caller.own_names()).is_some())
+}
