@@ -7,6 +7,7 @@ pub mod digest;
 mod key_bytes;
 pub mod layout;
 pub mod machine;
+pub mod rights;
 pub mod shard;
 pub mod store;
 pub mod transfer;

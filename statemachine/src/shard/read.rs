@@ -10,6 +10,7 @@ use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
 use quorate_proto::{Caller, Claim, FileId, RunId, RunRevision, codec};
 use serde::de::DeserializeOwned;
 
+use super::access::{readable_head, readers};
 use super::run::fold::fold_rows;
 use super::run::head::{Assigned, Ended, Head};
 use super::run::journal::Journal;
@@ -49,6 +50,19 @@ pub fn get_run(
     at: Timestamp,
 ) -> Result<Option<Value>, Fatal> {
     let Some(head) = head(store, org, run)? else { return Ok(None) };
+    let definition = definitions.of(store, &head)?;
+    view::run(&head, &definition, &Journal::new(store, run), at).map(Some)
+}
+
+/// The same for a caller. `None` if the caller may not read the run (ACCESS).
+pub fn get_run_for(
+    store: &dyn Read,
+    definitions: &Definitions,
+    reader: &Caller,
+    run: RunId,
+    at: Timestamp,
+) -> Result<Option<Value>, Fatal> {
+    let Some(head) = readable_head(store, reader, run)? else { return Ok(None) };
     let definition = definitions.of(store, &head)?;
     view::run(&head, &definition, &Journal::new(store, run), at).map(Some)
 }
@@ -104,13 +118,15 @@ pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     let first = first.into_iter().collect::<Result<Vec<_>, Fatal>>()?;
     let at = |(key, _): (Vec<u8>, _)| tick_at(&key).ok_or_else(|| Fatal("a timer row without a timer key".to_owned()));
     let times = first.into_iter().flatten().map(at).collect::<Result<Vec<_>, Fatal>>()?;
-    let at_once = if super::lists::reindex::is_running(store)? { Some(clock(store)?) } else { None };
+    let is_indexing = super::lists::reindex::is_running(store)? || readers::has_backfill(store)?;
+    let at_once = if is_indexing { Some(clock(store)?) } else { None };
     Ok(times.into_iter().chain(at_once).min())
 }
 
 /// When the earliest `Tick` is needed because of these writes.
 pub fn first_tick_in(writes: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Option<Timestamp> {
-    if writes.get(&Key::Reindex.encode()).is_some_and(Option::is_some) {
+    let has_backfill = writes.range(readers::backfills()).any(|(_, value)| value.is_some());
+    if has_backfill || writes.get(&Key::Reindex.encode()).is_some_and(Option::is_some) {
         return Some(Timestamp(0));
     }
     let first = |range| writes.range::<Vec<u8>, _>(range).find(|(_, value)| value.is_some());
@@ -162,6 +178,11 @@ pub fn notification(store: &dyn Read, sequence: u64) -> Result<Option<Notificati
 /// The row of a request id. `None` if this shard knows of no call that uses it.
 pub fn request(store: &dyn Read, org: &str, id: &str) -> Result<Option<RequestRow>, Fatal> {
     row(store, &Key::Request { org: org.to_owned(), id: id.to_owned() })
+}
+
+/// Whether a write has taken effect in this shard with a request id.
+pub(super) fn is_recorded(store: &dyn Read, org: &str, id: &str) -> Result<bool, Fatal> {
+    Ok(matches!(request(store, org, id)?, Some(RequestRow::Recorded { .. })))
 }
 
 pub fn file(store: &dyn Read, org: &str, file: FileId) -> Result<Option<FileRow>, Fatal> {

@@ -1,16 +1,16 @@
 //! `cancel` (§3.5).
 
-use quorate_proto::{CallerKind, RunId};
+use quorate_proto::RunId;
 
 use super::{Call, CommandResult};
 use crate::shard::refuse;
 use crate::shard::run::advance::end;
 
-/// Cancels a run. Only operators may do this (OPERATOR).
+/// Cancels a run. Only operators and owners may do this (OPERATOR).
 pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
     let caller = call.caller();
-    if caller.kind != CallerKind::Human || !caller.operator {
+    if !call.manages(&change.head)? {
         let message = "Only an operator cancels a run. Ask one of the organization's operators.";
         return Err(refuse::forbidden(message).into());
     }

@@ -14,7 +14,8 @@ use crate::store::Fatal;
 /// Gives a ready agent step to the caller for one lease.
 pub(super) fn execute(call: &Call, run: RunId, step: &str, key: u32) -> CommandResult {
     let mut change = call.open(run)?;
-    let index = ready_step(&change.head, change.process(), call.caller(), step)?;
+    let access = &call.rules(&change.head.process)?.access;
+    let index = ready_step(&change.head, (change.process(), access), call.caller(), step)?;
     let claim = grant(call, &mut change, index, key)?;
     let reply = Reply::Claimed { revision: change.run_revision(), claim };
     call.finish(change, reply)
@@ -30,7 +31,8 @@ pub(super) fn execute_if_ready(
     lease_limit: u32,
 ) -> CommandResult {
     let mut change = call.open(run)?;
-    let index = ready_step(&change.head, change.process(), call.caller(), step)?;
+    let access = &call.rules(&change.head.process)?.access;
+    let index = ready_step(&change.head, (change.process(), access), call.caller(), step)?;
     if !is_ready_since(&change.journal, &change.head, position(index)?, seen)? {
         return Err(outdated().into());
     }

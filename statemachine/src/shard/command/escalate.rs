@@ -3,7 +3,7 @@
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use quorate_proto::shard::Token;
-use quorate_proto::{CallerKind, RunId, WorkItemId};
+use quorate_proto::{RunId, WorkItemId};
 
 use super::{Call, CommandResult};
 use crate::shard::people::reminders::Receivers;
@@ -25,7 +25,7 @@ pub(super) fn execute(call: &Call, token: &Token, note: &str, may_have_members: 
 /// The same without a token: for a ready step, or a claimed one whose lease has ended again and again (LEASE-REPEATED).
 pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note: &str) -> CommandResult {
     let change = call.open(run)?;
-    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+    if !call.manages(&change.head)? {
         return Err(refuse::forbidden("Only an operator escalates a step without its token.").into());
     }
     let step = change.process().step_index(step).ok_or_else(step_not_found)?;
@@ -50,7 +50,7 @@ pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note
 /// the item, and a return accepts no work.
 pub(super) fn return_for_operator(call: &Call, item: WorkItemId, note: &str) -> CommandResult {
     let mut change = call.open(item.run)?;
-    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+    if !call.manages(&change.head)? {
         return Err(refuse::forbidden("Only an operator returns the work item of others.").into());
     }
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;

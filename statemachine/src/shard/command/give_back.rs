@@ -3,7 +3,7 @@
 
 use agentprocess::time::Span;
 use quorate_proto::shard::Token;
-use quorate_proto::{CallerKind, Reply, RunId, codec};
+use quorate_proto::{Reply, RunId, codec};
 
 use super::{Call, CommandResult};
 use crate::shard::refuse;
@@ -39,7 +39,7 @@ pub(super) fn execute_for_operator(
     reason: &str,
 ) -> CommandResult {
     let mut change = call.open(run)?;
-    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+    if !call.manages(&change.head)? {
         return Err(refuse::forbidden("Only an operator ends a claim without its token.").into());
     }
     let step = change.process().step_index(step).ok_or_else(step_not_found)?;

@@ -34,7 +34,7 @@ pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {
 /// Closes the request, and tells the requester why the run continues.
 pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
-    if call.caller().kind != CallerKind::Human || !call.caller().operator {
+    if !call.manages(&change.head)? {
         return Err(refuse::forbidden("Only an operator declines a request to stop a run.").into());
     }
     if stop_request(call.store, &change.head)?.is_none() {

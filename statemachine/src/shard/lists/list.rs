@@ -4,6 +4,7 @@ use agentprocess::json::Object;
 use quorate_proto::{Page, RunFilter, RunId, RunListItem, RunsKey};
 
 use super::run_lists::{RunList, RunLists};
+use crate::shard::access::Sight;
 use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
@@ -28,6 +29,16 @@ pub fn runs_page(
     after: Option<&RunsKey>,
     limit: usize,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
+    page_within(store, (org, None), filter, after, limit)
+}
+
+pub(crate) fn page_within(
+    store: &dyn Read,
+    (org, sight): (&str, Option<&Sight>),
+    filter: &RunFilter,
+    after: Option<&RunsKey>,
+    limit: usize,
+) -> Result<Page<RunsKey, RunListItem>, Fatal> {
     let inputs = filter.inputs.iter().flat_map(|i| i.iter().map(|(k, v)| Facet::Input(data::input_digest(k, v))));
     let others = match (filter.process.clone(), filter.state) {
         (Some(process), Some(state)) => Some(Facet::ProcessState(process, state)),
@@ -36,7 +47,12 @@ pub fn runs_page(
     };
     let conditions = inputs.chain(others).map(|facet| vec![RunList::stored(facet)]).collect();
     let row = |place: RunsKey| item(store, &listed_head(store, place.run)?).map(Some);
-    RunLists::new(store, org).page(conditions, (after.copied(), None), limit, row)
+    RunLists::new(store, org).within(sight, filter.process.as_deref())?.page(
+        conditions,
+        (after.copied(), None),
+        limit,
+        row,
+    )
 }
 
 pub(crate) fn listed_head(store: &dyn Read, run: RunId) -> Result<Head, Fatal> {

@@ -2,6 +2,8 @@
 //!
 //! All run lists have the same order, so each can jump to the next run of another (a leapfrog join). The list with the fewest runs
 //! decides the cost, whatever the order of the conditions.
+//!
+//! The runs that a reader may read are one more such condition ([`Readable`]).
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::{Bound, RangeBounds as _};
@@ -9,8 +11,10 @@ use std::ops::{Bound, RangeBounds as _};
 use agentprocess::time::Timestamp;
 use quorate_proto::{Page, RunsKey};
 
+use crate::rights;
+use crate::shard::access::{Processes, Sight};
 use crate::shard::storage::keys::{Facet, Key};
-use crate::shard::storage::ranges::runs_range;
+use crate::shard::storage::ranges::{runs_by_process, runs_range};
 use crate::store::{Fatal, Read};
 
 /// How many index rows one page reads at most. Only long lists with few common runs reach it.
@@ -19,6 +23,8 @@ const ROWS_PER_PAGE_MAX: usize = 20_000;
 const ROWS_PER_LOOKUP: usize = 20;
 const ROWS_PER_SCAN_MIN: usize = 16;
 const ROWS_PER_SCAN_MAX: usize = 1024;
+/// See [`Readable`].
+const HIDDEN_IN_A_ROW_MAX: usize = 12;
 
 /// A run list, with the rows that were read ahead.
 pub(crate) struct RunList {
@@ -42,16 +48,78 @@ impl RunList {
     }
 }
 
+/// The runs in the lists of a reader, and in those of the processes that are open to the reader.
+///
+/// An organization can have hundreds of processes, and most runs are in open ones. So a page begins with the list of all runs, less
+/// those of the hidden processes. It opens the list of each other process only when it meets many hidden runs in a row.
+struct Readable<'a> {
+    sight: &'a Sight<'a>,
+    any_of: Condition,
+    /// The list of all runs and the hidden ones, until `any_of` has the other processes.
+    difference: Option<(RunList, Condition)>,
+}
+
 /// Reads the run lists of an organization for one page.
 pub(crate) struct RunLists<'a> {
     store: &'a dyn Read,
     org: &'a str,
     rows_read: usize,
+    rows_max: usize,
+    readable: Option<Readable<'a>>,
 }
 
 impl<'a> RunLists<'a> {
     pub(crate) fn new(store: &'a dyn Read, org: &'a str) -> Self {
-        Self { store, org, rows_read: 0 }
+        Self { store, org, rows_read: 0, rows_max: ROWS_PER_PAGE_MAX, readable: None }
+    }
+
+    /// Limits the page to the runs in `sight`. `process` is the one that its conditions ask for.
+    pub(crate) fn within(mut self, sight: Option<&'a Sight<'a>>, process: Option<&str>) -> Result<Self, Fatal> {
+        let Some(sight) = sight.filter(|sight| process.is_none_or(|process| !sight.shows(process))) else {
+            return Ok(self);
+        };
+        let any_of = self.open(rights::principals(sight.caller).map(Facet::Reader));
+        let mut readable = Readable { sight, any_of, difference: None };
+        match (process, &sight.processes) {
+            (Some(_), _) => {}
+            (None, Processes::Except(hidden)) => {
+                let hidden = self.open(hidden.iter().cloned().map(Facet::Process));
+                readable.difference = Some((RunList::stored(Facet::All), hidden));
+            }
+            (None, Processes::Only(_)) => self.add_shown_processes(&mut readable)?,
+        }
+        self.readable = Some(readable);
+        Ok(self)
+    }
+
+    /// The first scan of these lists does not count, so that a reader of many processes gets full pages.
+    fn open(&mut self, facets: impl Iterator<Item = Facet>) -> Condition {
+        let lists: Condition = facets.map(RunList::stored).collect();
+        self.rows_max += lists.len() * (ROWS_PER_LOOKUP + ROWS_PER_SCAN_MIN);
+        lists
+    }
+
+    fn add_shown_processes(&mut self, readable: &mut Readable) -> Result<(), Fatal> {
+        let shown = readable.sight.shown_in(self.store, &runs_by_process(self.org))?;
+        readable.any_of.extend(self.open(shown.into_iter().map(Facet::Process)));
+        readable.difference = None;
+        Ok(())
+    }
+
+    fn first_readable(&mut self, readable: &mut Readable, mut from: Bound<RunsKey>) -> Result<Option<RunsKey>, Fatal> {
+        if let Some((all, hidden)) = &mut readable.difference {
+            for _ in 0..HIDDEN_IN_A_ROW_MAX {
+                let Some(next) = self.first(all, from)? else { return Ok(None) };
+                if self.first_of_any(hidden, from)? != Some(next)
+                    || self.first_of_any(&mut readable.any_of, from)? == Some(next)
+                {
+                    return Ok(Some(next));
+                }
+                from = Bound::Excluded(next);
+            }
+            self.add_shown_processes(readable)?;
+        }
+        self.first_of_any(&mut readable.any_of, from)
     }
 
     /// At most `limit` runs after `after` that meet all conditions and did not start before `since`. `item` can leave a run out.
@@ -62,16 +130,22 @@ impl<'a> RunLists<'a> {
         limit: usize,
         mut item: impl FnMut(RunsKey) -> Result<Option<T>, Fatal>,
     ) -> Result<Page<RunsKey, T>, Fatal> {
-        if conditions.is_empty() {
+        let mut readable = self.readable.take();
+        if conditions.is_empty() && readable.is_none() {
             conditions.push(vec![RunList::stored(Facet::All)]);
         }
         let mut from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut page = Page { rows: Vec::new(), more: None };
         // Each round moves `page.more` forward, so the next page never repeats this one.
-        while self.rows_read < ROWS_PER_PAGE_MAX {
+        while self.rows_read < self.rows_max || page.more.is_none() {
             let mut meets_all = true;
-            for condition in &mut conditions {
-                let next = self.first_of_any(condition, from)?;
+            let round_start = from;
+            for condition in conditions.iter_mut().map(Some).chain([None]) {
+                let next = match (condition, &mut readable) {
+                    (Some(lists), _) => self.first_of_any(lists, from)?,
+                    (None, Some(readable)) => self.first_readable(readable, from)?,
+                    (None, None) => break,
+                };
                 let Some(next) = next.filter(|next| since.is_none_or(|since| next.started >= since)) else {
                     page.more = None;
                     return Ok(page);
@@ -79,7 +153,11 @@ impl<'a> RunLists<'a> {
                 if let Bound::Included(candidate) = from
                     && candidate != next
                 {
-                    (page.more, meets_all) = (Some(candidate), false);
+                    meets_all = false;
+                    // A cursor shows the id of its run. Only the result of the last round is known to be readable.
+                    if readable.is_none() || from == round_start {
+                        page.more = Some(candidate);
+                    }
                 }
                 from = Bound::Included(next);
             }

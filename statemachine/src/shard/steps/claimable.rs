@@ -2,13 +2,15 @@
 //! (`docs/contributors/adr/request-ids.md`).
 
 use agentprocess::{Process, StepIndex, StepKind};
-use quorate_proto::{Caller, CallerKind, Code, Refusal, RunId};
+use quorate_proto::bindings::Access;
+use quorate_proto::{Caller, Code, Refusal, RunId};
 
+use crate::rights::{self, Denied};
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, StepState};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::{read, refuse};
+use crate::shard::{access, read, refuse};
 use crate::store::{Fatal, Read};
 
 /// A claim is outdated once its run has changed this often since the proposer read it.
@@ -29,13 +31,24 @@ pub fn preview(
     (caller, request): (&Caller, &str),
     (run, step): (RunId, &str),
 ) -> Result<Preview, Fatal> {
-    let Some(head) = read::head(store, &caller.org, run)? else { return Ok(Preview { revision: 0, lost: None }) };
+    let unknown = Preview { revision: 0, lost: None };
+    let Some(head) = read::head(store, &caller.org, run)? else { return Ok(unknown) };
+    let definition = definitions.of(store, &head)?;
+    let process = &definition.process;
     let refusal = if head.ended.is_some() {
         Some(refuse::run_ended())
     } else {
-        ready_step(&head, &definitions.of(store, &head)?.process, caller, step).err()
+        ready_step(&head, (process, &Access::default()), caller, step).err()
     };
     let mut lost = refusal.filter(|refusal| refusal.code == Code::Conflict);
+    // Only a refusal needs the rules. The shard checks a claim that is proposed.
+    if lost.is_some() {
+        let access = access::of_run(store, &head)?;
+        if access::right(store, caller, &head, &access)?.is_err() {
+            return Ok(unknown);
+        }
+        lost = lost.filter(|_| head.ended.is_some() || rights::work(caller, &head.process, step, &access).is_ok());
+    }
     if lost.is_some() && read::request(store, &caller.org, request)?.is_some() {
         lost = None;
     }
@@ -43,17 +56,21 @@ pub fn preview(
 }
 
 /// The step that the caller can claim in an open run. Refusals come in the order of CLAIM-ERRORS.
-pub(crate) fn ready_step(head: &Head, process: &Process, caller: &Caller, step: &str) -> Result<StepIndex, Refusal> {
-    if caller.kind != CallerKind::Agent {
-        return Err(refuse::forbidden("Only an agent claims a step. People act on work items with decide."));
-    }
-    if caller.processes.as_ref().is_some_and(|allowed| !allowed.contains(&head.process)) {
-        return Err(refuse::forbidden("This agent may not work on this process."));
+pub(crate) fn ready_step(
+    head: &Head,
+    (process, access): (&Process, &Access),
+    caller: &Caller,
+    step: &str,
+) -> Result<StepIndex, Refusal> {
+    let right = rights::work(caller, &head.process, step, access);
+    if let Err(denied @ (Denied::NotAgent | Denied::OtherProcess)) = right {
+        return Err(denied.into());
     }
     let index = process.step_index(step).ok_or_else(step_not_found)?;
     if !matches!(process.steps[index].kind, StepKind::Agent(_)) {
         return Err(refuse::forbidden("This is not an agent step. See get_work for steps to claim."));
     }
+    right?;
     let state = &head.steps[index];
     match &state.claim {
         Some(claim) if claim.holder == caller.id => {

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use agentprocess::time::Timestamp;
+use quorate_proto::bindings::Principal;
 use quorate_proto::{AuditKey, FileId, RunId, RunsKey, StuckCause, WorkKey};
 
 use super::index::NEVER;
@@ -208,6 +209,19 @@ pub(crate) fn item(org: &str, assigned: &Assigned, process: Option<&str>) -> Wri
     with_process(with_assignee(Writer::new(0x31).text(org), assigned), process)
 }
 
+/// This prefix and the next two are followed by the name of a process.
+pub(crate) fn ready_by_process(org: &str) -> Writer {
+    Writer::new(0x30).text(org).byte(1)
+}
+
+pub(crate) fn items_by_process(org: &str, assigned: &Assigned) -> Writer {
+    with_assignee(Writer::new(0x31).text(org), assigned).byte(1)
+}
+
+pub(crate) fn runs_by_process(org: &str) -> Writer {
+    Writer::new(0x40).text(org).byte(1)
+}
+
 pub(crate) fn inbox(org: &str, assigned: &Assigned) -> Writer {
     with_assignee(Writer::new(0x32).text(org), assigned)
 }
@@ -251,5 +265,9 @@ pub(crate) fn run_list(org: &str, facet: &Facet) -> Writer {
         Facet::Outcome(outcome) => writer.byte(5).text(outcome),
         Facet::Person(person) => writer.byte(6).text(person),
         Facet::Word(word) => writer.byte(7).text(word),
+        Facet::Reader(Principal::Group(group)) => writer.byte(8).byte(0).text(group),
+        Facet::Reader(Principal::Person(address)) => writer.byte(8).byte(1).text(address),
+        Facet::Reader(Principal::Identity(id)) => writer.byte(8).byte(2).text(id),
+        Facet::Reader(Principal::Agent(id)) => writer.byte(8).byte(3).text(id),
     }
 }

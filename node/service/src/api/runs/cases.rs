@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_model::admin::RunQuery;
-use quorate_proto::{Case, FeatureLevels, GroupId, Query, QueryAnswer, RunCount, RunId};
+use quorate_proto::{Caller, Case, FeatureLevels, GroupId, Query, QueryAnswer, RunCount, RunId};
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
@@ -14,9 +14,9 @@ const TIME_LIMIT: Duration = Duration::from_secs(1);
 
 impl Api {
     /// The name, requester and first numbers of each run. Omits deleted runs.
-    pub async fn cases(&self, org: &str, runs: BTreeSet<RunId>) -> BTreeMap<RunId, Case> {
+    pub async fn cases(&self, reader: &Caller, runs: BTreeSet<RunId>) -> BTreeMap<RunId, Case> {
         if self.groups.feature_level() < FeatureLevels::CASES {
-            let starters = self.starters(org, runs.into_iter().collect()).await.into_iter();
+            let starters = self.starters(&reader.org, runs.into_iter().collect()).await.into_iter();
             return starters.map(|(run, started_by)| (run, Case { started_by, ..Case::default() })).collect();
         }
         let mut by_shard: BTreeMap<GroupId, Vec<RunId>> = BTreeMap::new();
@@ -24,17 +24,18 @@ impl Api {
             by_shard.entry(group_of(run)).or_default().push(run);
         }
         let responses = join_all(by_shard.into_iter().map(async |(shard, runs)| {
-            self.query_groups([shard].into(), &Query::Cases { org: org.to_owned(), runs }, TIME_LIMIT).await
+            let query = self.for_reader(reader, Query::Cases { org: reader.org.clone(), runs });
+            self.query_groups([shard].into(), &query, TIME_LIMIT).await
         }));
         let answers = responses.await.into_iter().flat_map(|response| response.answers);
         answers.flat_map(|answer| if let QueryAnswer::Cases(found) = answer { found } else { Vec::new() }).collect()
     }
 
     /// How many runs [`Self::search_runs`] finds on all its pages. `None` if that is not known.
-    pub async fn count_found_runs(&self, org: &str, given: &RunQuery) -> Option<RunCount> {
+    pub async fn count_found_runs(&self, reader: &Caller, given: &RunQuery) -> Option<RunCount> {
         self.check_level(FeatureLevels::CASES).ok()?;
         let (search, version) = (given.search().ok()?, given.version_number().ok()?);
-        let query = Query::RunCount { org: org.to_owned(), search, version };
+        let query = self.for_reader(reader, Query::RunCount { org: reader.org.clone(), search, version });
         let shards = self.groups.shards().groups().collect();
         let response = self.query_groups(shards, &query, TIME_LIMIT).await;
         let mut total = RunCount::default();

@@ -9,6 +9,7 @@ use quorate_proto::{Caller, Code, Command, FeatureLevels, GroupId, Query, QueryA
 use quorate_statemachine::catalog::executed;
 
 use crate::api::Api;
+use crate::api::access::server_reader;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::retry;
 use crate::api::lists::query::QUERY_LIMIT;
@@ -51,7 +52,7 @@ impl Api {
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
         self.require_deletion_level().await?;
-        let found = self.find_run(org, run).await?;
+        let found = self.find_run(&server_reader(org), run).await?;
         let text = |name| found.get(name).and_then(Value::as_str).unwrap_or_default();
         let (issue, message) = if found.get("legalHold") == Some(&Value::Bool(true)) {
             (

@@ -21,11 +21,16 @@ impl Api {
     /// Gives the escalated steps to `take`, the oldest first, until it returns `false`. Returns whether it got all of them.
     pub async fn read_escalations(
         &self,
-        org: &str,
+        reader: &Caller,
         mut take: impl FnMut(&Object) -> Result<bool, Refusal>,
     ) -> Result<bool, Refusal> {
         let list = StuckList::Cause(StuckCause::Escalated);
-        let query = |after| Query::Stuck { org: org.to_owned(), list: list.clone(), after, limit: PAGE_ITEMS };
+        let query = |after| {
+            self.for_reader(
+                reader,
+                Query::Stuck { org: reader.org.clone(), list: list.clone(), after, limit: PAGE_ITEMS },
+            )
+        };
         let (mut from, size) = (Position::default(), PageSize { items: PAGE_ITEMS, bytes: PAGE_BYTES_MAX });
         loop {
             let (rows, next) = self.list::<WorkListItem>(&query, &from, size).await?;

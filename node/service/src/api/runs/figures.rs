@@ -8,9 +8,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
 use quorate_model::figures::{Selection, VERSIONS_MAX, Versions, report};
 use quorate_proto::figures::{FigureScope, ProcessCounts};
-use quorate_proto::{Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, codec};
+use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_raft::groups::GroupState;
-use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::catalog::{bindings, read as catalog};
+use quorate_statemachine::rights;
 
 use super::search::{FoundRuns, read_position};
 use crate::api::Api;
@@ -22,16 +23,16 @@ use crate::api::lists::page::page_of;
 const FIGURES_LIMIT: Duration = Duration::from_secs(3);
 const RUNS_PER_PAGE: usize = 50;
 
-/// Every caller of `list_runs` may use these.
+/// Only for those who read all runs of the process.
 impl Api {
-    pub async fn figures(&self, org: &str, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
+    pub async fn figures(&self, reader: &Caller, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
         let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
-        let (versions, scope) = self.figure_scope(org, name, query, has_open_work).await?;
+        let (versions, scope) = self.figure_scope(reader, name, query, has_open_work).await?;
         let shard_query = if has_open_work {
             let oldest = versions.keys().next().copied().unwrap_or(scope.version);
-            Query::ProcessFigures { scope: scope.clone(), oldest }
+            self.for_reader(reader, Query::ProcessFigures { scope: scope.clone(), oldest })
         } else {
-            Query::Figures(scope.clone())
+            self.for_reader(reader, Query::Figures(scope.clone()))
         };
         let gathered = self.query_groups(self.groups.shards().groups().collect(), &shard_query, FIGURES_LIMIT).await;
         if gathered.answers.is_empty() {
@@ -59,12 +60,12 @@ impl Api {
     /// The runs behind a figure, newest start first, and what selects them.
     pub async fn figure_runs(
         &self,
-        org: &str,
+        reader: &Caller,
         name: &str,
         query: &FigureRunsQuery,
     ) -> Result<(FoundRuns, Selection), Refusal> {
         let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
-        let (versions, mut scope) = self.figure_scope(org, name, &query.scope(), has_open_work).await?;
+        let (versions, mut scope) = self.figure_scope(reader, name, &query.scope(), has_open_work).await?;
         let selection = Selection::parse(&versions, &query.figure)?;
         if selection.filter.is_overdue && !has_open_work {
             return Err(self.figures_need_level("figures of overdue work", FeatureLevels::OPEN_WORK));
@@ -75,15 +76,13 @@ impl Api {
         let from = query.cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;
         let page = |after, limit| {
             if has_open_work {
-                return Query::ProcessFigureRuns {
-                    scope: scope.clone(),
-                    filter: selection.filter.clone(),
-                    after,
-                    limit,
-                };
+                return self.for_reader(
+                    reader,
+                    Query::ProcessFigureRuns { scope: scope.clone(), filter: selection.filter.clone(), after, limit },
+                );
             }
             let counters = selection.filter.counters.get(&scope.version).cloned().unwrap_or_default();
-            Query::FigureRuns { scope: scope.clone(), counters, after, limit }
+            self.for_reader(reader, Query::FigureRuns { scope: scope.clone(), counters, after, limit })
         };
         let (rows, next) = self.read_runs(page, from, page_of(RUNS_PER_PAGE)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
@@ -102,7 +101,7 @@ impl Api {
     /// The scope names the newest of the versions.
     async fn figure_scope(
         &self,
-        org: &str,
+        reader: &Caller,
         name: &str,
         query: &FiguresQuery,
         allows_several: bool,
@@ -116,15 +115,18 @@ impl Api {
         let (since, before) = query.period(self.clock.now())?;
         let limit = if query.all_versions && allows_several { VERSIONS_MAX } else { 1 };
         let read = |state: &GroupState| match query.version {
-            Some(number) => catalog::version(state, org, name, number).map(Vec::from_iter),
-            None => catalog::versions(state, org, name, None, limit),
+            Some(number) => catalog::version(state, &reader.org, name, number).map(Vec::from_iter),
+            None => catalog::versions(state, &reader.org, name, None, limit),
         };
-        let rows = self.read(GroupId::Catalog, read).await?;
+        let with_rules = |state: &GroupState| Ok((read(state)?, bindings::rules(state, &reader.org, name)?));
+        let (rows, rules) = self.read(GroupId::Catalog, with_rules).await?;
         let Some(row) = rows.first() else {
             let version = query.version.map(|number| format!("version {number} of the ")).unwrap_or_default();
             return Err(Refusal::new(Code::NotFound, format!("There is no {version}published process {name}.")));
         };
-        let scope = FigureScope { org: org.to_owned(), process: name.to_owned(), version: row.number, since, before };
+        rights::read_all(reader, name, &rules.map(|found| found.rules.access).unwrap_or_default())?;
+        let scope =
+            FigureScope { org: reader.org.clone(), process: name.to_owned(), version: row.number, since, before };
         Ok((rows.into_iter().map(|row| (row.number, row.process)).collect(), scope))
     }
 }

@@ -17,7 +17,7 @@ use quorate_statemachine::shard::figures::batch::{self, RUNS_MAX};
 use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{clean, keep_for, on_node, rows};
-use super::server::{TestGroups, TestServer, test_clock, text, wait};
+use super::server::{TestGroups, TestServer, caller, test_clock, text, wait};
 use crate::api::runs::counting::count;
 use crate::api::{Api, Evaluate, Settings};
 
@@ -81,7 +81,7 @@ pub(super) fn count_all<G: TestGroups>(server: &TestServer<G>) {
 }
 
 fn figures(server: &TestServer) -> ProcessFigures {
-    wait(server.api.figures("demo", "p", &FiguresQuery::default())).unwrap()
+    wait(server.api.figures(&caller("olga"), "p", &FiguresQuery::default())).unwrap()
 }
 
 /// The figures must be the same before and after the leader has stored them.
@@ -98,7 +98,7 @@ pub(super) fn runs_of(server: &TestServer, figure: &str) -> Vec<String> {
     let mut query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
     let mut runs = Vec::new();
     loop {
-        let (page, _) = wait(server.api.figure_runs("demo", "p", &query)).unwrap();
+        let (page, _) = wait(server.api.figure_runs(&caller("olga"), "p", &query)).unwrap();
         runs.extend(page.items.into_iter().map(|run| text(&Value::Object(run), "id")));
         query.cursor = page.next;
         if query.cursor.is_none() {
@@ -158,7 +158,7 @@ fn a_mistyped_figure_is_an_error_that_names_the_choices() {
         ("rejcted:approve", "rejected:STEP"),
     ] {
         let query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
-        let refusal = wait(server.api.figure_runs("demo", "p", &query)).map(|_| ()).unwrap_err();
+        let refusal = wait(server.api.figure_runs(&caller("olga"), "p", &query)).map(|_| ()).unwrap_err();
         assert!(refusal.code == Code::Invalid && refusal.issues[0].contains(fix), "{figure}: {refusal:?}");
     }
     assert!(runs_of(&server, "outcome:paid").is_empty() && runs_of(&server, "outcome:failed").is_empty());
@@ -254,7 +254,7 @@ fn figures_name_a_missing_shard_and_wait_for_their_feature_level() {
     let read = |level| {
         let groups = Arc::new(Degraded(Arc::clone(&server.groups), level));
         let api = Api::new(groups, Settings::new(""), Arc::clone(&server.clock));
-        runtime.block_on(api.figures("demo", "p", &FiguresQuery::default()))
+        runtime.block_on(api.figures(&caller("olga"), "p", &FiguresQuery::default()))
     };
     assert_eq!(read(1).unwrap_err().code, Code::Conflict);
     let partial = read(2).unwrap();

@@ -13,7 +13,7 @@ use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::figures::{open_work, query};
 
 use super::figures::{CLAIMS, Degraded, count_all, review_and_decide, runs_of, server, start};
-use super::server::{TestServer, wait};
+use super::server::{TestServer, caller, wait};
 use crate::api::{Api, Settings};
 
 const DAY_MINUTES: u64 = 24 * 60;
@@ -34,7 +34,7 @@ fn all_versions() -> FiguresQuery {
 }
 
 fn figures(server: &TestServer) -> ProcessFigures {
-    wait(server.api.figures("demo", "p", &all_versions())).unwrap()
+    wait(server.api.figures(&caller("olga"), "p", &all_versions())).unwrap()
 }
 
 fn answers(figures: &ProcessFigures) -> [String; 4] {
@@ -113,10 +113,10 @@ fn versions_add_up_by_step_id() {
         assert_eq!(runs_of(&server, figure), [old.as_str()], "{figure}");
     }
 
-    let latest = wait(server.api.figures("demo", "p", &FiguresQuery::default())).unwrap();
+    let latest = wait(server.api.figures(&caller("olga"), "p", &FiguresQuery::default())).unwrap();
     assert_eq!((latest.version, latest.runs.started, latest.steps.len()), (2, 1, 2));
     let both = FiguresQuery { version: Some(1), ..all_versions() };
-    assert_eq!(wait(server.api.figures("demo", "p", &both)).unwrap_err().code, Code::Invalid);
+    assert_eq!(wait(server.api.figures(&caller("olga"), "p", &both)).unwrap_err().code, Code::Invalid);
 }
 
 #[test]
@@ -168,11 +168,13 @@ fn feature_level_2_has_the_latest_version_without_ages() {
     server.publish(PARALLEL);
     start(&server, 2);
     let api = Api::new(Arc::new(Degraded(Arc::clone(&server.groups), 2)), Settings::new(""), Arc::clone(&server.clock));
-    let latest = wait(api.figures("demo", "p", &all_versions())).unwrap();
+    let latest = wait(api.figures(&caller("olga"), "p", &all_versions())).unwrap();
     assert!(latest.runs.started == 1 && latest.open_work.is_none() && limits(&latest)[0].contains("one version"));
     let list = |figure: &str| {
         let query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
-        wait(api.figure_runs("demo", "p", &query)).map(|(runs, _)| runs.items.len()).map_err(|refusal| refusal.code)
+        wait(api.figure_runs(&caller("olga"), "p", &query))
+            .map(|(runs, _)| runs.items.len())
+            .map_err(|refusal| refusal.code)
     };
     assert_eq!([list("started"), list("overdue")], [Ok(1), Err(Code::Conflict)]);
 }

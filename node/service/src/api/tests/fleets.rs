@@ -40,7 +40,7 @@ pub(super) fn runs_of(page: &Value) -> Vec<String> {
     at(page, "items").and_then(Value::as_array).unwrap().iter().map(|item| text(item, "runId")).collect()
 }
 
-fn with_paused_time(test: impl Future<Output = ()>) {
+pub(super) fn with_paused_time(test: impl Future<Output = ()>) {
     tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap().block_on(test);
 }
 

@@ -113,7 +113,7 @@ fn a_step_that_is_given_back_is_ready_at_once_and_counts_as_no_crash() {
     take(&server, &runs[0], "a", "last");
     assert_eq!(send("a1", &token, r#","note":" ","requestId":"g""#), answer, "a repeated call");
     assert!(list(&server).is_empty(), "it does not end the later claim");
-    assert!(wait(server.api.stuck_steps("demo")).unwrap().is_empty());
+    assert!(wait(server.api.stuck_steps(&caller("olga"))).unwrap().is_empty());
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn claims_say_how_often_and_since_when_the_step_was_paused() {
     }
     let expected = r#"{"count":3,"since":"2026-10-06T10:00:00.000Z","seconds":180,"pausedSeconds":60}"#;
     assert_eq!(counts(&give_back(&server, &runs[0], 4, "")), expected);
-    let stuck = wait(server.api.stuck_steps("demo")).unwrap();
+    let stuck = wait(server.api.stuck_steps(&caller("olga"))).unwrap();
     assert_eq!((stuck[0].cause, at(&stuck[0].items[0], "givenBack").and_then(Value::as_u64)), ("given_back", Some(3)));
     let claimed = take(&server, &runs[0], "a", "last");
     assert_eq!(counts(&claimed), expected, "a stop counts for nothing");
@@ -243,7 +243,7 @@ fn give_backs_are_limited_and_do_not_make_the_run_grow() {
 fn a_report_belongs_to_the_result_of_its_claim() {
     let (server, run) = with_two_steps();
     let reports = || {
-        let found = wait(server.api.reports("demo", run.parse().unwrap())).unwrap();
+        let found = wait(server.api.reports(&caller("olga"), run.parse().unwrap())).unwrap();
         found.iter().map(|(step, report)| format!("{step}: {report}")).collect::<Vec<_>>()
     };
     let report = |token: &str, fields: &str, request: &str| {
@@ -265,7 +265,7 @@ fn a_report_belongs_to_the_result_of_its_claim() {
     assert!(!claimed.to_string().contains("search"), "reports are no run data");
     assert_eq!(submit(&server, &text(&claimed, "token"), "{}", &[], "w2"), "ok");
     assert_eq!(reports(), ["a: model m; called search (2×); 1 turn; 900 input tokens; 80 output tokens"]);
-    assert!(wait(server.api.reports("other", run.parse().unwrap())).unwrap().is_empty());
+    assert!(wait(server.api.reports(&caller("b1"), run.parse().unwrap())).unwrap().is_empty());
 
     decide(&server, "fin", &run, "rejected");
     let token = text(&take(&server, &run, "a", "c4"), "token");

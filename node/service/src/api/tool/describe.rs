@@ -4,6 +4,7 @@ use agentprocess::json::{Number, Object, Value};
 use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 use quorate_proto::FeatureLevels;
 
+use crate::api::access::ACCESS_PROFILE;
 use crate::api::{Api, CLAIMS_PROFILE, tools};
 
 impl Api {
@@ -21,6 +22,7 @@ impl Api {
         profiles.extend(self.evaluator.as_ref().map(|_| Value::from(CHECK_PROFILE)));
         profiles.extend((self.groups.feature_level() >= FeatureLevels::WORKFLOWS).then(|| WORKFLOW_PROFILE.into()));
         profiles.extend(self.has_claims_profile().then(|| CLAIMS_PROFILE.into()));
+        profiles.extend(self.has_access_profile().then(|| ACCESS_PROFILE.into()));
         let mut data = Object::new();
         data.set("protocol", "agentprocess")
             .set("version", "core-2")

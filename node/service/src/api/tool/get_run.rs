@@ -12,7 +12,7 @@ impl Api {
     pub(crate) async fn get_run(&self, call: &Call) -> ToolResult {
         let run = self.run_of(call).await?;
         let state = self.state_after_timers(group_of(run), Some(run)).await?;
-        let view = read::get_run(&state, &self.definitions, &call.caller.org, run, state.at);
+        let view = read::get_run_for(&state, &self.definitions, &call.caller, run, state.at);
         let mut view = view.map_err(|e| storage_error(&e))?.ok_or_else(run_not_found)?;
         self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
         Ok(view)

@@ -23,7 +23,9 @@ impl Api {
             inputs: a.object("inputs"),
         };
         let org = &call.caller.org;
-        let query = |after, limit| Query::Runs { org: org.clone(), filter: filter.clone(), after, limit };
+        let query = |after, limit| {
+            self.for_reader(&call.caller, Query::Runs { org: org.clone(), filter: filter.clone(), after, limit })
+        };
         let from = self.cursor(call).await?.unwrap_or_default();
         let (rows, next) = self.read_runs(query, from, a.page_size()).await?;
         let mut inputs = self.large_inputs(&rows).await?;

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::Object;
 use quorate_model::view::{FILE_INPUTS_SCHEME, INPUTS_SCHEME, Journal, RunContext};
 use quorate_proto::{Caller, CallerKind, Code, Refusal, RunId};
-use quorate_statemachine::rights;
 use quorate_statemachine::shard::topics::Topic;
 
 use super::subscriptions::{RESOURCES_MAX, Subscription};
@@ -99,12 +98,9 @@ impl Api {
         for uri in uris.into_iter().take(RESOURCES_MAX) {
             let Some(resource) = Resource::parse(&uri) else { continue };
             if let (Resource::Work(Some(process)), CallerKind::Agent) = (resource, caller.kind)
-                && self.has_access_profile()
+                && self.is_hidden_from(caller, process).await?
             {
-                let access = self.bindings(&caller.org, process).await?.rules.access;
-                if rights::read_all(caller, process, &access).is_err() {
-                    continue;
-                }
+                continue;
             }
             // Nobody can wait for a run that they cannot read.
             let read = if let Resource::Run(_) = resource { self.read_resource(caller, &uri).await } else { None };

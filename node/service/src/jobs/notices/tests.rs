@@ -2,6 +2,7 @@
 
 mod quiet_shard;
 mod requester;
+mod restricted;
 mod services;
 mod shown;
 mod silence;

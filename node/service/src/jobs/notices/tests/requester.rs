@@ -21,12 +21,13 @@ async fn the_end_of_a_run_is_a_letter_or_a_part_of_one() {
     let state = world.groups.state(SHARD).await.unwrap();
     let notices = read::notices(&state, 0, 100).unwrap().into_iter().map(|(_, notice)| notice);
     let ended: Vec<_> = notices.filter(is_update).collect();
-    let letter = add_to(None, &state, &Definitions::new(), &ended, PUBLIC_URL).unwrap().unwrap();
+    let letter = add_to(None, &state, &Definitions::new(), (&ended, Vec::new()), PUBLIC_URL).unwrap().unwrap();
     assert_eq!(letter.subject, "Your run was cancelled: Acme <b>");
     assert!(letter.text.contains("Ordered twice") && !letter.html.contains("<b>"), "{}", letter.html);
 
     world.start("Beta").await;
-    let both = add_to(world.letter().await, &state, &Definitions::new(), &ended, PUBLIC_URL).unwrap().unwrap();
+    let both =
+        add_to(world.letter().await, &state, &Definitions::new(), (&ended, Vec::new()), PUBLIC_URL).unwrap().unwrap();
     assert!(both.subject.contains("Approve") && both.text.contains("Your run was cancelled"), "{}", both.text);
     assert_eq!((both.items.len(), both.html.matches("</body>").count()), (2, 1));
 }
