@@ -32,7 +32,7 @@ pub fn check(states: &States) {
 }
 
 fn is_from_head(key: &Key) -> bool {
-    matches!(key, Key::RunList { facet, .. } if !matches!(facet, Facet::Person(_) | Facet::Word(_)))
+    matches!(key, Key::RunList { facet, .. } if !matches!(facet, Facet::Person(_) | Facet::Word(_) | Facet::Reader(_)))
         || matches!(
             key,
             Key::Ready { .. }

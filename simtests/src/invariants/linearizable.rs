@@ -9,6 +9,7 @@ use quorate_statemachine::shard::head::{Head, StepState};
 use serde_json::{Value, json};
 use todc_utils::{Action, History, Specification, WGLChecker};
 
+use crate::clients::access;
 use crate::clients::call::Attempt;
 use crate::clients::processes::SHORT_LIVED;
 use crate::record::Run;
@@ -105,7 +106,8 @@ fn fitting_revisions(run: &Run, heads: &[Head], attempt: &Attempt) -> Option<Vec
     match (attempt.call.tool, &attempt.answer?.result) {
         ("get_run", Ok(view)) => fitting(&|head| shows(view, head)),
         (_, Ok(_)) => None,
-        (_, Err(error)) if error["code"] == "not_found" => Some(vec![0]),
+        // A restricted run is also unknown to those who may not read it.
+        (_, Err(error)) if error["code"] == "not_found" => (run.started.process != access::NAME).then(|| vec![0]),
         (_, Err(error)) => match (error["issues"][0].as_str()?, step) {
             ("run_ended", _) => fitting(&|head| head.ended.is_some()),
             ("claimed_by_other" | "claimed_by_you", Some(step)) => fitting(&|head| head.steps[step].claim.is_some()),

@@ -3,6 +3,7 @@
 use quorate_service::jobs::notices::QUIET_TIME;
 use serde_json::json;
 
+use crate::clients::access;
 use crate::clients::call::Call;
 use crate::clients::owner::publish_source;
 use crate::clients::processes::ROLE;
@@ -42,7 +43,10 @@ async fn wait_for_mail() {
         let mailed = world.services.mailed.get();
         let is_unknown = |run: &Run| {
             let (id, open) = (run.id.to_string(), run.head().steps.iter().filter(|step| step.item.is_some()).count());
-            !run.started.test && mailed.iter().filter(|link| link.contains(&id)).count() < open
+            // Mail to a group names no restricted run.
+            run.started.process != access::NAME
+                && !run.started.test
+                && mailed.iter().filter(|link| link.contains(&id)).count() < open
         };
         let mut unknown = Run::all().into_iter().filter(is_unknown);
         let Some(run) = unknown.nth(world.services.only_counted.get()) else { return Ok(()) };

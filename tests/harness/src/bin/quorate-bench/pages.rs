@@ -80,15 +80,19 @@ pub(super) struct Browser {
 
 impl Browser {
     pub(super) async fn sign_in(web: &[String]) -> Result<Self, Error> {
+        Self::sign_in_as(web, PERSON).await
+    }
+
+    pub(super) async fn sign_in_as(web: &[String], person: &str) -> Result<Self, Error> {
         let http = reqwest::Client::builder().redirect(Policy::none()).timeout(START_TIMEOUT).build()?;
-        let form = format!("person={}&to=%2F", PERSON.replace('@', "%40"));
+        let form = format!("person={}&to=%2F", person.replace('@', "%40"));
         let request =
             http.post(format!("{}/sign-in", web[0])).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let response = request.body(form).send().await?;
         let cookies = response.headers().get_all(SET_COOKIE).iter().filter_map(|cookie| cookie.to_str().ok());
         let cookies: Vec<_> = cookies.filter_map(|cookie| cookie.split(';').next()).collect();
         if cookies.is_empty() {
-            return Err(format!("{PERSON} cannot sign in: {}", response.status()).into());
+            return Err(format!("{person} cannot sign in: {}", response.status()).into());
         }
         Ok(Self { cookie: cookies.join("; "), http })
     }
