@@ -1,5 +1,7 @@
 //! Runs a node on this machine, behind its HTTP listeners.
 
+#[cfg(test)]
+mod access_tests;
 mod file_limit;
 mod listeners;
 mod names;

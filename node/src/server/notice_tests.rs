@@ -55,17 +55,18 @@ const SILENCE: Duration = Duration::from_millis(1500);
 type Item = (String, String);
 
 #[derive(Clone, Debug)]
-struct Mailed {
+pub(super) struct Mailed {
     at: Instant,
-    to: String,
+    pub(super) to: String,
+    pub(super) text: String,
     id: String,
     items: BTreeSet<Item>,
 }
 
-type Mails = Arc<Mutex<Vec<Mailed>>>;
+pub(super) type Mails = Arc<Mutex<Vec<Mailed>>>;
 
 /// An SMTP server that accepts everything. Returns its port.
-async fn mail_server(mails: Mails) -> u16 {
+pub(super) async fn mail_server(mails: Mails) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
@@ -101,7 +102,7 @@ fn parse(message: &str) -> Mailed {
     let words = text.split(|c: char| c.is_whitespace() || c == '"');
     let links = words.filter_map(|word| word.strip_prefix(PAGES)?.strip_prefix("/runs/")?.split_once("/items/"));
     let items = links.map(|(run, item)| (run.to_owned(), item.to_owned())).collect();
-    Mailed { at: Instant::now(), to: header("To: "), id: header("Message-ID: "), items }
+    Mailed { at: Instant::now(), to: header("To: "), id: header("Message-ID: "), items, text }
 }
 
 struct Cluster {

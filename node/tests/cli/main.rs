@@ -12,6 +12,7 @@ mod doctor;
 mod escalations;
 mod examples;
 mod first_minutes;
+mod four_eyes;
 mod limits;
 mod login;
 mod operated_by;

@@ -96,7 +96,7 @@ pub async fn repair() -> Option<()> {
     }
 }
 
-async fn send(by: &'static str, run: RunId, action: Action) -> Option<()> {
+pub async fn send(by: &'static str, run: RunId, action: Action) -> Option<()> {
     let (node, id) = (dice().any(&world().nodes())?, change_id());
     report::note(format_args!("{by} sends {action:?}"));
     node.ask(|node| async move { node.api.repair_run(&caller(by), id, run, action).await }).await.ok()?.ok()

@@ -31,6 +31,7 @@ pub mod backup;
 mod clock;
 pub mod digests;
 mod figures;
+mod four_eyes;
 pub mod homes;
 pub mod immutability;
 mod indexes;
@@ -103,6 +104,7 @@ fn check_history() {
         acceptance::check(run);
         access::check(run);
         people_decide::check(run);
+        four_eyes::check(run, &attempts);
         timers::check_none_is_early(run);
     }
     immutability::check(&runs, &attempts);

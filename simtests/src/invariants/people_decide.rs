@@ -1,5 +1,6 @@
 //! Guarantee 4: only an assigned person completes a task, an approval or an escalation, and only with a current snapshot. After a
-//! reassignment, that is the new assignee. Only an operator, the assignee alone, or the server for a deputy reassigns an item.
+//! reassignment, that is the new assignee. Only an operator, the assignee alone, or the server for a deputy reassigns an item. A member
+//! can take the item of a group.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,8 @@ pub fn check(run: &Run) {
             let before = deciders.insert(*step, to.clone());
             let may = |before: Assigned| {
                 let is_personal = !matches!(before, Assigned::Group(_));
-                row.by == OPERATOR || is_personal && (row.by == SERVER || includes(&before, &row.by))
+                let is_taken = !matches!(to, Assigned::Group(_)) && includes(&before, &row.by) && includes(to, &row.by);
+                row.by == OPERATOR || is_taken || is_personal && (row.by == SERVER || includes(&before, &row.by))
             };
             require!(before.is_some_and(may), "{} reassigned step {step} of {id}", row.by);
         } else if let Event::Completed { step, .. } | Event::Returned { step, .. } | Event::Claimed { step, .. } = event

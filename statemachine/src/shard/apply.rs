@@ -16,11 +16,11 @@ use super::refuse::{self, CommandError};
 use super::request_ids::request::{self, IdCheck};
 use super::request_ids::scheduled;
 use super::storage::definitions::Definitions;
-use super::storage::keys::Key;
+use super::storage::keys::{Key, RARE_TAGS};
 use super::storage::rows::{Definition, InstalledVersion, RequestRow};
 use super::submission::refused_work::{end_evaluation, record_event, record_issues};
 use super::timers::tick::{fire_timers, fire_timers_of};
-use crate::store::{Fatal, Store};
+use crate::store::{Fatal, Store, find_empty_tags};
 
 /// Applies a command that the leader proposed at `proposed_at`.
 pub fn apply(
@@ -29,6 +29,7 @@ pub fn apply(
     proposed_at: Timestamp,
     command: &ShardCommand,
 ) -> Result<Outcome, Fatal> {
+    find_empty_tags(store, &RARE_TAGS)?;
     let at = advance_clock(store, proposed_at, command)?;
     match command {
         ShardCommand::InstallVersion(install) => install_version(store, install),

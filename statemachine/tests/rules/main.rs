@@ -1,9 +1,11 @@
 //! The rules of a shard, and its rows.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod access;
 mod audit;
 mod checks;
 mod feature_levels;
+mod four_eyes;
 mod inbox;
 mod keys;
 mod lists;

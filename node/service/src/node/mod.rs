@@ -49,7 +49,7 @@ pub use readiness::Readiness;
 pub use shutdown::prepare_to_rejoin;
 use store::explain;
 use tasks::{
-    check_consistency, review_approvals, scrub, spawn_until, start_backup, start_comparison, start_notices, start_tasks,
+    check_consistency, scrub, spawn_until, start_backup, start_comparison, start_notices, start_reviews, start_tasks,
 };
 
 /// A running node.
@@ -138,8 +138,7 @@ impl Node {
         let comparison = start_comparison(&groups, &ports, peers.as_ref(), options.compared, &build, &stop, &mut tasks);
         tasks.extend(start_tasks(&api, &groups, &ports, rules, comparison.clone(), &stop));
         tasks.extend(options.settings.counts_runs.then(|| spawn_until(&stop, figures::run(Arc::clone(&groups)))));
-        let review = review_approvals(Arc::clone(&groups), Arc::clone(&ports.clock), options.organizations.clone());
-        tasks.push(spawn_until(&stop, review));
+        tasks.push(start_reviews(&groups, &ports, options.organizations.clone(), &stop));
         tasks.push(start_notices(&groups, &ports, options.settings, options.organizations.clone(), &stop));
         let problems = problems.map(move |own| Arc::new([&own[..], &options.token_problems.get()[..]].concat()));
         let backup_monitor = backup.as_ref().map(|backup| backup.monitor.clone());

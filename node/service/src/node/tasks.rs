@@ -138,12 +138,15 @@ pub(super) fn start_notices(
     AbortOnDropHandle::new(tokio::spawn(notices))
 }
 
-pub(super) async fn review_approvals(
-    groups: Arc<RaftGroups>,
-    clock: Arc<quorate_env::clock::Clock>,
+/// Looks for approvals that nobody may give.
+pub(super) fn start_reviews(
+    groups: &Arc<RaftGroups>,
+    ports: &Ports,
     organizations: Live<BTreeMap<String, Organization>>,
-) {
-    approvals::run(&groups, &clock, &organizations).await;
+    stop: &CancellationToken,
+) -> AbortOnDropHandle<()> {
+    let (groups, clock) = (Arc::clone(groups), Arc::clone(&ports.clock));
+    spawn_until(stop, async move { approvals::run(&groups, &clock, &organizations).await })
 }
 
 /// Starts the backup, if the settings have one.

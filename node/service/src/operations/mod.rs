@@ -49,7 +49,7 @@ use agentprocess::{Document, Issue};
 use quorate_env::live::Live;
 use quorate_model::admin::NodeDiagnostics;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Reply};
+use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal, Reply};
 use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
@@ -130,7 +130,7 @@ impl Operations {
         command: CatalogCommand,
     ) -> Result<CatalogReply, OperationError> {
         // An auditor is a `Human`, too.
-        rights::change(caller)?;
+        rights::change(caller).map_err(Refusal::from)?;
         let command = CatalogCommand::Once { id, command: Box::new(command), client: caller.client.clone() };
         let reply = self.api.groups().propose(GroupId::Catalog, Command::Catalog(command)).await??;
         let Reply::Catalog(reply) = reply else {

@@ -77,6 +77,9 @@ use crate::shard::run::head::{Assigned, Pointer};
 use crate::shard::timers::timer::TimerKind;
 use crate::shard::webhooks::WebhookKey;
 
+/// Most writes look for rows with these tags, and a shard without bindings rarely has any.
+pub(crate) const RARE_TAGS: [u8; 6] = [0x15, 0x26, 0x27, 0x28, 0x29, 0x2a];
+
 /// Whether rows with this tag are a queue: most are deleted soon, and reads start with the oldest.
 pub fn is_queue(tag: u8) -> bool {
     matches!(tag, 0x30..=0x32 | 0x44 | 0x50..=0x52 | 0x73 | 0x80..=0x81 | 0x83 | 0xA1)

@@ -46,10 +46,10 @@ macro_rules! catalog_keys {
 }
 
 kinds! {
-    Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source LeaseLimit Head Journal Held DeletedRun
+    Key: Clock OutboxNext AttemptLast FeatureLevel AuditLast Version Definition Workflow Source LeaseLimit Rules Head Journal Held DeletedRun
         Participant AttachedFile Aliases FourEyes ItemMarks Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
         Fence FenceAge Fences Homes FreedRequest File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
-        Webhook Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime;
+        Webhook Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime RunKey;
     Facet: All Process State ProcessState Input Outcome Person Word Reader;
     TimerKind: Lease Wait Due Pause;
     Event: Started Reached ItemOpened Claimed Renewed LeaseEnded Refused Escalated EvaluationStarted EvaluationEnded
@@ -64,7 +64,7 @@ kinds! {
         InstallRules Webhook;
     Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
         EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
-        TakeItem ReleaseItem;
+        TakeItem ReleaseItem StartBound SendEventByKey;
     Decision: Completed Approved Rejected Returned Failed;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;

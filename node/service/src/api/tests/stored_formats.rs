@@ -285,6 +285,7 @@ fn write_access_samples(server: &RaftServer) {
 fn write_samples() {
     let (engine, server) = start(&[], 0);
     super::run_keys::write_samples(&server);
+    super::four_eyes::write_samples(&server);
     super::schedules::write_samples(&server);
     super::webhooks::write_samples(&server);
     // `check_runs` expects the other runs to be newer.

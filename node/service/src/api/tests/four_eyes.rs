@@ -1,0 +1,142 @@
+//! The jobs that find approvals which nobody may give (FOUR-EYES).
+
+use std::collections::BTreeMap;
+
+use agentprocess::time::Span;
+use quorate_proto::bindings::{Bindings, Exclusion, Principal};
+use quorate_proto::catalog::{CatalogCommand, ChangeId, SetBindings};
+use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::{Absence, Assigned, Caller, Command, GroupId, WorkItemId};
+use quorate_raft::groups::Groups;
+use quorate_statemachine::shard::read;
+
+use super::server::{TestGroups, TestServer, caller, text, wait};
+use crate::jobs::approvals::Reviewer;
+use crate::jobs::deputies::hand_over;
+
+const PROCESS: &str = "---
+name: eyes
+description: A test.
+inputs: { boss: person }
+steps:
+  - { id: first, approve: Pay it., person: inputs.boss }
+  - { id: second, approve: Pay it., person: finance-approver }
+  - { id: done, finish: paid }
+---
+";
+
+fn bind<G: TestGroups>(server: &TestServer<G>, is_strict: bool) {
+    let mut bindings = Bindings::default();
+    bindings.rules.access.owners.insert(Principal::Person("hana@example.com".to_owned()));
+    if is_strict {
+        let rule = Exclusion { requester: true, approvers_of: ["first".to_owned()].into() };
+        bindings.rules.four_eyes.insert("second".to_owned(), rule);
+    }
+    let set = SetBindings { org: "demo".to_owned(), process: "eyes".to_owned(), bindings, ..SetBindings::default() };
+    server.catalog(CatalogCommand::SetBindings(Box::new(set)));
+    wait(server.api.spread_rules("demo", "eyes")).unwrap();
+}
+
+fn start<G: TestGroups>(server: &TestServer<G>, who: &str, boss: &str) -> String {
+    server.publish(PROCESS);
+    let start = format!(r#"{{"process":"eyes","inputs":{{"boss":"{boss}@example.com"}},"requestId":"eyes-{who}"}}"#);
+    text(&server.ok(who, "start_run", &start), "run.id")
+}
+
+fn item<G: TestGroups>(server: &TestServer<G>, run: &str, field: &str) -> String {
+    text(&server.ok("olga", "get_run", &format!(r#"{{"runId":"{run}"}}"#)), &format!("workItems.0.{field}"))
+}
+
+fn approve<G: TestGroups>(server: &TestServer<G>, who: &str, run: &str) {
+    let [id, snapshot] = ["id", "snapshot"].map(|field| item(server, run, field));
+    let about = format!(r#""runId":"{run}","workItemId":"{id}","snapshot":"{snapshot}""#);
+    server.ok(who, "decide", &format!(r#"{{{about},"decision":"approved","requestId":"{id}"}}"#));
+}
+
+fn as_fin<G: TestGroups>(server: &TestServer<G>, run: &str, number: u8, action: fn(WorkItemId) -> Action) {
+    let item: WorkItemId = item(server, run, "id").parse().unwrap();
+    let id = ChangeId { request: [number; 16], body: [number; 16] };
+    wait(server.api.repair_run(&caller("fin"), id, item.run, action(item))).unwrap();
+}
+
+/// Kim is absent for an hour, and the catalog knows the id of her deputy.
+fn name_deputy<G: TestGroups>(server: &TestServer<G>) {
+    wait(server.api.name_person(&caller("sam"), None)).unwrap();
+    let [person, deputy] = ["kim@example.com", "sam@example.com"].map(|who| Assigned::Person(who.to_owned()));
+    let since = server.clock.now();
+    let absence = Some(Absence { deputy, since, until: Some(since.plus(Span(3_600_000))) });
+    server.catalog(CatalogCommand::SetDeputy { org: "demo".to_owned(), by: "kim".to_owned(), person, absence });
+}
+
+/// One round of both jobs, as by a new leader. Returns the number of approvals that are stuck then.
+fn run_jobs<G: TestGroups>(server: &TestServer<G>) -> usize {
+    let now = server.clock.now();
+    for shard in server.groups.shards().groups() {
+        wait(hand_over(&*server.groups, shard, now)).unwrap();
+        let [catalog, state] = [GroupId::Catalog, shard].map(|group| wait(server.groups.state(group)).unwrap());
+        let reviews = Reviewer::default().round(&catalog, &state, &BTreeMap::new(), now).unwrap();
+        wait(server.groups.propose(shard, Command::Shard(ShardCommand::ReviewApprovals(reviews)))).unwrap().unwrap();
+    }
+    let stuck = wait(server.api.stuck_steps(&caller("olga"))).unwrap();
+    stuck.iter().filter(|steps| steps.cause == "no_approver").map(|steps| steps.items.len()).sum()
+}
+
+fn receivers(server: &TestServer, kind: &str) -> Vec<String> {
+    let shards = Groups::shards(&*server.groups).groups();
+    let notices = shards.flat_map(|shard| read::notices(&server.groups.store(shard), 0, 100).unwrap());
+    notices.filter(|(_, notice)| notice.kind == kind).flat_map(|(_, it)| [it.groups, it.people].concat()).collect()
+}
+
+pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
+    let run = start(server, "fin", "mira");
+    approve(server, "mira", &run);
+    as_fin(server, &run, 1, |item| Action::TakeItem { item });
+    as_fin(server, &run, 2, |item| Action::ReleaseItem { item });
+    as_fin(server, &run, 3, |item| Action::TakeItem { item });
+    bind(server, true);
+    approve(server, "mira", &start(server, "a1", "mira"));
+    start(server, "sam", "kim");
+    name_deputy(server);
+    assert_eq!(run_jobs(server), 1);
+}
+
+#[test]
+fn a_group_is_stuck_while_all_its_known_members_are_excluded() {
+    let server = TestServer::new();
+    let sign_in =
+        |who| wait(server.api.remember_person(&Caller { groups: caller("fin").groups, ..caller(who) }, None)).unwrap();
+    approve(&server, "fin", &start(&server, "mira", "fin"));
+    bind(&server, true);
+    assert_eq!(run_jobs(&server), 0, "nobody is known");
+    sign_in("fin");
+    sign_in("mira");
+    assert_eq!([run_jobs(&server), run_jobs(&server)], [1, 1]);
+    assert_eq!(receivers(&server, "no_approver"), ["hana@example.com"]);
+    bind(&server, false);
+    assert_eq!(run_jobs(&server), 0);
+    bind(&server, true);
+    assert_eq!(run_jobs(&server), 1);
+    sign_in("lee");
+    assert_eq!(run_jobs(&server), 0);
+}
+
+#[test]
+fn a_taken_approval_returns_to_its_group_once_the_member_is_excluded() {
+    let server = TestServer::new();
+    let run = start(&server, "mira", "fin");
+    approve(&server, "fin", &run);
+    as_fin(&server, &run, 1, |item| Action::TakeItem { item });
+    bind(&server, true);
+    assert_eq!((run_jobs(&server), item(&server, &run, "assignedTo.group").as_str()), (0, "g_finance"));
+}
+
+#[test]
+fn a_deputy_is_recognized_by_id_and_the_approval_is_stuck_until_the_absence_ends() {
+    let server = TestServer::new();
+    let run = start(&server, "assistant:sam", "kim");
+    name_deputy(&server);
+    assert_eq!([run_jobs(&server), run_jobs(&server)], [1, 1]);
+    assert_eq!(receivers(&server, "deputy_excluded"), ["g_ops"]);
+    server.advance(60);
+    assert_eq!((run_jobs(&server), item(&server, &run, "assignedTo.person").as_str()), (0, "kim@example.com"));
+}

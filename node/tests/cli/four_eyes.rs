@@ -1,0 +1,116 @@
+//! Four eyes, taken work, the reason of a hold and `auth explain`, in commands and on pages.
+
+use super::pages::Browser;
+use super::*;
+
+const PAY: &str = "---
+name: pay
+description: d
+steps:
+  - { id: ok, approve: Pay it., person: finance }
+  - { id: done, finish: paid }
+---
+";
+
+struct Dev {
+    _server: Server,
+    folder: Folder,
+    json: Value,
+}
+
+impl Dev {
+    fn new(bindings: &str) -> Self {
+        let folder = Folder::new();
+        let data = folder.0.join("data");
+        let dev = Self { _server: start(&data, &[]), json: dev_json(&data), folder };
+        dev.folder.file("pay/PROCESS.md", PAY);
+        let file = dev.folder.file("pay/bindings.yaml", &format!("roles: {{ finance: g_finance }}\n{bindings}"));
+        dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "pay");
+        dev
+    }
+
+    /// Returns all output, with single spaces.
+    #[track_caller]
+    fn says(&self, who: &str, command: &str, expected: &str) -> String {
+        let line = format!("{command} --data {} --as {who}@example.com", self.folder.0.join("data").display());
+        let (_, out, err) = run(&line.split(' ').collect::<Vec<_>>());
+        let text = (out + &err).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(text.contains(expected), "{line}: {text}");
+        text
+    }
+
+    /// Returns the run and its work item.
+    async fn start(&self, who: &str) -> [String; 2] {
+        let start = json!({ "process": "pay", "inputs": {}, "requestId": who });
+        let view = tool(&self.json, token(&self.json, who), "start_run", start).await;
+        [&view["data"]["run"], &view["data"]["workItems"][0]].map(|it| it["id"].as_str().unwrap().to_owned())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_excluded_person_learns_why_and_an_outsider_learns_nothing() {
+    const WHY: &str = "This approval excludes the person who requested the run.";
+    let dev = Dev::new("four_eyes: { ok: { requester: true } }\naccess: { readers: [] }");
+    let fin = Browser::sign_in(&dev.json, "fin@example.com").await;
+    let [run, item] = dev.start("fin@example.com").await;
+    let page = fin.page(&format!("/runs/{run}/items/{item}")).await;
+    assert!(page.contains(WHY) && !page.contains("name=\"decision\"") && !page.contains("Take it"), "{page}");
+    assert!(fin.page(&format!("/runs/{run}")).await.contains(WHY) && !fin.page("/").await.contains(&item));
+    dev.says("fin", &format!("work show {item}"), WHY);
+    dev.says("fin", &format!("work decide {item} approved --yes"), "Somebody else has to decide it.");
+    dev.says("ops", &format!("work reassign {item} --to fin@example.com --dry-run --json"), WHY);
+
+    let explain = format!("auth explain --run {run}");
+    dev.says("fin", &explain, &format!("no decide ok {WHY}"));
+    dev.says("ops", &format!("{explain} --person FIN@example.com"), &format!("no decide ok {WHY}"));
+    dev.says("ops", &format!("{explain} --person lee@example.com --groups g_finance"), "yes decide ok");
+    dev.says("ops", &format!("{explain} --person mira@example.com"), "no read The runs of this process are restricted");
+    assert_eq!(dev.says("mira", &explain, "run"), dev.says("mira", "auth explain --run unknown", "run"));
+    dev.says("mira", &format!("{explain} --person fin@example.com"), "Only operators and auditors");
+    dev.says("mira", "auth explain --process pay", "yes start");
+    Browser::sign_in(&dev.json, "ops@example.com").await.wait_for("/stuck", "Nobody may approve").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_takes_and_releases_work_and_an_operator_is_warned() {
+    let dev = Dev::new("");
+    let fin = Browser::sign_in(&dev.json, "fin@example.com").await;
+    Browser::sign_in(&dev.json, "mira@example.com").await;
+    let [run, item] = dev.start("mira@example.com").await;
+    let page = format!("/runs/{run}/items/{item}");
+    assert!(fin.page(&page).await.contains("Take it"));
+    // A double click.
+    for _ in 0..2 {
+        assert_eq!(fin.send(&format!("{page}/take"), Some("taken=true&change=1")).await.status(), 303);
+    }
+    assert!(fin.page(&page).await.contains("Release it"));
+    dev.says("fin", &format!("work release {item}"), "is now assigned to g_finance");
+    dev.says("fin", &format!("work take {item}"), "is now assigned to fin@example.com");
+    assert!(dev.says("mira", &format!("runs show {run}"), "taken by fin").contains("released by fin"));
+    let reassign = format!("work reassign {item} --dry-run");
+    dev.says("ops", &format!("{reassign} --to mira@example.com"), "mira@example.com can then approve their own");
+    dev.says("ops", &format!("{reassign} --to-group g_requesters"), "A member of g_requesters can then approve");
+    assert!(!dev.says("ops", &format!("{reassign} --to ops@example.com"), "Nothing was changed").contains("their own"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_operators_and_auditors_read_the_reason_of_a_hold() {
+    let dev = Dev::new("access: { owners: [fin@example.com] }");
+    let [id, item] = dev.start("mira@example.com").await;
+    dev.says("ops", &format!("runs hold {id} --reason Fraud"), &id);
+    dev.says("ops", &format!("runs release {id} --reason Fraud"), &id);
+    for who in ["mira", "fin", "ops"] {
+        let browser = Browser::sign_in(&dev.json, &format!("{who}@example.com")).await;
+        let mut texts = vec![dev.says(who, &format!("runs show {id}"), "Legal hold set")];
+        for path in ["", "?print=1", "/record", &format!("/items/{item}")] {
+            texts.push(browser.page(&format!("/runs/{id}{path}")).await);
+        }
+        for text in texts {
+            assert_eq!(text.contains("Fraud"), who == "ops", "{who}: {text}");
+        }
+    }
+    let data = dev.folder.0.join("data");
+    let (_, auditor, _) =
+        run(&["token", "--data", data.to_str().unwrap(), "--human", "al@example.com", "--groups", "g_auditors"]);
+    dev.says("ops", &format!("runs show {id} --token-file {}", dev.folder.file("token", &auditor).display()), "Fraud");
+}
