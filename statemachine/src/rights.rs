@@ -38,6 +38,8 @@ pub enum Denied {
     OtherProcess,
     /// The credential is limited to other steps.
     OtherStep,
+    /// The credential only works steps.
+    OnlySteps,
     /// The credential is for administration.
     Machine,
     NotAgent,
@@ -79,6 +81,11 @@ pub fn change(caller: &Caller) -> Result<(), Denied> {
     if !is_operator(caller) && caller.has(Grant::Auditor) { Err(Denied::Auditor) } else { Ok(()) }
 }
 
+/// Whether the caller's grants can refuse a write in a process without bindings.
+pub fn is_limited_by_grants(caller: &Caller) -> bool {
+    change(caller).is_err() || caller.is_machine() || caller.grants().any(|grant| matches!(grant, Grant::Step { .. }))
+}
+
 /// What operators do with a process and its runs, except legal holds and erasure.
 pub fn manage(caller: &Caller, access: &Access) -> Right {
     change(caller)?;
@@ -95,7 +102,7 @@ pub fn publish(caller: &Caller, process: &str, access: &Access) -> Right {
 
 pub fn start(caller: &Caller, process: &str, access: &Access) -> Right {
     change(caller)?;
-    in_scope(caller, process)?;
+    has_whole_process(caller, process)?;
     let Some(starters) = &access.starters else { return Ok(Allowed::Everybody) };
     if is_trigger(caller) {
         return Ok(Allowed::Trigger);
@@ -108,7 +115,7 @@ pub fn send_event(caller: &Caller, process: &str, access: &Access) -> Right {
     change(caller)?;
     let allowed =
         if is_human(caller) { manage(caller, access).map_err(|_| Denied::NotSender)? } else { Allowed::Everybody };
-    in_scope(caller, process)?;
+    has_whole_process(caller, process)?;
     Ok(allowed)
 }
 
@@ -151,6 +158,9 @@ pub fn read_all(caller: &Caller, process: &str, access: &Access) -> Right {
     if caller.is_machine() && !reads_everything(caller) {
         return Err(Denied::Machine);
     }
+    if caller.has(Grant::Key) {
+        in_scope(caller, process)?;
+    }
     let Some(readers) = &access.readers else { return Ok(Allowed::Everybody) };
     if reads_everything(caller) {
         return Ok(if is_operator(caller) { Allowed::Operator } else { Allowed::Auditor });
@@ -183,6 +193,11 @@ fn in_scope(caller: &Caller, process: &str) -> Result<(), Denied> {
     }
     let is_allowed = caller.processes.as_ref().is_none_or(|allowed| allowed.contains(process));
     if is_allowed { Ok(()) } else { Err(Denied::OtherProcess) }
+}
+
+fn has_whole_process(caller: &Caller, process: &str) -> Result<(), Denied> {
+    in_scope(caller, process)?;
+    if caller.only_steps(process).next().is_some() { Err(Denied::OnlySteps) } else { Ok(()) }
 }
 
 fn is_human(caller: &Caller) -> bool {
@@ -226,6 +241,7 @@ impl fmt::Display for Denied {
             Self::Auditor => "An auditor reads all records, and changes nothing.",
             Self::OtherProcess => "This agent may not work on this process.",
             Self::OtherStep => "This agent's key is limited to other steps. See get_work for steps to claim.",
+            Self::OnlySteps => "This key only works single steps. Use a key for the whole process.",
             Self::Machine => "This credential is for administration. It calls no tool and reads no run.",
             Self::NotAgent => "Only an agent claims a step. People act on work items with decide.",
             Self::NotAgentOfStep => {

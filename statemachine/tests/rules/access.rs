@@ -13,11 +13,11 @@ use quorate_proto::{
 };
 use quorate_statemachine::query::answer;
 use quorate_statemachine::shard::access::query::lacks_reader;
-use quorate_statemachine::shard::access::{may_read, readers};
+use quorate_statemachine::shard::access::{is_restricted, may_read, readers};
 use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::shard::{claimable, raise_feature_level, read};
-use quorate_statemachine::store::{Read, Store};
+use quorate_statemachine::store::{MemoryStore, Overlay, Read, Store};
 
 use crate::inbox::CountingStore;
 use crate::support::process::{self, approve, finish, minutes, object, one, role};
@@ -381,4 +381,23 @@ fn stuck_steps_are_for_owners_and_the_work_of_others_for_readers() {
     );
     let notified: Vec<_> = read::outbox(&w.store, 0, 9).unwrap().into_iter().map(|(_, row)| row.run).collect();
     assert_eq!(notified, [open], "the server's webhook gets no restricted run");
+}
+
+#[test]
+fn a_replica_reads_no_rules_until_its_shard_has_some() {
+    let mut w = world(restricted());
+    let run = start(&mut w, "mira", "leave");
+    let empty = MemoryStore::default();
+    let disk = CountingStore(&empty, Cell::new(0));
+    let mut replica = Overlay::new(&disk);
+    w.machine.apply(&mut replica, &w.log[0]).unwrap().unwrap();
+    disk.1.set(0);
+    assert!(!is_restricted(&replica, "o", "leave").unwrap());
+    assert_eq!(disk.1.get(), 0);
+    for entry in &w.log[1..] {
+        w.machine.apply(&mut replica, entry).unwrap().unwrap();
+    }
+    let next_batch = Overlay::with_cache(&w.store, replica.into_writes().1);
+    assert!(is_restricted(&next_batch, "o", "leave").unwrap());
+    assert!(next_batch.get(&Key::Readers { run }.encode()).unwrap().is_some());
 }

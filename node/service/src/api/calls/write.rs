@@ -6,8 +6,9 @@ use std::sync::{Mutex, PoisonError};
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Claim, Command, GroupId, Refusal, Reply, RunRevision};
+use quorate_proto::{Claim, Command, FeatureLevels, GroupId, Refusal, Reply, RunRevision};
 use quorate_statemachine::coordinator::{Coordinator, NextAction};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -50,6 +51,10 @@ impl Api {
 
     /// Proposes what the [`Coordinator`] of a write asks for, until the write has an outcome.
     pub(crate) async fn coordinate(&self, write: Write, target: u16) -> Result<Reply, ToolError> {
+        // A replica of an older release ignores grants, and would accept a write that the others refuse.
+        if rights::is_limited_by_grants(&write.caller) {
+            self.require_level(FeatureLevels::BINDINGS).await?;
+        }
         // An upload has looked for the home already.
         let is_upload = matches!(write.action, Action::Upload { .. });
         let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };

@@ -36,7 +36,8 @@ impl Api {
         let cited = evidence.iter().flatten().filter(|(kind, _)| *kind == EvidenceKind::File);
         let files: BTreeSet<FileId> = cited.filter_map(|(_, reference)| reference.parse().ok()).collect();
         // The files of a candidate belong to the run.
-        let files = if a.has("evidence") { self.citable_files(&call.caller, shard, files).await? } else { files };
+        let files =
+            if a.has("evidence") { self.without_hidden_files(&call.caller, shard, files).await? } else { files };
         let facts = if files.is_empty() {
             FileChecks::new()
         } else if self.read(GroupId::Shard(shard), is_allowed).await? {

@@ -6,7 +6,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
 use quorate_model::view::{self, RunView};
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, Query, QueryAnswer, Refusal, Report, RunId};
+use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, Report, RunId};
 use quorate_statemachine::shard::{read, refuse};
 
 use crate::api::calls::call::Call;
@@ -61,6 +61,7 @@ impl Api {
         let named = a.items("files").iter().filter_map(Value::as_str).map(str::to_owned).collect();
         let files =
             self.file_infos(&call.caller.org, &named).await?.into_keys().filter_map(|id| id.parse().ok()).collect();
+        let files = self.without_hidden_files(&call.caller, token.run.0.shard, files).await?.into_iter().collect();
         self.write(call, token.run.0.shard, Action::Report { token, report, files }).await
     }
 
@@ -107,11 +108,11 @@ impl Api {
     }
 
     /// What agents have reported about the present results and the open escalations of a run.
-    pub async fn reports(&self, org: &str, run: RunId) -> Result<view::Reports, Refusal> {
+    pub async fn reports(&self, reader: &Caller, run: RunId) -> Result<view::Reports, Refusal> {
         if !self.has_claims_profile() {
             return Ok(view::Reports::new());
         }
-        let query = Query::Reports { org: org.to_owned(), run };
+        let query = self.for_reader(reader, Query::Reports { org: reader.org.clone(), run });
         let QueryAnswer::Reports(reports) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
