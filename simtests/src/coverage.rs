@@ -42,10 +42,15 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "KilledRecovery",
                 "UnknownOutcome",
                 "Subscription",
+                "HiddenRun",
                 "AgedStart",
                 "SlowSnapshot",
                 "CrashAfterAnswer",
                 "HeldPastElection",
+                "AcceptedDelivery",
+                "ReportedRun",
+                "ScheduledRun",
+                "MissedTime",
             ]
             .map(String::from)
             .into(),

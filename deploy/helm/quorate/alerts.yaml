@@ -77,6 +77,21 @@ groups:
           summary: Notifications of shard {{ $labels.group }} have waited for {{ $value | humanizeDuration }}
           runbook_url: docs/operators/runbooks.md#notifications-are-not-sent
 
+      - alert: QuorateWebhookStuck
+        expr: max by (namespace, job, process, webhook) (quorate_webhook_oldest_age_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A message of the webhook {{ $labels.webhook }} of {{ $labels.process }} has waited for {{ $value | humanizeDuration }}
+          runbook_url: docs/operators/runbooks.md#messages-of-a-webhook-wait
+
+      - alert: QuorateWebhookDropped
+        expr: sum by (namespace, job, process, webhook) (quorate_webhook_messages_dropped) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The webhook {{ $labels.webhook }} of {{ $labels.process }} has dropped messages
+          runbook_url: docs/operators/runbooks.md#messages-of-a-webhook-were-dropped
+
       - alert: QuorateNoticesRefused
         # The second part sees a refusal before the first scrape.
         expr: |
@@ -122,6 +137,14 @@ groups:
         annotations:
           summary: Expired runs and old backups are not deleted until an operator confirms it
           runbook_url: docs/operators/runbooks.md#deletion-is-paused
+
+      - alert: QuorateScheduleFails
+        expr: max by (namespace, job, state) (quorate_schedules{state=~"late|refused"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Schedules whose start is {{ $labels.state }}: {{ $value }}"
+          runbook_url: docs/operators/runbooks.md#a-schedule-fails
 
       - alert: QuorateScrubOverdue
         expr: quorate_scrub_overdue == 1

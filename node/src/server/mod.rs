@@ -154,7 +154,6 @@ impl Server {
             stall_timeout: limits.stall_timeout,
             tracker: public_tracker.clone(),
         });
-        let hooks = quorate_http::http::hooks::routes(&node.api, &rate_limit, &public_tracker);
         let routes = public(Public {
             tools: Arc::clone(&node.api) as _,
             rest: quorate_http::http::rest::routes(Arc::clone(&node.api)),
@@ -163,8 +162,8 @@ impl Server {
             guard,
             upload_bytes_max,
             limits,
+            pages: pages.merge(quorate_http::http::hooks::routes(&node.api, &rate_limit, &public_tracker)),
             rate_limit,
-            pages: pages.merge(hooks),
             metrics,
             tracker: public_tracker,
         });

@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow};
 use quorate_adapters::archive::Archive;
 use quorate_adapters::listener_tls::ListenerTls;
 use quorate_adapters::notices::Delivery;
-use quorate_adapters::outbox::Destination;
+use quorate_adapters::outbox::{Destination, Receivers};
 use quorate_adapters::peers::{ClusterTls, GrpcNetwork};
 use quorate_adapters::telemetry::TraceMetrics;
 use quorate_cluster::cluster::bootstrap::BootstrapSettings;
@@ -84,6 +84,8 @@ pub struct LiveSettings {
     pub destination: Arc<Destination>,
     /// For notices to people. At first, they are only written to the log.
     pub delivery: Arc<Delivery>,
+    /// For the outbound webhooks of processes.
+    pub receivers: Arc<Receivers>,
     /// Changes of the settings file that are not applied, and what to do.
     pub problems: Vec<String>,
     /// What the nodes of a cluster compare.
@@ -115,6 +117,7 @@ impl LiveSettings {
             organizations: Arc::new(organizations),
             destination: Arc::new(destination),
             delivery: Arc::default(),
+            receivers: Arc::default(),
             problems: Vec::new(),
             compared: Arc::default(),
         })

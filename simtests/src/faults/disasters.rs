@@ -11,7 +11,8 @@ use quorate_service::backup::{RestoreOptions, RestoredNode, is_unused};
 
 use super::operations::wait_for_redundancy;
 use super::{Fault, guide};
-use crate::invariants::{acknowledged, backup, digests, liveness, one_cluster};
+use crate::clients::schedules::start_before_disaster;
+use crate::invariants::{acknowledged, backup, digests, liveness, one_cluster, schedules};
 use crate::machine::{Hold, Machine};
 use crate::ports::disk::Disk;
 use crate::ports::network::address;
@@ -22,6 +23,7 @@ impl Fault {
     pub(super) async fn restore(&mut self) -> Option<()> {
         let setup = Some(&world().setup).filter(|setup| setup.has_backup)?;
         let (storage, through) = backup::check().await;
+        start_before_disaster().await;
         let (first, mut holds) = destroy();
         first.disk.replace(&Disk::default());
         if self.dice.percent(50) {
@@ -57,7 +59,11 @@ impl Fault {
         }
         drop(holds);
         liveness::check().await;
-        acknowledged::check(&digests::check().await, through);
+        schedules::settle().await;
+        let states = digests::check().await;
+        schedules::check(&states);
+        acknowledged::check(&states, through);
+        crate::invariants::webhooks::check_after_restore().await;
         Some(())
     }
 

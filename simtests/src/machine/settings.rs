@@ -18,9 +18,10 @@ use quorate_service::jobs::retention::{OrganizationRules, Rules};
 use quorate_service::jobs::settings::{BACKUP, ComparedSettings};
 use quorate_service::node::{MemberOptions, NodeOptions, Ports};
 use quorate_service::operations::OperatedBy;
-use quorate_service::organization::Organization;
+use quorate_service::organization::{Organization, Secret};
 
 use super::Machine;
+use crate::clients::bound::{SECRET, SECRET_NAME};
 use crate::clients::processes::{RETENTION, SHORT_LIVED};
 use crate::clients::{DECIDERS, ORG};
 use crate::invariants::retention::BACKUP_KEEP;
@@ -46,12 +47,13 @@ impl Machine {
         settings.checks.timeout = Duration::from_secs(2 * factor);
         let members =
             [DECIDERS, &settings.operators].map(|group| (group.to_owned(), vec![format!("{group}@example.com")]));
+        let secrets = [(SECRET_NAME.to_owned(), Secret::new(SECRET))].into();
         NodeOptions {
             // Without the setting, a cluster gets a shard for each node.
             shards: (setup.founders == 0 || setup.shards != 2).then_some(setup.shards),
             cluster: (setup.founders > 0).then(|| self.member_options(process)),
             organizations: Live::fixed(
-                [(ORG.to_owned(), Organization { members: members.into(), ..Organization::default() })].into(),
+                [(ORG.to_owned(), Organization { members: members.into(), secrets, ..Organization::default() })].into(),
             ),
             settings_problems: Live::fixed(Vec::new()),
             token_problems: Live::fixed(Vec::new()),
@@ -139,6 +141,7 @@ impl Machine {
             metrics,
             notifications: Live::fixed(()).map(|()| Arc::new(Outside) as _),
             notices: Live::fixed(()).map(|()| Arc::new(Outside) as _),
+            webhooks: Live::fixed(()).map(|()| Arc::new(Outside) as _),
             open_store: Arc::new(|_| Box::pin(async { Ok(Arc::new(Outside) as _) })),
             upload_store: world().setup.has_upload_store.then(|| Arc::new(Outside) as _),
             archive: Some(Arc::new(Outside)),

@@ -148,3 +148,17 @@ tests:
             exp_annotations:
               summary: No other node reaches node 2
               runbook_url: docs/operators/runbooks.md#a-node-is-down
+
+  - name: The alerts of a webhook continue on a new leader
+    interval: 1m
+    input_series:
+      - { series: 'quorate_webhook_oldest_age_seconds{instance="a", process="p", webhook="erp"}', values: 1000x3 stale }
+      - { series: 'quorate_webhook_oldest_age_seconds{instance="b", process="p", webhook="erp"}', values: _x4 1200x3 }
+      - { series: 'quorate_webhook_oldest_age_seconds{instance="b", process="p", webhook="crm"}', values: 60x7 }
+      - { series: 'quorate_webhook_messages_dropped{instance="b", process="p", webhook="erp"}', values: _x4 1x3 }
+    promql_expr_test:
+      - expr: count by (alertname, webhook) (ALERTS{alertstate="firing", process="p"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="QuorateWebhookStuck", webhook="erp"}', value: 1 }
+          - { labels: '{alertname="QuorateWebhookDropped", webhook="erp"}', value: 1 }

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import time
 import uuid
 
 from experiment import Cases, Experiment, Onset
@@ -56,6 +57,59 @@ def use_webhook(experiment: Experiment, node: Node) -> Service:
     node.settings["notifications"] = {"webhook_url": webhook.url, "secret_env": "SECRET", "private_addresses": True}
     node.environment["SECRET"] = "a secret for notifications"
     return webhook
+
+
+def bind_webhook(experiment: Experiment, onset: Onset) -> Cluster:
+    """Starts a node with a process that reports new work. With `LATER`, the receiver takes one message first."""
+    cluster, node = single_node(experiment)
+    receiver = experiment.service()
+    node.settings["notifications"] = {"private_receivers": ["127.0.0.1"]}
+    node.settings["organizations"] = {"demo": {"secrets": {"erp": {"secret_env": "SECRET"}}}}
+    node.environment["SECRET"] = "a secret for the webhook of a process"
+    experiment.start()
+    cluster.publish(*APPROVAL)
+    set_bindings(cluster, {"outbound": {"erp": {"url": receiver.url, "secret": "erp", "when": ["work_opened"]}}})
+    if onset is Onset.LATER:
+        receiver.start()
+        cluster.start_run()
+        wait_for_text(lambda: cluster.output("webhooks", "show", "p"), "1 sent")
+        experiment.wait_until_quiet()
+        receiver.stop()
+    cluster.start_run()
+    wait_for_text(node.log, "cannot send messages of a webhook")
+    return cluster
+
+
+def set_bindings(cluster: Cluster, bindings: object) -> None:
+    file = cluster.folder / "bindings.json"
+    file.write_text(json.dumps(bindings))
+    result = cluster.run("process", "bindings", "p", "--set", str(file))
+    assert result.returncode == 0, result.stderr
+
+
+def check_process_webhook(experiment: Experiment, onset: Onset) -> None:
+    """Two messages wait too long, and an operator discards one."""
+    cluster = bind_webhook(experiment, onset)
+    cluster.start_run()
+    cluster.nodes[0].set_faults(Faults(skipped_s=20 * MINUTE_S))
+    status = json.loads(cluster.output("webhooks", "show", "p", "--json"))
+    cluster.run("webhooks", "discard", "p", "erp", status["outbound"][0]["messages"][0]["id"])
+    experiment.wait_for_alerts(process="p", webhook="erp")
+    wait_for_text(cluster.nodes[0].log, "dropped a message of a webhook")
+    set_bindings(cluster, {})
+    wait_for_text(lambda: cluster.output("webhooks", "show", "p"), "0 waiting, 2 dropped")
+    cluster.nodes[0].set_faults(Faults(skipped_s=2 * HOUR_S))
+    experiment.wait_until_quiet()
+
+
+@cases.add(Onset.LATER, "QuorateWebhookStuck", "QuorateWebhookDropped")
+def receiver_of_a_process_stops(experiment: Experiment) -> None:
+    check_process_webhook(experiment, Onset.LATER)
+
+
+@cases.add(Onset.AT_START, "QuorateWebhookStuck", "QuorateWebhookDropped")
+def receiver_of_a_process_never_answers(experiment: Experiment) -> None:
+    check_process_webhook(experiment, Onset.AT_START)
 
 
 def use_mail_server(experiment: Experiment, node: Node) -> Service:
@@ -423,6 +477,40 @@ def only_node_is_killed(experiment: Experiment) -> None:
     experiment.wait_for_alerts()
     node.start()
     experiment.wait_until_quiet()
+
+
+def cause_refused_schedule(cluster: Cluster) -> None:
+    """The next time is a few seconds ahead, and an open run has its key."""
+    cluster.publish()
+    schedule = {"cron": f"{int(time.time() + 3) % 60} * * * * *", "zone": "UTC", "inputs": {"text": "text"}}
+    file = cluster.folder / "bindings.yaml"
+    for schedules in ({}, {"often": schedule}):
+        file.write_text(json.dumps({"key": "text", "schedules": schedules}))
+        assert cluster.run("process", "bindings", "p", "--set", str(file)).returncode == 0
+        cluster.try_start_run()
+    wait_for_text(lambda: cluster.output("schedules", "show", "p", "often"), "often: refused")
+
+
+@cases.add(Onset.LATER, "QuorateScheduleFails")
+def schedule_is_refused(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    experiment.start_healthy()
+    cause_refused_schedule(cluster)
+    experiment.wait_for_alerts(state="refused")
+    wait_for_text(node.log, "the start of a schedule was refused")
+    assert cluster.run("schedules", "pause", "p", "often").returncode == 0
+    experiment.wait_until_quiet()
+
+
+@cases.add(Onset.AT_START, "QuorateScheduleFails")
+def node_starts_with_a_refused_schedule(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    node.start()
+    node.wait_until_ready()
+    cause_refused_schedule(cluster)
+    node.kill()
+    experiment.start()
+    experiment.wait_for_alerts(state="refused")
 
 
 @cases.add(Onset.LATER, "QuorateDeletionPaused")

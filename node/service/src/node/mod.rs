@@ -109,13 +109,8 @@ impl Node {
 
         let (unfit, problems) = (SharedUnfit::default(), options.settings_problems);
         let peers = cluster.as_ref().map(|cluster| Arc::clone(&cluster.member.peers));
-        metrics.register(Box::new(NodeMetrics::new(
-            &groups,
-            peers.as_ref(),
-            &unfit,
-            limits.disk_free_bytes_min,
-            problems.clone(),
-        )));
+        let own = NodeMetrics::new(&groups, peers.as_ref(), &unfit, limits.disk_free_bytes_min, problems.clone());
+        metrics.register(Box::new(own));
 
         let stop = CancellationToken::new();
         let (backup, backup_task) =

@@ -8,7 +8,7 @@ use quorate_cluster::cluster::bootstrap::BootstrapSettings;
 use quorate_cluster::cluster::fitness::HealthLimits;
 use quorate_cluster::peers::{Build, Connector};
 use quorate_env::clock::Clock;
-use quorate_env::delivery::{NoticeSender, NotificationSender};
+use quorate_env::delivery::{NoticeSender, NotificationSender, WebhookSender};
 use quorate_env::live::Live;
 use quorate_env::metrics::MetricsRegistry;
 use quorate_env::network::Accept;
@@ -81,6 +81,7 @@ pub struct Ports {
     pub metrics: Arc<dyn MetricsRegistry>,
     pub notifications: Live<dyn NotificationSender>,
     pub notices: Live<dyn NoticeSender>,
+    pub webhooks: Live<dyn WebhookSender>,
     pub open_store: OpenStore,
     /// `None`: the shards store uploaded bytes.
     pub upload_store: Option<Arc<dyn UploadStore>>,

@@ -68,6 +68,12 @@ impl Arguments {
         if issues.is_empty() { Ok(Self(arguments)) } else { Err(invalid(issues.into_vec())) }
     }
 
+    /// Sets a request id that the schema need not allow, so that no client can have used it.
+    pub(crate) fn with_request_id(mut self, request: &str) -> Self {
+        self.0.set("requestId", request);
+        self
+    }
+
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.get(name).is_some()
     }
