@@ -11,13 +11,14 @@ use quote::ToTokens;
 use syn::{Attribute, Fields, Item};
 
 /// All types in these places count if they derive `Deserialize`, or have numbers for use in keys.
-const SOURCES: [&str; 12] = [
+const SOURCES: [&str; 13] = [
     "process/src/time.rs",
     "proto/src",
     "statemachine/src",
     "node/service/src/api",
     "node/http/src/auth/sign_in.rs",
     "node/service/src/backup",
+    "node/service/src/organization/limits.rs",
     "node/cluster/src/cluster/bootstrap",
     "node/cluster/src/peers/node_info.rs",
     "node/raft/src/format1",

@@ -1,10 +1,14 @@
 //! The settings of organizations.
 
+mod limits;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+
+pub use limits::UsageLimits;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -19,14 +23,6 @@ pub struct Organization {
     pub retention: OrganizationRetention,
     /// The secrets that the bindings of its processes can name.
     pub secrets: BTreeMap<String, Secret>,
-}
-
-/// The limits of an organization. `None`: no limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct UsageLimits {
-    pub open_runs: Option<u64>,
-    pub stored_bytes: Option<u64>,
 }
 
 /// A secret that signs webhooks.

@@ -10,7 +10,7 @@ inbound:
     hmac: { header: X-Signature, id: X-Delivery }
     fields: { invoice: /number }
   paid:  # sends an event
-    secret: shop
+    secret: bank
     event: payment_received
     key: /data/invoice
 outbound:

@@ -75,6 +75,9 @@ pub fn read(file: &[u8], context: &Context<'_>) -> Result<(BindingsFile, Vec<Iss
 }
 
 fn read_text(text: &str, context: &Context<'_>) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
+    if let Some(index) = text.lines().position(|line| line.starts_with("```")) {
+        return Err(vec![file_issue(Some(index + 1), "is Markdown; remove the lines with ```".to_owned())]);
+    }
     let (value, issues) = yaml_file::read(text)?;
     if value.is_null() && issues.is_empty() {
         return Err(vec![file_issue(None, "is empty; to remove all bindings but the roles, write {}".to_owned())]);

@@ -114,7 +114,10 @@ fn encodings_and_styles_give_the_same_bindings() {
     for text in [
         format!("\u{feff}---\n{EXAMPLE}...\n").replace('\n', "\r\n"),
         EXAMPLE.replace('\n', "\r"),
-        EXAMPLE.replacen("secret: shop", "secret: &s shop", 1).replace("secret: shop", "secret: *s"),
+        EXAMPLE
+            .replace("second_ok:", "'second_ok':")
+            .replace("  erp:", "  &name erp:")
+            .replace("secret: erp", "secret: *name"),
         EXAMPLE.replace("hana@", "Hana@"),
         expected.to_yaml(),
         expected.to_json().to_string(),
@@ -131,6 +134,7 @@ fn a_damaged_or_large_file_is_refused() {
         (b"escalations: B\xfcro".to_vec(), "save the file as UTF-8"),
         (EXAMPLE.replace("  ", "\u{a0}\u{a0}").into(), "no-break space"),
         (format!("{EXAMPLE}access: {{}}").into(), "access"),
+        (format!("```yaml\n{EXAMPLE}```").into(), "line 1: file: is Markdown"),
         (many.into(), "keep at most 100"),
         (EXAMPLE.replace("rent", &"x".repeat(BYTES_MAX)).into(), "larger than 65536"),
     ] {

@@ -8,6 +8,7 @@ use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::GroupList;
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
 use serde_json::json;
@@ -43,6 +44,7 @@ struct ProcessPage {
     /// `None`: the operators.
     escalations: Option<String>,
     has_agents: bool,
+    has_named_agents: bool,
     systems: Vec<String>,
     profiles: Vec<&'static str>,
     /// Safe HTML.
@@ -95,6 +97,8 @@ pub(super) async fn show(
         roles: roles.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
+        has_named_agents: bindings::rules(&catalog, &visitor.caller.org, &name)?
+            .is_some_and(|row| !row.rules.access.agents.is_empty()),
         systems: process.systems.clone(),
         profiles,
         body: prose::body(&row.body, 3),

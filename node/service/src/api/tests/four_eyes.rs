@@ -55,7 +55,7 @@ fn approve<G: TestGroups>(server: &TestServer<G>, who: &str, run: &str) {
 
 fn as_fin<G: TestGroups>(server: &TestServer<G>, run: &str, number: u8, action: fn(WorkItemId) -> Action) {
     let item: WorkItemId = item(server, run, "id").parse().unwrap();
-    let id = ChangeId { request: [number; 16], body: [number; 16] };
+    let id = ChangeId { request: [100 + number; 16], body: [number; 16] };
     wait(server.api.repair_run(&caller("fin"), id, item.run, action(item))).unwrap();
 }
 

@@ -284,13 +284,12 @@ fn write_access_samples(server: &RaftServer) {
 /// Writes rows and log entries. Kinds that the data folders in `tests/released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
+    // First, since it expects no other process and no other work.
+    run_supplier_process(&server);
     super::run_keys::write_samples(&server);
     super::four_eyes::write_samples(&server);
     super::schedules::write_samples(&server);
     super::webhooks::write_samples(&server);
-    // `check_runs` expects the other runs to be newer.
-    server.advance(1);
-    run_supplier_process(&server);
     server.publish(&DELIVERY.replace("due: 1h", &format!("due: 1h\n    workflow: {WORKFLOW}")));
     let ended = start_run(&server, "ended");
     send_event(&server, &ended);
@@ -342,6 +341,7 @@ fn write_samples() {
         command: Box::new(retire),
         client: ClientInfo::default(),
     });
+    write_access_samples(&server);
     for command in node_commands() {
         server.catalog(CatalogCommand::NodeByOperator { org: org(), by: by(), command });
     }
@@ -351,7 +351,6 @@ fn write_samples() {
         server.catalog(CatalogCommand::ChangeKeys { org: org(), by: by(), change });
     }
     write_agent_key_samples(&server);
-    write_access_samples(&server);
     write_name_and_reindex_samples(&server);
     let samples: Vec<_> = TABLES.into_iter().flat_map(|(table, name)| all_rows(&engine, table, name)).collect();
     write("store", &samples);
@@ -372,10 +371,12 @@ fn the_data_of_each_feature_level_can_be_read() {
 /// The runs continue where they were.
 fn check_runs(level: u32, rows: &[Sample]) {
     let (_, server) = start(rows, 2);
-    let runs = server.ok("mira", "list_runs", "{}");
-    let mut states = [0, 1, 2, 3, 4, 5].map(|position| text(&runs, &format!("items.{position}.state")));
+    let supplier = server.ok("olga", "list_runs", r#"{"process":"supplier-onboarding"}"#);
+    assert_eq!(text(&supplier, "items.0.state"), "ended");
+    let runs = server.ok("mira", "list_runs", r#"{"process":"delivery"}"#);
+    let mut states = [0, 1, 2, 3, 4].map(|position| text(&runs, &format!("items.{position}.state")));
     states.sort();
-    assert_eq!(states, ["active", "active", "cancelled", "ended", "ended", "waiting"]);
+    assert_eq!(states, ["active", "active", "cancelled", "ended", "waiting"]);
     let run = start_run(&server, "ready");
     finish(&server, &run);
     let has_workflows = level >= FeatureLevels::WORKFLOWS;

@@ -3,6 +3,7 @@
 //! Time is paused, so a sleep ends only when the backup has nothing left to do, however slow the disk is.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod bindings;
 mod broken;
 mod others;
 mod wrong_clock;
