@@ -265,6 +265,8 @@ fn a_crashed_start_neither_blocks_its_key_nor_arrives_late() {
     let key = &moving_key();
     for (moved, proposals) in [0, usize::MAX].into_iter().flat_map(|moved| (0..4).map(move |left| (moved, left))) {
         let server = keyed();
+        // The first answer of a server takes one more proposal, for the signing key.
+        server.ok("a1", "start_run", r#"{"process":"p","inputs":{},"requestId":"other"}"#);
         grow(&server, moved);
         server.groups.left.store(proposals, Relaxed);
         if at(&server.call("a1", "start_run", &start(key, "crashed")), "data").is_some() {
