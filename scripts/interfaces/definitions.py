@@ -58,7 +58,8 @@ def openapi(document: Any) -> set[str]:
 
 def operation_lines(name: str, operation: Any, document: Any) -> Iterator[str]:
     yield from [name, f"{name} is named {operation['operationId']}"]
-    for parameter in operation.get("parameters", []):
+    for given in operation.get("parameters", []):
+        *_, parameter = alternatives(given, document)
         # The documents of 2b474ee and 896ce22 describe optional parameters of the query as parts of the path.
         is_query = parameter["in"] == "path" and f"{{{parameter['name']}}}" not in name
         place = f"{'query' if is_query else parameter['in']} {parameter['name']}"
@@ -71,7 +72,8 @@ def operation_lines(name: str, operation: Any, document: Any) -> Iterator[str]:
     for media_type, content in body.get("content", {}).items():
         yield f"{name} takes {media_type}"
         yield from schema_lines(f"{name} body", content.get("schema"), document, True)
-    for status, response in operation["responses"].items():
+    for status, given in operation["responses"].items():
+        *_, response = alternatives(given, document)
         for media_type, content in response.get("content", {"empty": {}}).items():
             yield f"{name} {status} is {media_type}"
             # All routes share the bodies of errors.
