@@ -10,19 +10,19 @@ use quorate_proto::catalog::{CatalogCommand, ChangeId, SetBindings};
 use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{cancel, clean, days, on_node, rows, upload};
-use super::server::{TestServer, at, caller, text, wait};
+use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use crate::audit::{Content, verify};
 use crate::jobs::retention::Rules;
 
-const PROCESS: &str = "---\nname: p\ndescription: d\ninputs:\n  pdf: string\n  copy: { type: string, optional: true }\n  \
+const PROCESS: &str = "---\nname: scan\ndescription: d\ninputs:\n  pdf: string\n  copy: { type: string, optional: true }\n  \
     note: { type: string, optional: true }\nsteps:\n  - { id: a, agent: Work. }\n  - { id: done, finish: done }\n---\n";
 
-fn bind(server: &TestServer, change: impl FnOnce(&mut Bindings)) {
-    let mut set = SetBindings { org: "demo".to_owned(), process: "p".to_owned(), ..SetBindings::default() };
+fn bind<G: TestGroups>(server: &TestServer<G>, change: impl FnOnce(&mut Bindings)) {
+    let mut set = SetBindings { org: "demo".to_owned(), process: "scan".to_owned(), ..SetBindings::default() };
     set.bindings.rules.files = ["pdf", "copy"].map(str::to_owned).into();
     change(&mut set.bindings);
     server.catalog(CatalogCommand::SetBindings(Box::new(set)));
-    wait(server.api.spread_rules("demo", "p")).unwrap();
+    wait(server.api.spread_rules("demo", "scan")).unwrap();
 }
 
 fn bound() -> TestServer {
@@ -34,10 +34,10 @@ fn bound() -> TestServer {
 
 fn arguments(request: &str, inputs: &[(&str, &str)]) -> String {
     let inputs: Vec<_> = inputs.iter().map(|(name, value)| format!(r#""{name}":"{value}""#)).collect();
-    format!(r#"{{"process":"p","requestId":"{request}","inputs":{{{}}}}}"#, inputs.join(","))
+    format!(r#"{{"process":"scan","requestId":"{request}","inputs":{{{}}}}}"#, inputs.join(","))
 }
 
-fn start(server: &TestServer, request: &str, inputs: &[(&str, &str)]) -> String {
+fn start<G: TestGroups>(server: &TestServer<G>, request: &str, inputs: &[(&str, &str)]) -> String {
     text(&server.ok("a1", "start_run", &arguments(request, inputs)), "run.id")
 }
 
@@ -48,6 +48,13 @@ fn claim(server: &TestServer, run: &str) -> Value {
 fn stored_files(server: &TestServer) -> BTreeSet<String> {
     let id = |(key, _): (Key, Vec<u8>)| if let Key::File { file } = key { Some(file.to_string()) } else { None };
     rows(server).into_iter().filter_map(id).collect()
+}
+
+pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
+    server.publish(PROCESS);
+    bind(server, |_| {});
+    server.refused("a1", "start_run", &arguments("with-file", &[("pdf", "none")]));
+    start(server, "with-file", &[("pdf", &upload(server, 77))]);
 }
 
 #[test]

@@ -287,6 +287,7 @@ fn write_samples() {
     // First, since it expects no other process and no other work.
     run_supplier_process(&server);
     super::run_keys::write_samples(&server);
+    super::input_files::write_samples(&server);
     super::four_eyes::write_samples(&server);
     super::schedules::write_samples(&server);
     super::webhooks::write_samples(&server);
