@@ -103,6 +103,7 @@ worker-outages: setup ## Let 200 steps wait through outages of two minutes, and 
 
 ##@ Benchmarks
 
+bench-access: ## Compare the lists of a person who may read ten runs with those of an operator (ARGS="--runs 100000")
 bench-figures: ## Measure the figures of a process: their page, and their cost for a write (ARGS="--runs 100000 --rounds 7")
 bench-fleet: ## Check 100 agents that take the first item, and 100 idle subscribers (ARGS="--runs 5 --seconds 10 --nodes 1,3")
 bench-isolation: ## Measure how much one client at its worst slows others (ARGS="--rounds 9")
@@ -111,8 +112,9 @@ bench-pages: ## Measure how fast the pages open with many open runs (ARGS="--ope
 bench-refusals: ## Check that refused writes do not get slower (ARGS="--count 100000")
 bench-restart: ## Measure the restart of a node with many runs (ARGS="--open 100000 --ended 1000000")
 bench-scale: ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
+bench-schedules: ## Measure idle schedules, and many that are due at once (ARGS="--idle 10000 --due 1000 --seconds 60")
 bench-uploads: ## Measure the bytes that a node writes for each uploaded byte (ARGS="--mib 1024")
-$(addprefix bench-,figures fleet isolation listeners pages refusals restart scale uploads): bench-%: setup
+$(addprefix bench-,access figures fleet isolation listeners pages refusals restart scale schedules uploads): bench-%: setup
 	@$(call harness,bench) $* $(ARGS)
 
 bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an overload (LIMIT_S=60)

@@ -113,7 +113,7 @@ fn an_item_says_what_happened_before() {
 }
 
 /// Counts the rows that are read.
-struct CountingStore<'a>(&'a dyn Read, Cell<usize>);
+pub struct CountingStore<'a>(pub &'a dyn Read, pub Cell<usize>);
 
 impl Read for CountingStore<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal> {

@@ -43,7 +43,7 @@ impl Operations {
             (Some(_), Some(_)) | (None, None) => return Err(invalid("person, group: give one of the two".to_owned())),
         }
         let filter = WorkFilter { assigned: assigned.into_iter().collect(), process, version, role };
-        let found = self.api.waiting_items(&caller.org, &filter, cursor.as_deref(), limit).await?;
+        let found = self.api.waiting_items(caller, &filter, cursor.as_deref(), limit).await?;
         let mut items = Vec::new();
         for item in &found.items {
             items.extend(WaitingItem::of(typed(item)?));

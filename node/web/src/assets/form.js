@@ -47,8 +47,8 @@ const controls = () => find("input[name]:not([type=hidden], [type=file]), textar
 const isChoice = control => ["radio", "checkbox"].includes(control.type);
 
 const save = () => {
-  // The editor keeps its own text.
-  if (!form?.hasAttribute("data-keep")) return;
+  // The editor keeps its own text, and a restricted process has no drafts.
+  if (!form?.dataset.keep) return;
   /** @type {Draft} */
   const draft = {
     answers: controls().filter(it => !isChoice(it) || it.checked).map(it => [it.name, it.value]),

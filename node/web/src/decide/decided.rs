@@ -35,7 +35,7 @@ pub(super) struct Closed(ClosedItem);
 impl Closed {
     /// `None` if it is open, or there is no such item.
     pub(super) async fn read(web: &Web, caller: &Caller, item: &str) -> Result<Option<Self>, PageError> {
-        web.api.closed_item(&caller.org, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
+        web.api.closed_item(caller, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
     }
 
     /// Whether this is the effect of the caller's `decision`. A check can hold completed work.

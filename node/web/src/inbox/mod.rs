@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use quorate_model::sentence::{quantity, title};
-use quorate_proto::{Case, Inbox, InboxItem, InboxQuery, Refusal, RunId};
+use quorate_proto::{Caller, Case, Inbox, InboxItem, InboxQuery, Refusal, RunId};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -112,7 +112,7 @@ async fn show(
     let saved = SavedFilters::of(&headers, &visitor.caller).views(&filter);
     let mut shown: Vec<_> = inbox.items.iter().filter(|item| filter.has(item, &versions)).collect();
     let omitted = shown.len().saturating_sub(ROWS_MAX);
-    let (cases, names) = tokio::join!(sort_and_cut(&web, org, &mut shown, filter.order), web.names(org));
+    let (cases, names) = tokio::join!(sort_and_cut(&web, &visitor.caller, &mut shown, filter.order), web.names(org));
     let mut frame = visitor.frame(&format!("Inbox ({})", count(inbox.open)), Section::Inbox);
     frame.set_inbox(&inbox, clock);
     let sample = if inbox.open == 0 && !inbox.is_partial { sample::offer(&web, &catalog, &visitor)? } else { None };
@@ -136,13 +136,13 @@ async fn show(
 }
 
 /// Keeps the items that get a row, and returns their cases. Reads the cases of the others only if the order needs them.
-async fn sort_and_cut(web: &Web, org: &str, items: &mut Vec<&InboxItem>, order: Order) -> BTreeMap<RunId, Case> {
+async fn sort_and_cut(web: &Web, reader: &Caller, items: &mut Vec<&InboxItem>, order: Order) -> BTreeMap<RunId, Case> {
     if order != Order::Largest {
         order.sort(items, &BTreeMap::new());
         items.truncate(ROWS_MAX);
     }
     let runs = items.iter().map(|item| item.id.run).collect();
-    let cases = web.api.cases(org, runs).await;
+    let cases = web.api.cases(reader, runs).await;
     order.sort(items, &cases);
     items.truncate(ROWS_MAX);
     cases

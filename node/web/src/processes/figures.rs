@@ -92,7 +92,7 @@ async fn show(
     visitor: Visitor,
     uri: Uri,
 ) -> Result<Response, PageError> {
-    let figures = web.api.figures(&visitor.caller.org, &name, &page_query(&uri)?).await?;
+    let figures = web.api.figures(&visitor.caller, &name, &page_query(&uri)?).await?;
     let row = version(&catalog(&web).await?, &visitor, &name, Some(figures.version))?;
     let chosen = (!figures.all_versions).then_some(row.number);
     let link = |figure: &str, from: &str, to: &str| {
@@ -147,7 +147,7 @@ async fn read(
     query: Given<FiguresQuery>,
 ) -> Result<ProcessFigures, PageError> {
     let query = parameters(query)?;
-    Ok(web.api.figures(&visitor.caller.org, name, &query).await?)
+    Ok(web.api.figures(&visitor.caller, name, &query).await?)
 }
 
 async fn export_csv(
@@ -206,7 +206,7 @@ async fn runs(
 ) -> Result<Response, PageError> {
     let query = parameters(query)?;
     let row = version(&catalog(&web).await?, &visitor, &name, query.version)?;
-    let (found, selection) = web.api.figure_runs(&visitor.caller.org, &name, &query).await?;
+    let (found, selection) = web.api.figure_runs(&visitor.caller, &name, &query).await?;
     let mut runs = Vec::new();
     for item in &found.items {
         let run: FoundRun = typed(item)?;

@@ -71,7 +71,7 @@ async fn read_all(web: &Web, visitor: &Visitor, form: &RunQuery) -> Result<Sheet
     let mut query = RunQuery { cursor: None, ..vocabulary.query(form, &visitor.clock) };
     let mut sheet = Sheet::default();
     loop {
-        let found = web.api.search_runs(org, &query, RUNS_PER_SEARCH).await?;
+        let found = web.api.search_runs(&visitor.caller, &query, RUNS_PER_SEARCH).await?;
         let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
         let catalog = web.catalog().await.map_err(Refusal::from)?;
         let versions = Versions::read(&catalog, org, runs.iter().map(|run| (&*run.process, run.version)).collect())?;

@@ -95,10 +95,10 @@ async fn changes(
     let subscription = web.api.subscribe(&visitor.caller, [format!("run://{id}")].into()).await?;
     let end = Instant::now() + WAIT_MAX;
     let changed = 'wait: loop {
-        if web.api.run_revision(&visitor.caller.org, id).await? != shown.revision {
+        if web.api.run_revision(&visitor.caller, id).await? != shown.revision {
             break true;
         }
-        let run: FoundRun = typed(&web.api.find_run(&visitor.caller.org, id).await?)?;
+        let run: FoundRun = typed(&web.api.find_run(&visitor.caller, id).await?)?;
         while lacks_agent(&web, &visitor, &run) == shown.lacks_agent {
             tokio::select! {
                 biased;

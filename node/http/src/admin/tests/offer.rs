@@ -42,7 +42,10 @@ async fn check_needs_an_evaluator() {
         "{issues:?}"
     );
     let described = server.call_tool("demo", "describe", json!({})).await;
-    assert_eq!(described["data"]["profiles"], json!(["parallel-1", "workflow-1", "quorate-claims-1"]));
+    assert_eq!(
+        described["data"]["profiles"],
+        json!(["parallel-1", "workflow-1", "quorate-claims-1", "quorate-access-1"])
+    );
 
     server.restart(vec!["parallel-1", "check-1"], all_tools(), None);
     server.publish("p", json!({})).await;
@@ -77,7 +80,10 @@ async fn evidence_and_events_need_their_tools() {
 
     let described = server.call_tool("demo", "describe", json!({})).await;
     assert_eq!(described["data"]["tools"], json!(all_tools()));
-    assert_eq!(described["data"]["profiles"], json!(["parallel-1", "workflow-1", "quorate-claims-1"]));
+    assert_eq!(
+        described["data"]["profiles"],
+        json!(["parallel-1", "workflow-1", "quorate-claims-1", "quorate-access-1"])
+    );
 }
 
 /// Nodes of the previous release could not read the log entry that installs a workflow.

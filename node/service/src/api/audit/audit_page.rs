@@ -12,6 +12,7 @@ use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::search_terms::fold;
 
 use super::audit_log::{PAGE_ENTRIES, Position, ShowCatalogEntry, Source, read_position};
+use crate::api::access::server_reader;
 use crate::api::envelope::retry;
 use crate::api::{Api, Names};
 
@@ -133,7 +134,7 @@ impl Api {
     /// Adds the names of the runs. The log does not store them, so that they go when a run is erased.
     async fn name_cases(&self, org: &str, source: &mut Source) {
         let runs = source.entries.iter().filter_map(|(_, entry)| run_of(entry)).collect();
-        let cases = self.cases(org, runs).await;
+        let cases = self.cases(&server_reader(org), runs).await;
         for (_, entry) in &mut source.entries {
             if let Some((field, value)) = run_of(entry).and_then(|run| cases.get(&run)?.subject.as_ref()) {
                 entry.set("case", subject_name(field, value));

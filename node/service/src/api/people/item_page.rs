@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
-use quorate_proto::{FileId, FileInfo, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
+use quorate_proto::{Caller, FileId, FileInfo, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
@@ -14,12 +14,12 @@ pub type FileInfos = BTreeMap<String, FileInfo>;
 
 impl Api {
     /// Who closed a work item, when and how. `None` if it is open, or there is none with this id.
-    pub async fn closed_item(&self, org: &str, item: &str) -> Result<Option<Object>, Refusal> {
+    pub async fn closed_item(&self, reader: &Caller, item: &str) -> Result<Option<Object>, Refusal> {
         let Ok(item) = item.parse::<WorkItemId>() else { return Ok(None) };
         if !self.shard_exists(item.run.0.shard).await? {
             return Ok(None);
         }
-        let query = Query::ClosedItem { org: org.to_owned(), item };
+        let query = self.for_reader(reader, Query::ClosedItem { org: reader.org.clone(), item });
         let QueryAnswer::ClosedItem(closed) = self.query(group_of(item.run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };

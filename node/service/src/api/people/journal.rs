@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use quorate_model::view::{self, Change};
-use quorate_proto::{JournalPart, Refusal, RunId};
+use quorate_proto::{Caller, JournalPart, Refusal, RunId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::names::Names;
@@ -16,11 +16,11 @@ const PARTS_MAX: usize = 10;
 
 impl Api {
     /// Like [`Self::last_changes`], but ten times as many. That is the whole journal of nearly every run.
-    pub async fn long_journal(&self, org: &str, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
-        let mut journal = self.last_changes(org, run, before).await?;
+    pub async fn long_journal(&self, reader: &Caller, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
+        let mut journal = self.last_changes(reader, run, before).await?;
         for _ in 1..PARTS_MAX {
             let Some(before) = journal.next else { break };
-            let earlier = self.last_changes(org, run, Some(before)).await?;
+            let earlier = self.last_changes(reader, run, Some(before)).await?;
             journal.changes.splice(0..0, earlier.changes);
             journal.next = earlier.next;
         }
@@ -28,15 +28,15 @@ impl Api {
     }
 
     /// The resource with the [`view::Journal`] of a run.
-    pub(crate) async fn read_journal(&self, org: &str, run: &str) -> Envelope {
-        match self.named_journal(org, run).await {
+    pub(crate) async fn read_journal(&self, reader: &Caller, run: &str) -> Envelope {
+        match self.named_journal(reader, run).await {
             Ok(journal) => envelope::ok(&journal.into()),
             Err(refusal) => envelope::refused(&refusal),
         }
     }
 
-    async fn named_journal(&self, org: &str, run: &str) -> Result<Object, Refusal> {
-        let mut changes = self.long_journal(org, run.parse().map_err(|_| run_not_found())?, None).await?.changes;
+    async fn named_journal(&self, reader: &Caller, run: &str) -> Result<Object, Refusal> {
+        let mut changes = self.long_journal(reader, run.parse().map_err(|_| run_not_found())?, None).await?.changes;
         let mut actors = BTreeSet::new();
         let mut cited = BTreeSet::new();
         for change in &mut changes {
@@ -48,10 +48,10 @@ impl Api {
             cited.extend(change.files().map(str::to_owned));
         }
         let mut files = Object::new();
-        for (id, info) in self.file_infos(org, &cited).await? {
+        for (id, info) in self.file_infos(&reader.org, &cited).await? {
             files.set(id.as_str(), info.name);
         }
-        let names = Names::read(&*self.groups, org).await;
+        let names = Names::read(&*self.groups, &reader.org).await;
         let mut people = Object::new();
         for who in &actors {
             if let Some(name) = names.find(who) {

@@ -61,7 +61,7 @@ fn answers() -> [Vec<Value>; 3] {
         let note = if decision == "completed" { "" } else { r#","note":"Why.""# };
         let place = format!(r#""runId":"{run}","workItemId":"{item}","snapshot":"{snapshot}""#);
         views.extend([view, call(who, "decide", &format!(r#"{place},"decision":"{decision}"{note}"#))]);
-        closed.push(Value::from(wait(api.closed_item("demo", &item)).unwrap().unwrap()));
+        closed.push(Value::from(wait(api.closed_item(&caller("olga"), &item)).unwrap().unwrap()));
     };
     let file = site.upload("a.txt", "text/plain", "Tm8gbWF0Y2gu");
     let evidence = format!(r#""evidence":[{{"kind":"file","ref":"{file}"}}]"#);
@@ -91,7 +91,7 @@ fn answers() -> [Vec<Value>; 3] {
     for run in [&run, &cancelled] {
         views.push(site.run(run));
         site.page(&caller("olga"), &format!("/runs/{run}"));
-        let journal = wait(api.last_changes("demo", run.parse().unwrap(), None)).unwrap();
+        let journal = wait(api.last_changes(&caller("olga"), run.parse().unwrap(), None)).unwrap();
         changes.extend(journal.changes.into_iter().map(Value::from));
     }
     [views, changes, closed]

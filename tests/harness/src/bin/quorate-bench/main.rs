@@ -1,5 +1,6 @@
 //! Measures writes, reads, memory and restarts of real servers through MCP.
 
+mod access;
 mod cluster;
 mod crowd;
 mod disk;
@@ -13,6 +14,7 @@ mod process_figures;
 mod refusals;
 mod restart;
 mod scale;
+mod schedules;
 mod single_node;
 mod uploads;
 
@@ -95,6 +97,14 @@ enum Command {
     },
     /// Measure only the CPU time of a write on the busiest node, in clusters of several sizes
     Scale(scale::Options),
+    /// Measure only idle schedules, and many that are due at once; fails if a target is missed
+    Schedules(schedules::Options),
+    /// Measure only the lists of a person who may read ten runs; fails if they take over 1.5 times as long as an operator's
+    Access {
+        /// Number of restricted runs
+        #[arg(long, default_value_t = 100_000)]
+        runs: usize,
+    },
     /// Measure only how fast the pages for people open
     Pages {
         /// Number of open runs
@@ -134,7 +144,13 @@ async fn main() -> Result<ExitCode, Error> {
     let figures = Value::Object(measure(&options, &data).await?);
     std::fs::remove_dir_all(&data)?;
     println!("{figures}");
-    let targets = [refusals::TARGET_MET, fleet::TARGET_MET, process_figures::TARGET_MET];
+    let targets = [
+        access::TARGET_MET,
+        refusals::TARGET_MET,
+        fleet::TARGET_MET,
+        schedules::TARGET_MET,
+        process_figures::TARGET_MET,
+    ];
     let is_missed = targets.iter().any(|target| figures[*target] == false);
     Ok(if is_missed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
@@ -156,6 +172,14 @@ async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
         }
         Some(Command::Scale(scale)) => {
             scale::measure(&options.binary, data, scale, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Schedules(own)) => {
+            schedules::measure(&options.binary, data, own, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Access { runs }) => {
+            access::measure(&options.binary, data, *runs, &mut figures).await?;
             return Ok(figures);
         }
         Some(Command::Pages { open }) => {
