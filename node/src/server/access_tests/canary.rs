@@ -100,7 +100,9 @@ async fn start_runs(site: &Site, values: &mut Values) -> Vec<String> {
 /// Replaces the ids that the request has named itself.
 async fn answer(site: &Site, who: &str, probe: &Probe, values: &Values) -> String {
     let named = IDS.into_iter().filter(|name| probe.to_string().contains(name));
-    named.fold(probe.send(site, who, values).await, |text, name| text.replace(&values[name], name))
+    // The redirect to the sign-in page repeats the address.
+    let text = probe.send(site, who, values).await.replace("%5F", "_");
+    named.fold(text, |text, name| text.replace(&values[name], name))
 }
 
 async fn answers(site: &Site, probes: &[Probe], values: &Values) -> Vec<String> {
@@ -145,7 +147,8 @@ async fn outsiders_find_no_trace_of_restricted_runs() {
     let asked = probes.iter().flat_map(|probe| OUTSIDERS.map(|who| (probe, who)));
     for ((probe, who), (before, after)) in asked.zip(before.iter().zip(&after)) {
         let changed = difference(before, after).filter(|_| probe.rule != "varies");
-        let is_malformed = probe.rule == "hides" && ["400", "405", "415", "422"].contains(&&after[..3]);
+        let is_malformed = probe.rule == "hides"
+            && (["400", "405", "415", "422"].contains(&&after[..3]) || after.contains(r#""code":"invalid""#));
         let useless = (is_malformed || after.starts_with("429") || after.starts_with('5'))
             .then(|| format!("proves nothing: {after:.300}"));
         faults.extend(secret_in(after).or(changed).or(useless).map(|fault| format!("{probe} as {who}: {fault}")));

@@ -126,7 +126,9 @@ fn add_routes(path: &Path, routes: &mut BTreeSet<String>) {
             address = constant.unwrap_or_else(|| panic!("{}: cannot read the route {address}", path.display())).1;
         }
         let methods = ["get", "post", "put", "patch", "delete"].into_iter();
-        let methods = methods.filter(|method| handlers.contains(&format!("{method}(")));
+        let methods = methods.filter(|method| {
+            handlers.contains(&format!("{method}(")) || (*method == "get" && handlers.contains("any("))
+        });
         routes.extend(methods.map(|method| route(&method.to_uppercase(), address.split('"').nth(1).unwrap())));
     }
 }

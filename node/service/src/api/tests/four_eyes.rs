@@ -123,6 +123,7 @@ fn a_group_is_stuck_while_all_its_known_members_are_excluded() {
 #[test]
 fn a_taken_approval_returns_to_its_group_once_the_member_is_excluded() {
     let server = TestServer::new();
+    wait(server.api.name_person(&caller("fin"), None)).unwrap();
     let run = start(&server, "mira", "fin");
     approve(&server, "fin", &run);
     as_fin(&server, &run, 1, |item| Action::TakeItem { item });
