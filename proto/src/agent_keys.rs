@@ -51,6 +51,7 @@ impl AgentKey {
             .iter()
             .flat_map(|(process, steps)| steps.iter().map(move |step| Grant::Step { process, step }));
         let grants = steps
+            .chain([Grant::Key])
             .chain(self.acts_for.as_deref().map(Grant::ActsFor))
             .chain(self.publishes.iter().map(|process| Grant::Publishes(process)))
             .chain(self.cluster_status.then_some(Grant::ClusterStatus))

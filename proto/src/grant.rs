@@ -27,6 +27,8 @@ pub enum Grant<'a> {
     ActsFor(&'a str),
     /// A schedule or an inbound webhook.
     Trigger,
+    /// An agent key. Unlike those of an identity rule, its `processes` also limit what it reads.
+    Key,
 }
 
 impl<'a> Grant<'a> {
@@ -44,6 +46,7 @@ impl<'a> Grant<'a> {
             Self::Backup => format!("{PREFIX}backup:"),
             Self::Step { process, step } => format!("{PREFIX}step:{process}/{step}"),
             Self::ActsFor(person) => format!("{PREFIX}for:{person}"),
+            Self::Key => format!("{PREFIX}key:"),
             Self::Trigger => format!("{PREFIX}trigger:"),
         }
     }
@@ -56,6 +59,7 @@ impl<'a> Grant<'a> {
             ("backup", _) => Some(Self::Backup),
             ("step", path) => path.split_once('/').map(|(process, step)| Self::Step { process, step }),
             ("for", person) => Some(Self::ActsFor(person)),
+            ("key", _) => Some(Self::Key),
             ("trigger", _) => Some(Self::Trigger),
             _ => None,
         }
@@ -135,6 +139,7 @@ mod tests {
             Grant::Step { process: "leave", step: "check" },
             Grant::ActsFor("idp:7f/3a"),
             Grant::Trigger,
+            Grant::Key,
         ] {
             let mut caller = Caller {
                 org: "demo".to_owned(),

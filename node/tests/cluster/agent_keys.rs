@@ -29,15 +29,23 @@ async fn all_clients_accept_an_agent_key_until_it_is_revoked() {
     let started = call_tool(&cluster.mcp_url(1), &key, "start_run", start).await;
     let id = started["data"]["run"]["id"].as_str().unwrap();
 
-    let home = Folder::new();
-    let file = home.file("key", &key);
+    let file = cluster.folder.file("key", &key);
     let script = r#"echo '{"output":{},"summary":"Done."}'"#;
-    let _worker = Server::start(
-        &home.0,
-        &["worker", "--server", &cluster.mcp_url(2), "--token-file", file.to_str().unwrap(), "--", "sh", "-c", script],
-    );
-    let read = async || http("GET", &format!("{}/{id}", url(2, "/api/v1/runs")), &key, "").await.1;
-    wait_for(read, |view| view["run"]["state"] == "ended").await;
+    let server = cluster.mcp_url(2);
+    let (_, _, log) = run(&[
+        "worker",
+        "--once",
+        "--server",
+        &server,
+        "--token-file",
+        file.to_str().unwrap(),
+        "--",
+        "/bin/sh",
+        "-c",
+        script,
+    ]);
+    let (_, view) = http("GET", &format!("{}/{id}", url(2, "/api/v1/runs")), &key, "").await;
+    assert_eq!(view["run"]["state"], "ended", "{log}");
 
     let monitor = command(&cluster.tokens.operator, "agent-keys create monitor --cluster-status");
     assert!(command(&monitor, "cluster plan --json").starts_with('{'));

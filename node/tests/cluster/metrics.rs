@@ -84,6 +84,7 @@ async fn the_documentation_describes_all_metrics() {
         cluster.set(index, "evaluator.private_addresses", &json!(true));
     }
     cluster.start_first(3).await;
+    cluster.admin(0, "POST", "/agent-keys", r#"{"name":"bot"}"#).await;
     cluster.start_run(0, "one").await;
     assert_eq!(http("POST", &cluster.mcp_url(0), "no token", "{}").await.0, 401);
     let (metrics, text) = scrape(&cluster, 3).await;

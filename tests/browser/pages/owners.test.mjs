@@ -68,6 +68,7 @@ async function importAndBind(page, bindings) {
 /** @param {Page} ops */
 async function createKey(ops) {
   await follow(ops, "Processes");
+  await check(ops, "keys-link");
   await follow(ops, "Agent keys");
   await ops.getByLabel("Name", { exact: true }).fill("HR pipeline");
   await ops.getByLabel("Publishes").fill("parental-leave");

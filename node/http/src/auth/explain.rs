@@ -84,6 +84,7 @@ fn describe(grant: Grant<'_>) -> String {
         Grant::Backup => "starts backups".to_owned(),
         Grant::Step { process, step } => format!("works on {process}/{step}"),
         Grant::ActsFor(person) => format!("acts for {person}"),
+        Grant::Key => "is an agent key".to_owned(),
         Grant::Trigger => "is a trigger".to_owned(),
     }
 }

@@ -158,10 +158,10 @@ impl Authenticator {
             match error {
                 AuthError::Invalid(_) => tracing::debug!(detail, "refused a token"),
                 AuthError::NoIdentity | AuthError::GroupOverage | AuthError::Machine => {
-                    tracing::warn!(detail, "refused a valid token")
+                    tracing::warn!(detail, "refused a valid token");
                 }
                 AuthError::Unavailable | AuthError::CatalogUnavailable => {
-                    tracing::error!(detail, "cannot check tokens")
+                    tracing::error!(detail, "cannot check tokens");
                 }
             }
             error
@@ -228,6 +228,7 @@ impl Authenticator {
         }
         let caller = identify(&issuer.config, &claims)
             .inspect_err(|_| issuer.verdicts.refused("the identity rules do not accept them"))?;
+        self.refuse_taken_id(&caller).await?;
         issuer.verdicts.accepted();
         self.people.report(&caller, &claims);
         Ok((caller, validity::expires(&claims, self.leeway_s)))

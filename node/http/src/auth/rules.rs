@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Once;
 
-use quorate_proto::agent_keys::IDENTITY_PREFIX;
 use quorate_proto::{Caller, CallerKind, ClientInfo, Grant};
 use serde_json::Value;
 
@@ -98,9 +97,6 @@ fn apply(issuer: &IssuerConfig, rule: &RuleConfig, claims: &Value) -> Result<Cal
     let id = required(&rule.id, claims, "id")?;
     if id == "server" {
         return Err("id: \"server\" is reserved".to_owned());
-    }
-    if let Some(prefix) = [IDENTITY_PREFIX, "trigger:"].into_iter().find(|prefix| id.starts_with(prefix)) {
-        return Err(format!("id: the prefix {prefix:?} is reserved"));
     }
     let mut caller = Caller {
         org: required(&rule.organization, claims, "organization")?,

@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_proto::agent_keys::TOKEN_PREFIX;
+use quorate_proto::agent_keys::{IDENTITY_PREFIX, TOKEN_PREFIX};
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::{Caller, Command, GroupId};
+use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal};
 use quorate_statemachine::catalog::agent_keys::{self, AgentKeyRow};
+use quorate_statemachine::catalog::bindings;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, timeout};
 
@@ -80,6 +81,8 @@ impl Api {
         if now >= row.key.expires_at {
             return Err(KeyError::Expired);
         }
+        // Until this node uses the level, its queries do not name their reader.
+        self.check_level(FeatureLevels::BINDINGS).map_err(|_| KeyError::Unavailable)?;
         if row.used_at.is_none_or(|at| at.0.abs_diff(now.0) >= USE_PRECISION_MS) {
             self.key_cache.lock().used.insert(id.to_owned());
         }
@@ -100,6 +103,18 @@ impl Api {
             Ok(Err(_)) | Err(_) => {}
         }
         self.key_cache.get(id, KEY_TRUSTED_FOR).ok_or(KeyError::Unavailable)
+    }
+
+    /// Whether an existing key, or a trigger of a process with bindings, has the identity id of this caller. Reads nothing for other ids.
+    pub async fn is_identity_taken(&self, caller: &Caller) -> Result<bool, Refusal> {
+        if let Some(name) = caller.id.strip_prefix(IDENTITY_PREFIX) {
+            let rows = self.read(GroupId::Catalog, |catalog| agent_keys::of_org(catalog, &caller.org)).await?;
+            return Ok(rows.iter().any(|row| row.key.name == name));
+        }
+        let Some((process, _)) = caller.id.strip_prefix("trigger:").and_then(|path| path.split_once('/')) else {
+            return Ok(false);
+        };
+        Ok(self.read(GroupId::Catalog, |catalog| bindings::rules(catalog, &caller.org, process)).await?.is_some())
     }
 
     pub(crate) fn forget_agent_key(&self, id: &str) {

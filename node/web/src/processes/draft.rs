@@ -114,7 +114,7 @@ pub(super) async fn publish(
     Form(form): Form<BTreeMap<String, String>>,
 ) -> Result<Response, PageError> {
     let field = |name: &str| form.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
-    let (publisher, process) = (visitor.publisher().await?, name.clone());
+    let (caller, process) = (visitor.publisher().await?, name.clone());
     let input = PublishRequest {
         roles: chosen(&form),
         escalations: field("escalations").map(str::to_owned),
@@ -122,7 +122,7 @@ pub(super) async fn publish(
     };
     let change = visitor.form_change(field("request").unwrap_or_default(), json!(["publish", process, input]));
     let published =
-        web.change(change, async move |operations, id| operations.publish(&publisher, id, &process, input).await).await;
+        web.change(change, async move |operations, id| operations.publish(&caller, id, &process, input).await).await;
     let error = match published {
         Ok(published) => {
             let address = format!("/processes/{name}?published={}", published.version.version);

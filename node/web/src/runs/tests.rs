@@ -203,7 +203,8 @@ async fn a_run_shows_who_is_to_act_and_what_happened() {
     let page = browser.show(Person, &format!("/runs/{run}")).await;
     assert_in_order(&page, &["Cancelled", "Not needed", "<strong>Cancelled</strong> by", "ops@example.com"]);
     browser.server.ok("POST", &format!("/runs/{run}/hold"), r#"{"reason":"Case 7"}"#).await;
-    assert_in_order(&browser.show(Person, &format!("/runs/{run}")).await, &["Legal hold", "Case 7"]);
+    assert!(!browser.show(Person, &format!("/runs/{run}")).await.contains("Case 7"));
+    assert_in_order(&browser.show(TestCaller::Auditor, &format!("/runs/{run}")).await, &["Legal hold", "Case 7"]);
     assert_eq!(
         names(&browser.show(Person, "/runs?person=ops%40example.com&state=cancelled").await),
         ["Northwind Paper"]
@@ -250,4 +251,14 @@ async fn too_many_runs_and_missing_reasons_are_refused_together() {
     assert_eq!(unknown["runs"][0]["error"]["code"], "not_found");
     let (_, issues) = server.error("GET", "/runs?state=x&before=y", "").await;
     assert_eq!(issues.len(), 2, "{issues:?}");
+}
+
+#[tokio::test]
+async fn an_auditor_opens_the_records_and_gets_no_form_to_change_them() {
+    let browser = Browser::new().await;
+    browser.server.ok("POST", "/agent-keys", r#"{"name":"bot"}"#).await;
+    for path in ["/audit", "/keys", "/stuck", "/processes/pay-invoice"] {
+        let page = browser.show(TestCaller::Auditor, path).await;
+        assert!(page.contains("Go to Audit") && !page.contains(r#"method="post""#), "{path}");
+    }
 }

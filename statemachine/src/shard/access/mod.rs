@@ -7,7 +7,7 @@ pub mod readers;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::bindings::Access;
-use quorate_proto::{Caller, RunAccess, RunId, codec};
+use quorate_proto::{Caller, Grant, RunAccess, RunId, codec};
 
 use super::run::head::Head;
 use super::storage::keys::Key;
@@ -33,6 +33,10 @@ impl<'a> Sight<'a> {
     fn of_reader(store: &dyn Read, caller: &'a Caller) -> Result<Option<Self>, Fatal> {
         let mut hidden = limited(store, &caller.org)?;
         hidden.retain(|process, access| rights::read_all(caller, process, access).is_err());
+        if let Some(own) = caller.processes.as_ref().filter(|_| caller.has(Grant::Key)) {
+            let shown = own.iter().filter(|process| !hidden.contains_key(*process)).cloned().collect();
+            return Ok(Some(Self { caller, processes: Processes::Only(shown) }));
+        }
         Ok((!hidden.is_empty()).then(|| Self { caller, processes: Processes::Except(hidden.into_keys().collect()) }))
     }
 

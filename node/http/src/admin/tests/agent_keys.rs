@@ -11,6 +11,8 @@ use quorate_service::operations::{OperatedBy, Operations, Operator};
 use quorate_statemachine::store::Read as _;
 
 use super::*;
+use crate::auth::Authenticator;
+use crate::auth::dev::{DevIdentity, DevIssuer, DevToken};
 
 pub(super) async fn create(server: &TestServer, rights: &Value) -> String {
     let created = server.ok("POST", "/agent-keys", json!({ "name": "bot", "rights": rights }).to_string()).await;
@@ -186,4 +188,46 @@ async fn all_issues_of_a_key_name_their_field() {
         fields.join(" "),
         "name ttl rights rights.publishes[0] rights.processes[1] rights.processes[2] rights.actsFor"
     );
+}
+
+#[tokio::test]
+async fn a_token_is_refused_only_if_a_key_or_trigger_has_its_id() {
+    let server = super::owners::server().await;
+    create(&server, &json!({})).await;
+    let folder = std::env::temp_dir().join(format!("quorate-keys-{}", uuid::Uuid::new_v4()));
+    std::fs::create_dir(&folder).unwrap();
+    let issuer = DevIssuer::open(&folder).unwrap();
+    std::fs::remove_dir_all(folder).unwrap();
+    let authenticator = Authenticator::new(&issuer.config()).unwrap();
+    authenticator.accept_agent_keys(&server.api);
+    for (id, is_accepted) in
+        [("key:bot", false), ("key:other", true), ("trigger:p/daily", false), ("trigger:x/y", true)]
+    {
+        let token = DevToken {
+            who: DevIdentity::Agent(id.to_owned()),
+            organization: "demo".to_owned(),
+            groups: Vec::new(),
+            operator: false,
+            ttl: Duration::from_mins(10),
+        };
+        assert_eq!(authenticator.authenticate(&issuer.token(&token).unwrap()).await.is_ok(), is_accepted, "{id}");
+    }
+}
+
+#[tokio::test]
+async fn a_key_reads_only_its_processes_and_a_key_for_steps_only_works() {
+    let server = super::owners::server().await;
+    let start = |id: &str| json!({ "process": "q", "inputs": {}, "requestId": id });
+    let run = server.call_tool("demo", "start_run", start("first")).await["data"]["run"]["id"].clone();
+    for (limit, reads, starts) in [("p", false, false), ("q/a", true, false), ("q", true, true)] {
+        let token = create(&server, &json!({ "processes": [limit] })).await;
+        assert_eq!(tool(&server, &token, "get_run", json!({ "runId": run })).await["ok"], reads, "{limit}");
+        for filter in [json!({}), json!({ "process": "q" })] {
+            let list = tool(&server, &token, "list_runs", filter).await;
+            assert_eq!(list["data"]["items"].as_array().unwrap().len(), usize::from(reads), "{limit}: {list}");
+        }
+        assert_eq!(tool(&server, &token, "start_run", start("second")).await["ok"], starts, "{limit}");
+        let event = json!({ "runId": run, "name": "paid", "requestId": "event" });
+        assert_eq!(tool(&server, &token, "send_event", event).await["ok"], starts, "{limit}");
+    }
 }

@@ -12,6 +12,8 @@ async fn the_document_describes_every_route() {
     assert_eq!(document["security"], json!([{ "bearer": [] }]));
     let paths: Vec<_> = document["paths"].as_object().unwrap().keys().map(String::as_str).collect();
     let expected = [
+        "/admin/v1/agent-keys",
+        "/admin/v1/agent-keys/{key}",
         "/admin/v1/audit",
         "/admin/v1/audit/entries",
         "/admin/v1/audit/keys",
@@ -44,6 +46,10 @@ async fn the_document_describes_every_route() {
         "/admin/v1/processes/{process}/publish",
         "/admin/v1/processes/{process}/restore",
         "/admin/v1/processes/{process}/retire",
+        "/admin/v1/processes/{process}/schedules",
+        "/admin/v1/processes/{process}/schedules/{name}/pause",
+        "/admin/v1/processes/{process}/schedules/{name}/resume",
+        "/admin/v1/processes/{process}/schedules/{name}/run",
         "/admin/v1/processes/{process}/versions/{version}",
         "/admin/v1/processes/{process}/versions/{version}/restore",
         "/admin/v1/processes/{process}/versions/{version}/retire",
@@ -58,6 +64,7 @@ async fn the_document_describes_every_route() {
         "/admin/v1/retention/pause",
         "/admin/v1/retention/preview",
         "/admin/v1/retention/resume",
+        "/admin/v1/rights",
         "/admin/v1/runs",
         "/admin/v1/runs/cancel",
         "/admin/v1/runs/remind",
@@ -74,6 +81,8 @@ async fn the_document_describes_every_route() {
         "/admin/v1/test/clock",
         "/admin/v1/work",
         "/admin/v1/work/reassign",
+        "/admin/v1/work/{item}/release",
+        "/admin/v1/work/{item}/take",
     ];
     assert_eq!(paths, expected);
     for (path, item) in document["paths"].as_object().unwrap() {

@@ -22,7 +22,7 @@ async fn an_accepted_token_shows_its_identity_and_rule() {
     let explanation = explain(&sign(&claims_with(&json!({ "groups": ["g_a"] })), 1, Some("k1"))).await;
     assert_eq!((explanation["accepted"].as_bool(), failures(&explanation)), (Some(true), vec![]));
     let identity = json!({ "kind": "agent", "organization": "acme", "id": "a1", "email": null, "groups": ["g_a"],
-                           "operator": false, "processes": null });
+                           "operator": false, "processes": null, "grants": [] });
     assert_eq!(explanation["identity"], identity);
     let unmet = json!([{ "claim": "/azp", "expected": "one of [\"web\"]", "found": null },
                        { "claim": "/kind", "expected": "\"human\"", "found": "agent" }]);

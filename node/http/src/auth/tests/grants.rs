@@ -44,8 +44,6 @@ async fn identity_rules_give_grants() {
 async fn reserved_names_and_contradicting_grants_are_refused() {
     for (rule, added, claims, expected) in [
         (AGENTS, json!({}), json!({ "groups": ["\u{1}auditor:"] }), "no identity"),
-        (AGENTS, json!({}), json!({ "sub": "key:bot" }), "no identity"),
-        (AGENTS, json!({}), json!({ "sub": "trigger:p/daily" }), "no identity"),
         (AGENTS, json!({ "acts_for": { "pointer": "/missing" } }), json!({}), "no identity"),
         (AGENTS, json!({ "backup": true, "auditor_group": "g" }), json!({}), "use two rules"),
         (PEOPLE, json!({ "publishes": ["p"] }), json!({}), "agents only"),

@@ -73,7 +73,11 @@ async fn invalid_tokens_are_refused() {
         let refused = server.authenticate(&token).await.unwrap_err();
         match refused {
             AuthError::Invalid(actual) => assert!(actual == reason || what.contains("critical"), "{what}: {actual}"),
-            AuthError::NoIdentity | AuthError::GroupOverage | AuthError::Unavailable => panic!("{what}: {refused:?}"),
+            AuthError::NoIdentity
+            | AuthError::GroupOverage
+            | AuthError::Machine
+            | AuthError::CatalogUnavailable
+            | AuthError::Unavailable => panic!("{what}: {refused:?}"),
         }
     }
     server.authenticate(&changed(json!({ "exp": now() - 10 }))).await.expect("within the leeway");
