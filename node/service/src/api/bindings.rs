@@ -4,11 +4,11 @@ use futures_util::future::join_all;
 use quorate_proto::bindings::{Bindings, InstallRules};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, Refusal};
-use quorate_statemachine::catalog::bindings;
+use quorate_statemachine::catalog::{bindings, read};
 use quorate_statemachine::shard::rules;
 
 use super::Api;
-use super::envelope::storage_error;
+use super::envelope::{retry, storage_error};
 
 impl Api {
     /// The present bindings of a process, or the default.
@@ -25,7 +25,14 @@ impl Api {
     /// Returns once all shards have the present rules of a process. A shard that is down does not hold up the others.
     pub async fn spread_rules(&self, org: &str, process: &str) -> Result<(), Refusal> {
         let present = || self.read(GroupId::Catalog, |catalog| bindings::rules(catalog, org, process));
-        let Some(wanted) = present().await? else { return Ok(()) };
+        let found = self.read(GroupId::Catalog, |catalog| {
+            Ok((bindings::rules(catalog, org, process)?, read::shards(catalog)?.unwrap_or(0)))
+        });
+        let (Some(wanted), shards) = found.await? else { return Ok(()) };
+        // Other nodes may have started runs there already.
+        if shards > self.groups.shards().total {
+            return Err(retry("this node has not opened the added shards yet"));
+        }
         let proposals: Vec<_> =
             self.groups.shards().groups().map(|shard| self.groups.propose(shard, command(&wanted))).collect();
         for outcome in join_all(proposals).await {
