@@ -69,6 +69,10 @@ type Timed = (Duration, Duration, Operation);
 /// The checker tries the calls in their order, and after a wrong guess all subsets of the concurrent ones. So each call is delayed
 /// until its turn. A history that is linearizable with later calls is so with the real ones.
 fn is_linearizable(operations: Vec<Timed>) -> bool {
+    // No client has called about this run of a trigger. The checker panics without calls.
+    if operations.is_empty() {
+        return true;
+    }
     let Some(operations) = in_order_of_revisions(operations) else { return false };
     let (mut actions, mut called) = (Vec::new(), Duration::ZERO);
     for (client, (sent, received, operation)) in operations.into_iter().enumerate() {
@@ -106,6 +110,10 @@ fn fitting_revisions(run: &Run, heads: &[Head], attempt: &Attempt) -> Option<Vec
     match (attempt.call.tool, &attempt.answer?.result) {
         ("get_run", Ok(view)) => fitting(&|head| shows(view, head)),
         (_, Ok(_)) => None,
+        // A process with bindings lacks the step that a crowd claims.
+        ("claim", Err(error)) if step.is_none() && error["message"].to_string().contains("No such step") => {
+            fitting(&|_| true)
+        }
         // A restricted run is also unknown to those who may not read it.
         (_, Err(error)) if error["code"] == "not_found" => (run.started.process != access::NAME).then(|| vec![0]),
         (_, Err(error)) => match (error["issues"][0].as_str()?, step) {

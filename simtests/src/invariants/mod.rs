@@ -28,6 +28,7 @@ pub mod acknowledged;
 pub mod advice;
 pub mod agent_keys;
 pub mod backup;
+mod bindings;
 mod clock;
 pub mod digests;
 mod figures;
@@ -76,6 +77,7 @@ pub async fn check_all() {
     check_history();
     liveness::check().await;
     schedules::settle().await;
+    bindings::check().await;
     homes::wait_until_settled().await;
     placement::check().await;
     subscriptions::check().await;
