@@ -58,7 +58,8 @@ proptest! {
     #[test]
     fn no_scheduled_time_is_lost_or_doubled_when_the_clocks_change(
         zone in select(ZONES.to_vec()),
-        first_day in 19_800..24_000_i64,
+        // In 2024 and 2025. A zone may give up daylight saving time later.
+        first_day in 19_750..20_300_i64,
         hours in btree_set(select(vec![0_i64, 1, 2, 3, 12, 22, 23]), 0..4),
         quarters in btree_set(0..4_i64, 1..4),
         looks in btree_set(-12 * QUARTER..12 * QUARTER, 0..6),

@@ -5,7 +5,7 @@ use quorate_model::admin::{AdvanceClockRequest, TestClock};
 use quorate_proto::Code;
 
 use super::{OperationError, Operations, Operator};
-use crate::jobs::timers;
+use crate::jobs::{schedules, timers};
 
 impl Operations {
     /// Advances the test clock and fires the timers that become due. Only `quorate dev` has one, and there anybody can be any operator.
@@ -26,6 +26,7 @@ impl Operations {
         let now = clock.advance(span);
         // Entries with the new time make all shards use it, and a restarted server continue from it.
         timers::fire_due_timers(&**self.api.groups()).await?;
+        schedules::settle(&self.api).await?;
         Ok(TestClock { now: now.to_string() })
     }
 }

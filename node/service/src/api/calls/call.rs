@@ -86,7 +86,7 @@ impl Api {
     }
 
     async fn route_until_done(&self, mut call: Call) -> Envelope {
-        call.shard = self.shard_of(&call);
+        call.shard = call.shard.or_else(|| self.shard_of(&call));
         let mut copies = Vec::new();
         loop {
             let forwarded = match call.shard.map(GroupId::Shard) {

@@ -67,19 +67,18 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
 fn apply(node: &QuorateCluster, prefix: &str, count: u16, at: SystemTime) -> Result<(), Error> {
     let second = at.duration_since(UNIX_EPOCH)?.as_secs();
     let cron = format!("{} {} {} * * *", second % 60, second / 60 % 60, second / 3600 % 24);
-    let all = node.cli.data.join(prefix);
     for first in (0..count).step_by(PER_PROCESS) {
         let name = format!("{prefix}-{first}");
         let steps = json!([{ "id": "work", "agent": "Work.", "next": "end" }, { "id": "end", "finish": "done" }]);
         let front = json!({ "name": name, "description": "Starts daily.", "steps": steps });
         let schedule = |number| (format!("s{number}"), json!({ "cron": cron, "zone": "UTC" }));
         let schedules: Map<String, Value> = (first..count).take(PER_PROCESS).map(schedule).collect();
-        let folder = all.join(name);
+        let folder = node.cli.data.join(name);
         std::fs::create_dir_all(&folder)?;
         std::fs::write(folder.join("PROCESS.md"), format!("---\n{front}\n---\nBody.\n"))?;
         std::fs::write(folder.join("bindings.yaml"), json!({ "schedules": schedules }).to_string())?;
+        node.cli.operate(&node.nodes[0].admin_url, &["process", "apply", &folder.to_string_lossy()])?;
     }
-    node.cli.operate(&node.nodes[0].admin_url, &["process", "apply", &all.to_string_lossy()])?;
     Ok(())
 }
 
