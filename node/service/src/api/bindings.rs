@@ -4,11 +4,11 @@ use futures_util::future::join_all;
 use quorate_proto::bindings::{Bindings, InstallRules};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, Refusal};
-use quorate_statemachine::catalog::{bindings, read};
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::shard::rules;
 
 use super::Api;
-use super::envelope::{retry, storage_error};
+use super::envelope::storage_error;
 
 impl Api {
     /// The present bindings of a process, or the default.
@@ -17,24 +17,20 @@ impl Api {
         Ok(row.unwrap_or_default().bindings)
     }
 
-    /// `None` if the settings of this node have no such secret for the organization.
-    pub fn secret(&self, org: &str, name: &str) -> Option<String> {
-        self.organizations.get().get(org)?.secrets.get(name)?.value().map(str::to_owned)
+    /// `None` if the settings of this node have no such secret for the process.
+    pub fn secret(&self, org: &str, process: &str, name: &str) -> Option<String> {
+        let organizations = self.organizations.get();
+        let secret = organizations.get(org)?.secrets.get(name)?;
+        let is_allowed = secret.processes.as_ref().is_none_or(|processes| processes.contains(process));
+        secret.value().filter(|_| is_allowed).map(str::to_owned)
     }
 
     /// Returns once all shards have the present rules of a process. A shard that is down does not hold up the others.
     pub async fn spread_rules(&self, org: &str, process: &str) -> Result<(), Refusal> {
         let present = || self.read(GroupId::Catalog, |catalog| bindings::rules(catalog, org, process));
-        let found = self.read(GroupId::Catalog, |catalog| {
-            Ok((bindings::rules(catalog, org, process)?, read::shards(catalog)?.unwrap_or(0)))
-        });
-        let (Some(wanted), shards) = found.await? else { return Ok(()) };
-        // Other nodes may have started runs there already.
-        if shards > self.groups.shards().total {
-            return Err(retry("this node has not opened the added shards yet"));
-        }
+        let Some(wanted) = present().await? else { return Ok(()) };
         let proposals: Vec<_> =
-            self.groups.shards().groups().map(|shard| self.groups.propose(shard, command(&wanted))).collect();
+            self.all_shards().await?.into_iter().map(|shard| self.groups.propose(shard, command(&wanted))).collect();
         for outcome in join_all(proposals).await {
             // A later change may have overtaken this one. If there was none, the catalog has lost entries.
             if let Err(refusal) = outcome?

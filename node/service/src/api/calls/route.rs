@@ -9,6 +9,7 @@ use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::known_home;
 
 use super::call::Call;
+use crate::api::envelope::retry;
 use crate::api::signing::token;
 use crate::api::{Api, ToolId};
 
@@ -70,6 +71,15 @@ impl Api {
         }
         let shards = self.read(GroupId::Catalog, |state| catalog::shards(state)).await?;
         Ok(shard < shards.unwrap_or(0))
+    }
+
+    /// For work that must miss no shard. Other nodes may have started runs in added shards that this one has not opened yet.
+    pub(crate) async fn all_shards(&self) -> Result<Vec<GroupId>, Refusal> {
+        let known = self.groups.shards();
+        if self.shard_exists(known.total).await? {
+            return Err(retry("this node has not opened the added shards yet"));
+        }
+        Ok(known.groups().collect())
     }
 }
 

@@ -132,7 +132,7 @@ impl Api {
         let row = self.read(GroupId::Catalog, |state| catalog::version(state, org, process, version)).await?;
         let not_found = || Refusal::new(Code::NotFound, "no such process or version in this organization");
         let row = row.ok_or_else(not_found)?;
-        for group in self.groups.shards().groups() {
+        for group in self.all_shards().await? {
             let query = Query::RoleMap { org: org.to_owned(), process: process.to_owned(), version };
             if let QueryAnswer::RoleMap(Some(installed)) = self.query(group, query).await?
                 && installed < row.mapping

@@ -105,7 +105,7 @@ impl Api {
 
     async fn has_taken_effect(&self, org: &str, request: String) -> Result<bool, Refusal> {
         let query = Query::RequestRecorded { org: org.to_owned(), request };
-        let response = self.query_groups(self.groups.shards().groups().collect(), &query, QUERY_LIMIT).await;
+        let response = self.query_groups(self.all_shards().await?.into_iter().collect(), &query, QUERY_LIMIT).await;
         let is_recorded = response.answers.contains(&QueryAnswer::RequestUsed(true));
         if is_recorded || response.unanswered.is_empty() {
             return Ok(is_recorded);

@@ -37,7 +37,7 @@ impl Api {
 
     fn check_delivery(&self, request: &InboundRequest, binding: &InboundWebhook) -> Result<(), InboundError> {
         let body = request.body.as_deref().ok_or(InboundError::TooLarge)?;
-        let Some(secret) = self.secret(&request.webhook.org, &binding.secret) else {
+        let Some(secret) = self.secret(&request.webhook.org, &request.webhook.process, &binding.secret) else {
             let message = "The secret of this webhook is missing on a node. An operator must add it to the settings.";
             return Err(Refusal::new(Code::Retry, message).into());
         };

@@ -50,7 +50,7 @@ impl Retention {
     pub(super) async fn delete_unused_files(&self, files: Vec<FileId>) -> Result<(), String> {
         for files in files.chunks(ITEMS_MAX) {
             let mut unused: BTreeSet<FileId> = files.iter().copied().collect();
-            for group in self.api.groups().shards().groups() {
+            for group in self.api.all_shards().await.map_err(|refusal| refusal.message)? {
                 let query = Query::FilesInUse { files: unused.iter().copied().collect() };
                 let answer = self.api.query(group, query).await.map_err(|refusal| refusal.message)?;
                 let QueryAnswer::FilesInUse(used) = answer else {

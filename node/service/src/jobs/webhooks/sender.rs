@@ -171,10 +171,12 @@ impl<'a> Sender<'a> {
         sequence: u64,
         message: &WebhookMessage,
     ) -> Result<(), WebhookError> {
-        let WebhookId { org, name, .. } = &self.webhook;
-        let Some(secret) = self.job.api.secret(org, &target.secret) else {
+        let WebhookId { org, process, name } = &self.webhook;
+        let Some(secret) = self.job.api.secret(org, process, &target.secret) else {
             let setting = format!("organizations.{org}.secrets.{}", target.secret);
-            return Err(WebhookError::NoResponse(format!("nothing was sent, because a node lacks {setting}")));
+            return Err(WebhookError::NoResponse(format!(
+                "nothing was sent, because a node lacks {setting} for this process"
+            )));
         };
         let id = messages::id(name, sequence, message);
         self.job.receivers.get().post(&target.url, secret.as_bytes(), &id, messages::body(&id, message)).await

@@ -165,10 +165,12 @@ fn a_wrong_or_old_signature_starts_nothing() {
         assert!(matches!(send(&server, request), Err(InboundError::Unverified(why)) if why.contains(reason)));
         assert!(logged(&server, "unverified").iter().any(|why| why.contains(reason)), "{reason}");
     }
-    let mut without_secret = bindings(false);
-    without_secret.inbound.get_mut("new").unwrap().secret.push('2');
-    bind(&server, without_secret);
-    assert_eq!((refused(&server, "new", "1", INVOICE), runs(&server)), (Code::Retry, 0));
+    for secret in ["missing", "foreign"] {
+        let mut without_secret = bindings(false);
+        without_secret.inbound.get_mut("new").unwrap().secret = secret.into();
+        bind(&server, without_secret);
+        assert_eq!((refused(&server, "new", "1", INVOICE), runs(&server)), (Code::Retry, 0));
+    }
 }
 
 #[test]

@@ -25,8 +25,10 @@ const WAIT: &str = "{ id: a, wait_for: paid, timeout: 1h }, ";
 fn server(shards: u16, steps: &str, bindings: Bindings) -> TestServer {
     let clock = Arc::new(test_clock());
     let mut server = TestServer::over(Arc::new(MemoryGroups::new(shards, Arc::clone(&clock))), clock);
-    let organization =
-        Organization { secrets: [("s".to_owned(), Secret::new(SECRET))].into(), ..Organization::default() };
+    let mut foreign = Secret::new(SECRET);
+    foreign.processes = Some(["other".to_owned()].into());
+    let secrets = [("s".to_owned(), Secret::new(SECRET)), ("foreign".to_owned(), foreign)];
+    let organization = Organization { secrets: secrets.into(), ..Organization::default() };
     let organizations = Live::fixed([("demo".to_owned(), organization)].into());
     server.api = Arc::new(Arc::into_inner(server.api).unwrap().with_organizations(organizations));
     server.publish(&format!(
