@@ -125,7 +125,9 @@ impl Builder<'_> {
             EventKind::Renewed { progress } => {
                 let open = self.open_try(change, step);
                 if progress.is_some() && open.progress != *progress {
-                    open.entry.said(&format!("Progress, {}", wording.moment(&change.at)), progress.as_deref());
+                    // `quorate worker` begins each step with this note, which tells people nothing.
+                    let shown = progress.as_deref().filter(|note| *note != "[claim 1]");
+                    open.entry.said(&format!("Progress, {}", wording.moment(&change.at)), shown);
                     open.progress.clone_from(progress);
                 }
             }
