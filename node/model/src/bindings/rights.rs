@@ -118,6 +118,14 @@ impl Reader<'_> {
             rules.insert(step.to_owned(), Exclusion { requester, approvers_of });
         }
         for (step, before) in &self.context.present.bindings.rules.four_eyes {
+            let now = rules.get(step).cloned().unwrap_or_default();
+            let is_weaker = (before.requester && !now.requester) || !before.approvers_of.is_subset(&now.approvers_of);
+            if is_weaker && approvals(self.context.process).contains(&step.as_str()) {
+                self.warn(
+                    &node.get(step),
+                    "people who were excluded can give this approval, also in open runs".to_owned(),
+                );
+            }
             let Some(rule) = rules.get(step) else {
                 self.warn_of_older_runs(node, step, approvals);
                 continue;

@@ -159,6 +159,17 @@ fn a_renamed_step_does_not_lose_its_rule_silently() {
 }
 
 #[test]
+fn a_weaker_four_eyes_rule_is_a_warning() {
+    let present = parse(EXAMPLE).unwrap();
+    let warns =
+        |file: &str| read_for(SOURCE, &present, file.as_bytes()).unwrap().1.contains("people who were excluded");
+    assert!(!warns(EXAMPLE));
+    assert!(warns("key: invoice"));
+    assert!(warns(&EXAMPLE.replace("requester: true", "requester: false")));
+    assert!(warns(&EXAMPLE.replace("[first_ok]", "[]")));
+}
+
+#[test]
 fn changes_name_old_and_new_values() {
     let old = parse("key: invoice\naccess: { owners: [a@b] }").unwrap();
     let new = parse("access: { owners: [a@b, 'group:H R'], starters: [] }").unwrap();

@@ -1,15 +1,17 @@
 //! Shows and changes the bindings of a process, alone or together with a new version (BINDINGS).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::{Issue, Process, hex};
 use quorate_model::admin::{Applied, ApplyRequest, BindingsQuery};
 use quorate_model::bindings::{self as file, BindingsFile, Context};
+use quorate_proto::bindings::{Access, Principal};
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, ImportDraft, SetBindings};
 use quorate_proto::{Caller, CallerKind, Code, FeatureLevels, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self, VersionRow};
-use quorate_statemachine::catalog::{bindings, executed, refuse_changed_draft};
+use quorate_statemachine::catalog::{agent_keys, bindings, executed, refuse_changed_draft};
+use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
 use sha2::{Digest as _, Sha256};
 
@@ -156,6 +158,7 @@ impl Operations {
         applied.changes = wanted.changes_since(&present.file);
         refuse_machine(caller, &applied.changes)?;
         applied.warnings = warnings;
+        applied.warnings.extend(access_warnings(catalog, caller, &wanted.bindings.rules.access)?);
         let groups = wanted.roles.values().filter(|group| !present.file.roles.values().any(|old| old == *group));
         applied.warnings.extend(self.unseen_groups(org, groups));
         let seen = present.latest.as_ref().map_or((0, 0), |latest| (latest.number, latest.mapping));
@@ -295,6 +298,25 @@ pub(super) fn refuse_machine(caller: &Caller, changes: &[String]) -> Result<(), 
     }
     let message = "A machine cannot change roles or other bindings. An owner of the process must apply these changes.";
     Err(Refusal::new(Code::Forbidden, message).with_issues(changes.to_vec()))
+}
+
+/// Finds likely mistakes in names.
+fn access_warnings(catalog: &GroupState, caller: &Caller, access: &Access) -> Result<BTreeSet<String>, Fatal> {
+    let mut warnings = BTreeSet::new();
+    if caller.kind == CallerKind::Human && rights::manage(caller, access).is_err() {
+        warnings.insert("access.owners: you are not among them; only they or an operator can undo this".to_owned());
+    }
+    let named: BTreeSet<_> =
+        access.starters.iter().chain(&access.readers).chain(access.agents.values()).flatten().collect();
+    for row in agent_keys::of_org(catalog, &caller.org)? {
+        let (name, identity) = (&row.key.name, row.key.identity());
+        if named.contains(&Principal::Agent(name.clone())) {
+            warnings.insert(format!(
+                "access: agent:{name} is not the agent key {name}; for the key, write agent:{identity}"
+            ));
+        }
+    }
+    Ok(warnings)
 }
 
 fn not_spread(refusal: Refusal) -> Refusal {
