@@ -74,11 +74,9 @@ impl Server {
         let (mcp_url, admin_url) = (format!("{own_url}/mcp"), format!("http://{admin_address}"));
         let public_url = if options.settings.public_url.is_empty() { own_url } else { options.settings.public_url };
         let settings = Settings { public_url: public_url.clone(), ..options.settings };
-        let upload_bytes_max = settings.upload_bytes_max;
         let live = options.live;
         let authenticator = live.map(|live| Arc::clone(&live.authenticator));
         let guard = live.map(|live| Arc::clone(&live.guard));
-        let admin_guard = guard.map(move |guard| Arc::new(guard.clone().for_admin(admin_address.ip())));
         let metrics = Arc::new(Metrics::default());
         let (closing, stop) = (CancellationToken::new(), CancellationToken::new());
         let mut tasks = Vec::new();
@@ -138,7 +136,7 @@ impl Server {
             authenticator: authenticator.clone(),
             metrics: Arc::clone(&metrics),
             readiness: Arc::clone(&readiness),
-            guard: admin_guard,
+            guard: guard.map(move |guard| Arc::new(guard.clone().for_admin(admin_address.ip()))),
             public_url: public_url.clone(),
             tracker: admin_tracker,
         });
@@ -160,7 +158,7 @@ impl Server {
             authenticator,
             public_url,
             guard,
-            upload_bytes_max,
+            upload_bytes_max: options.settings.upload_bytes_max,
             limits,
             pages: pages.merge(quorate_http::http::hooks::routes(&node.api, &rate_limit, &public_tracker)),
             rate_limit,

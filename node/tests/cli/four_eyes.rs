@@ -114,3 +114,46 @@ async fn only_operators_and_auditors_read_the_reason_of_a_hold() {
         run(&["token", "--data", data.to_str().unwrap(), "--human", "al@example.com", "--groups", "g_auditors"]);
     dev.says("ops", &format!("runs show {id} --token-file {}", dev.folder.file("token", &auditor).display()), "Fraud");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_neither_approves_her_manual_run_nor_reads_other_drafts() {
+    let dev = Dev::new(
+        "four_eyes: { ok: { requester: true } }\naccess: { owners: [fin@example.com], readers: [] }\n\
+         schedules: { leap: { cron: '0 0 29 2 *', zone: UTC } }",
+    );
+    let started: Value = serde_json::from_str(&dev.says("fin", "schedules run pay leap --json", "r_")).unwrap();
+    let run = started["run"].as_str().unwrap();
+    dev.says("fin", &format!("auth explain --run {run}"), "no decide ok This approval excludes");
+
+    let other = dev.folder.file("other/PROCESS.md", &PAY.replace("name: pay", "name: other"));
+    dev.says("ops", &format!("process import {}", other.display()), "other");
+    let fin = Browser::sign_in(&dev.json, "fin@example.com").await;
+    assert_eq!(fin.send("/editor?draft=other", None).await.status(), 403);
+    assert!(fin.page("/processes/pay/start").await.contains("Only those who take part"));
+
+    dev.says("ops", "agent-keys create bot", "quorate_key_");
+    let typos = dev.folder.file("typos.yaml", "access: { owners: [finn@example.com], starters: [agent:bot] }");
+    let set = format!("process bindings pay --set {}", typos.display());
+    assert!(dev.says("fin", &set, "write agent:key:bot").contains("you are not among them"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_cites_no_file_of_another_process() {
+    let dev = Dev::new("");
+    for name in ["own", "other"] {
+        let source = PAY.replace("name: pay", &format!("name: {name}\ninputs: {{ pdf: string }}"));
+        dev.folder.file(&format!("{name}/PROCESS.md"), &source);
+        let file = dev.folder.file(&format!("{name}/bindings.yaml"), "roles: { finance: g_finance }\nfiles: [pdf]");
+        dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), name);
+    }
+    let created = dev.says("ops", "agent-keys create bot --process own", "quorate_key_");
+    let key = created.split(' ').next().unwrap();
+    let agent = token(&dev.json, "agent-1");
+    let upload =
+        json!({ "fileName": "a.txt", "contentType": "text/plain", "contentBase64": "YQ==", "requestId": "upload" });
+    let file = tool(&dev.json, agent, "upload", upload).await;
+    let start = |name| json!({ "process": name, "inputs": { "pdf": file["data"]["id"] }, "requestId": name });
+    assert_eq!(tool(&dev.json, agent, "start_run", start("other")).await["ok"], true, "{file}");
+    let refused = tool(&dev.json, key, "start_run", start("own")).await.to_string();
+    assert!(refused.contains("no such file"), "{refused}");
+}

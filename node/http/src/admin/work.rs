@@ -11,7 +11,7 @@ use super::Admin;
 use super::error::AdminError;
 use super::extract::{Allowed, EmptyChange, PathParams, QueryParams};
 
-/// Lists the open work items of a person or a group, the oldest first. For all people, since they can read all runs.
+/// Lists the open work items of a person or a group, the oldest first. Omits restricted runs that the caller may not read.
 #[utoipa::path(
     get, path = "/admin/v1/work", tag = "work", params(WorkQuery),
     responses(

@@ -134,6 +134,14 @@ impl Reader<'_> {
                 self.warn_of_older_runs(&node.get(step).get("approvers_of"), other, approvals);
             }
         }
+        if let Some((_, previous)) =
+            self.context.older.first().filter(|_| self.context.is_unattended && !rules.is_empty())
+        {
+            let known = approvals(previous);
+            for new in approvals(self.context.process).into_iter().filter(|id| !known.contains(id) && !node.has(id)) {
+                self.issue(&node.get(new), "this approval is new; have an owner publish the version with its bindings");
+            }
+        }
         rules
     }
 

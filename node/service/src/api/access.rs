@@ -7,7 +7,7 @@ use quorate_proto::{
 };
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::rights::{Allowed, Right, read_all, read_run};
-use quorate_statemachine::shard::access::has_restricted;
+use quorate_statemachine::shard::access::may_hide_runs;
 use quorate_statemachine::shard::change::SERVER;
 
 use super::Api;
@@ -115,7 +115,7 @@ impl Api {
         Ok(&hidden & &unknown)
     }
 
-    /// Leaves out the hidden files of a write to a shard that this node leads. Sends no message unless a process is restricted.
+    /// Leaves out the hidden files of a write to a shard that this node leads. Sends no message unless runs may be hidden.
     pub(crate) async fn without_hidden_files(
         &self,
         caller: &Caller,
@@ -126,7 +126,7 @@ impl Api {
             return Ok(files);
         }
         let state = self.groups.state_with_own_writes(GroupId::Shard(shard)).await?;
-        if !has_restricted(&state, &caller.org).map_err(|e| storage_error(&e))? {
+        if !may_hide_runs(&state, caller).map_err(|e| storage_error(&e))? {
             return Ok(files);
         }
         drop(state);

@@ -99,7 +99,8 @@ impl Operations {
         let catalog = self.catalog().await?;
         let version = read::latest(&catalog, &who.org, process)?;
         let sees_drafts = rights::reads_everything(caller) || rights::publish(caller, process, access).is_ok();
-        if version.is_none() && !(sees_drafts && read::draft(&catalog, &who.org, process)?.is_some()) {
+        let exists = version.is_some() || (sees_drafts && read::draft(&catalog, &who.org, process)?.is_some());
+        if !exists || (caller.is_machine() && !sees_drafts) {
             return Err(OperationError::new(Code::NotFound, "There is no such process. Check its name."));
         }
         let mut all = vec![

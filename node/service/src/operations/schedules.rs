@@ -55,7 +55,8 @@ impl Operations {
     ) -> Result<ScheduledRun, OperationError> {
         let id = self.owned_schedule(caller, process, name).await?;
         let inputs = bound_schedule(&self.catalog().await?, &id)?.inputs;
-        let run = self.api.start_scheduled_run(&id, inputs, format!("run now {}", hex(&change.request)), None).await?;
+        let request = format!("run now {}", hex(&change.request));
+        let run = self.api.start_scheduled_run(&id, inputs, request, None, Some(caller)).await?;
         let command = ScheduleCommand::RecordManualRun { by: caller.id.clone(), run };
         self.change_catalog(caller, change, CatalogCommand::Schedule { id: Box::new(id), command }).await?;
         Ok(ScheduledRun { run: run.to_string() })

@@ -106,7 +106,7 @@ async fn source(web: &Web, visitor: &Visitor, origin: Origin) -> Result<Option<(
         let number = version(&catalog, visitor, &name, origin.version)?.number;
         (format!("process/{name}"), read::source(&catalog, org, &name, number).map_err(|fatal| damaged(&fatal))?)
     } else if let Some(name) = origin.draft {
-        visitor.publisher().await?;
+        visitor.viewer().await?.check(&name)?;
         let catalog = catalog(web).await?;
         let row = read::draft(&catalog, org, &name).map_err(|fatal| damaged(&fatal))?;
         (format!("draft/{name}"), row.map(|row| row.draft.source))

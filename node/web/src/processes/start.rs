@@ -37,6 +37,7 @@ struct Start {
     request: String,
     fields: Vec<Field>,
     has_files: bool,
+    is_restricted: bool,
     is_test: bool,
     /// Who does the first step, and its name.
     first: Consequence,
@@ -90,6 +91,7 @@ async fn page(
     };
     Ok(Start {
         has_files: !files.is_empty(),
+        is_restricted: access.readers.is_some(),
         guide: Guide::for_start(visitor, &process.name),
         frame: visitor.frame(&format!("Start {}", words::title(&process.name)), Section::Processes),
         process: Head::new(row, visitor, "start"),

@@ -199,7 +199,8 @@ async fn record(State(web): State<Arc<Web>>, visitor: Visitor, Path(run): Path<S
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
     let lines = async { web.operations.run_record(&visitor.auditor()?, &run.to_string()).await };
     let Ok(lines) = lines.await else {
-        let message = "The record of this run is not available. Only operators can export it, while the run exists.";
+        let message =
+            "The record of this run is not available. Only operators and auditors can export it, while the run exists.";
         return Err(PageError::not_found(message));
     };
     let disposition = format!("attachment; filename=\"{run}.jsonl\"");

@@ -98,6 +98,11 @@ pub fn has_restricted(store: &dyn Read, org: &str) -> Result<bool, Fatal> {
     Ok(limited(store, org)?.values().any(|access| access.readers.is_some()))
 }
 
+/// Whether some runs of the organization may be hidden from the caller.
+pub fn may_hide_runs(store: &dyn Read, caller: &Caller) -> Result<bool, Fatal> {
+    Ok((caller.has(Grant::Key) && caller.processes.is_some()) || has_restricted(store, &caller.org)?)
+}
+
 /// The processes that name readers or agents. They have rows of their own, so that a list reads no other rules.
 fn limited(store: &dyn Read, org: &str) -> Result<BTreeMap<String, Access>, Fatal> {
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {

@@ -5,7 +5,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::figures::{FigureCounts, FigureScope, ProcessCounts};
 use quorate_proto::{Caller, FileId, Page, Query, QueryAnswer, RunId, StuckList};
 
-use super::{Sight, has_restricted, may_read};
+use super::{Sight, has_restricted, may_hide_runs, may_read};
 use crate::rights;
 use crate::shard::query::answer_within;
 use crate::shard::storage::definitions::Definitions;
@@ -125,7 +125,7 @@ pub(crate) fn answer(
 
 /// Answers [`Query::FileRights`].
 pub(crate) fn file_rights(store: &dyn Read, reader: &Caller, files: &[FileId]) -> Result<Vec<(FileId, bool)>, Fatal> {
-    let is_open = !has_restricted(store, &reader.org)?;
+    let is_open = !may_hide_runs(store, reader)?;
     let mut found = Vec::new();
     for file in files {
         let is_allowed = read::file(store, &reader.org, *file)?.is_some_and(|row| is_open || row.by == reader.id);

@@ -118,6 +118,8 @@ async fn a_machine_publishes_but_changes_no_bindings() {
         assert_eq!(apply(with_role("Two."), &file).await.unwrap_err(), "forbidden");
     }
     assert_eq!(apply(BASE.to_owned(), "four_eyes: { b: { requester: true } }").await.unwrap_err(), "invalid");
+    let added = with_role("").replace("next: b }", "next: c }\n  - { id: c, approve: fine, person: lead, next: b }");
+    assert_eq!(apply(added, FILE).await.unwrap_err(), "invalid");
     let request = PublishRequest { roles: [("lead".to_owned(), "g_2".to_owned())].into(), ..PublishRequest::default() };
     let refused = server.operations.publish(&machine, id, "p", request).await.unwrap_err();
     assert_eq!(ErrorDetails::from(refused).code, "forbidden");

@@ -2,7 +2,7 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::schedules::ScheduleId;
-use quorate_proto::{Caller, Capacity, GroupId, Query, QueryAnswer, Refusal, RunId, RunState, Usage};
+use quorate_proto::{Caller, Capacity, Grant, GroupId, Query, QueryAnswer, Refusal, RunId, RunState, Usage};
 use quorate_statemachine::shard::refuse::limit_reached;
 
 use crate::api::access::server_reader;
@@ -11,15 +11,19 @@ use crate::api::envelope::retry;
 use crate::api::{Api, ToolId};
 
 impl Api {
-    /// Starts the latest version. Without a shard, the request id decides where.
+    /// Starts the latest version. Without a shard, the request id decides where. `by` counts as its requester (FOUR-EYES).
     pub(crate) async fn start_scheduled_run(
         &self,
         id: &ScheduleId,
         inputs: Object,
         request: String,
         shard: Option<u16>,
+        by: Option<&Caller>,
     ) -> Result<RunId, Refusal> {
-        let caller = Caller::trigger(&id.org, &id.process, &id.name);
+        let mut caller = Caller::trigger(&id.org, &id.process, &id.name);
+        for name in by.into_iter().flat_map(Caller::own_names) {
+            caller.grant(Grant::ActsFor(name));
+        }
         let mut arguments = Object::new();
         arguments.set("process", id.process.as_str()).set("inputs", inputs);
         let view = self.call_as_trigger(&caller, ToolId::StartRun, arguments, &request, shard).await?;

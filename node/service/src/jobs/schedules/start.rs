@@ -30,7 +30,7 @@ pub(crate) async fn start_due(api: &Api, metrics: &ScheduleMetrics, id: &Schedul
     let outcome = match row.last_run {
         Some(run) if !schedule.overlap && api.is_run_open(&id.org, run).await? => TimeOutcome::StillOpen(run),
         Some(_) | None => {
-            let started = api.start_scheduled_run(id, schedule.inputs, id.request_id(time), Some(shard));
+            let started = api.start_scheduled_run(id, schedule.inputs, id.request_id(time), Some(shard), None);
             started.await.map(TimeOutcome::Started).or_else(outcome_of)?
         }
     };
