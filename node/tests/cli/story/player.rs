@@ -181,9 +181,9 @@ impl Player {
         Browser::sign_in(&self.dev, who).await.page(&format!("/runs/{}{rest}", self.run)).await
     }
 
-    /// The print, and `runs show`.
+    /// The print, and `runs show`, for an operator. Others do not see the reason of a legal hold.
     pub async fn records(&self) -> [String; 2] {
-        [visible(&self.page(MIRA, "?print=1").await), self.command(&["runs", "show", &self.run])]
+        [visible(&self.page(OPS, "?print=1").await), self.command(&["runs", "show", &self.run])]
     }
 
     /// The decision page, and `work show`.
