@@ -4,11 +4,13 @@
 #[macro_use]
 mod output;
 
+mod agent_keys;
 mod audit;
 mod auth;
 mod backup;
 mod backup_source;
 mod bind;
+mod bindings;
 mod client;
 mod cluster;
 mod cluster_wait;
@@ -26,6 +28,7 @@ mod doctor;
 mod drill;
 mod environment;
 mod escalations;
+mod event;
 mod examples;
 mod fields;
 mod figures;
@@ -46,9 +49,11 @@ mod reload;
 mod repair;
 mod restore;
 mod retention;
+mod run_choice;
 mod run_view;
 mod runs;
 mod sample;
+mod schedules;
 mod serve;
 mod setup;
 mod signal;
@@ -57,7 +62,9 @@ mod suggestion;
 mod terminal;
 mod token;
 mod tour_agent;
+mod upload;
 mod watch;
+mod webhooks;
 mod work;
 mod workflow;
 
@@ -97,12 +104,14 @@ enum Command {
     Ready(ready::Ready),
     Token(token::Token),
     Process(process::Process),
+    Schedules(schedules::Schedules),
     Worker(Box<quorate_worker::Args>),
     Workflow(workflow::Workflow),
     Cluster(cluster::Cluster),
     Backup(backup::Backup),
     Restore(restore::Restore),
     Limits(limits::Limits),
+    AgentKeys(agent_keys::AgentKeys),
     Keys(keys::Keys),
     Config(config::Config),
     Doctor(doctor::Doctor),
@@ -112,6 +121,7 @@ enum Command {
     Retention(retention::Retention),
     Runs(runs::Runs),
     Work(work::Work),
+    Webhooks(webhooks::Webhooks),
     Login(login::Login),
     Logout(login::Logout),
     Completions(completions::Completions),
@@ -161,12 +171,14 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Ready(ready) => ready.run().await,
         Command::Token(token) => token.run(),
         Command::Process(process) => process.run().await,
+        Command::Schedules(schedules) => schedules.run().await,
         Command::Worker(args) => quorate_worker::run(*args).await,
         Command::Workflow(workflow) => workflow.run(),
         Command::Cluster(cluster) => Box::pin(cluster.run()).await,
         Command::Backup(backup) => backup.run().await,
         Command::Restore(restore) => restore.run().await,
         Command::Limits(limits) => limits.run().await,
+        Command::AgentKeys(keys) => keys.run().await,
         Command::Keys(keys) => keys.run().await,
         Command::Config(config) => Box::pin(config.run()).await,
         Command::Doctor(doctor) => Box::pin(doctor.run()).await,
@@ -176,6 +188,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Retention(retention) => retention.run().await,
         Command::Runs(runs) => Box::pin(runs.run()).await,
         Command::Work(work) => Box::pin(work.run()).await,
+        Command::Webhooks(webhooks) => webhooks.run().await,
         Command::Login(login) => login.run().await,
         Command::Logout(logout) => logout.run().await,
         Command::Completions(completions) => {

@@ -1,5 +1,7 @@
 //! Runs a node on this machine, behind its HTTP listeners.
 
+#[cfg(test)]
+mod access_tests;
 mod file_limit;
 mod listeners;
 mod names;
@@ -72,11 +74,9 @@ impl Server {
         let (mcp_url, admin_url) = (format!("{own_url}/mcp"), format!("http://{admin_address}"));
         let public_url = if options.settings.public_url.is_empty() { own_url } else { options.settings.public_url };
         let settings = Settings { public_url: public_url.clone(), ..options.settings };
-        let upload_bytes_max = settings.upload_bytes_max;
         let live = options.live;
         let authenticator = live.map(|live| Arc::clone(&live.authenticator));
         let guard = live.map(|live| Arc::clone(&live.guard));
-        let admin_guard = guard.map(move |guard| Arc::new(guard.clone().for_admin(admin_address.ip())));
         let metrics = Arc::new(Metrics::default());
         let (closing, stop) = (CancellationToken::new(), CancellationToken::new());
         let mut tasks = Vec::new();
@@ -101,6 +101,7 @@ impl Server {
             metrics: Arc::clone(&metrics) as _,
             notifications: live.map(|live| Arc::clone(&live.destination) as _),
             notices: live.map(|live| Arc::clone(&live.delivery) as _),
+            webhooks: live.map(|live| Arc::clone(&live.receivers) as _),
             open_store: object_storage::opener(),
             upload_store: options.upload_store,
             archive: options.archive.map(|archive| Arc::new(archive) as _),
@@ -135,7 +136,7 @@ impl Server {
             authenticator: authenticator.clone(),
             metrics: Arc::clone(&metrics),
             readiness: Arc::clone(&readiness),
-            guard: admin_guard,
+            guard: guard.map(move |guard| Arc::new(guard.clone().for_admin(admin_address.ip()))),
             public_url: public_url.clone(),
             tracker: admin_tracker,
         });
@@ -153,13 +154,14 @@ impl Server {
         });
         let routes = public(Public {
             tools: Arc::clone(&node.api) as _,
+            rest: quorate_http::http::rest::routes(Arc::clone(&node.api)),
             authenticator,
             public_url,
             guard,
-            upload_bytes_max,
+            upload_bytes_max: options.settings.upload_bytes_max,
             limits,
+            pages: pages.merge(quorate_http::http::hooks::routes(&node.api, &rate_limit, &public_tracker)),
             rate_limit,
-            pages,
             metrics,
             tracker: public_tracker,
         });
@@ -228,6 +230,7 @@ fn start_authentication(
 ) -> AbortOnDropHandle<()> {
     metrics.register(authenticator.get().metrics());
     metrics.register(Box::new(IssuerHealth(authenticator.clone())));
+    authenticator.get().accept_agent_keys(&node.api);
     names::remember(&authenticator.get(), &node.api);
     let watch = stop.clone().run_until_cancelled_owned(watch_issuers(authenticator.clone()));
     AbortOnDropHandle::new(tokio::spawn(async move { watch.await.unwrap_or_default() }))

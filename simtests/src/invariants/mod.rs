@@ -23,12 +23,16 @@ macro_rules! eventually {
 }
 
 mod acceptance;
+pub mod access;
 pub mod acknowledged;
 pub mod advice;
+pub mod agent_keys;
 pub mod backup;
+mod bindings;
 mod clock;
 pub mod digests;
 mod figures;
+mod four_eyes;
 pub mod homes;
 pub mod immutability;
 mod indexes;
@@ -46,9 +50,12 @@ pub mod raft;
 mod request_ids;
 mod reservations;
 pub mod retention;
+pub mod run_keys;
+pub mod schedules;
 pub mod status;
 mod subscriptions;
 pub mod timers;
+pub mod webhooks;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,6 +76,8 @@ pub async fn check_all() {
     // First, because a broken safety rule explains more than the stall that may follow it.
     check_history();
     liveness::check().await;
+    schedules::settle().await;
+    bindings::check().await;
     homes::wait_until_settled().await;
     placement::check().await;
     subscriptions::check().await;
@@ -84,6 +93,8 @@ pub async fn check_all() {
     homes::check(&states);
     retention::check(&states);
     figures::check(&states);
+    webhooks::check(&states).await;
+    schedules::check(&states);
     check_history();
 }
 
@@ -93,7 +104,9 @@ fn check_history() {
         order::check(run);
         one_actor::check(run);
         acceptance::check(run);
+        access::check(run);
         people_decide::check(run);
+        four_eyes::check(run, &attempts);
         timers::check_none_is_early(run);
     }
     immutability::check(&runs, &attempts);

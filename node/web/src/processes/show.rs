@@ -8,11 +8,13 @@ use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::GroupList;
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::bindings::{RoleForm, groups};
+use super::schedules::Schedules;
 use super::steps::{StepText, steps};
 use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, words};
 use crate::Web;
@@ -37,10 +39,12 @@ struct ProcessPage {
     latest: u32,
     maps: Maps,
     steps: Vec<StepText>,
+    schedules: Schedules,
     roles: Vec<(String, String)>,
     /// `None`: the operators.
     escalations: Option<String>,
     has_agents: bool,
+    has_named_agents: bool,
     systems: Vec<String>,
     profiles: Vec<&'static str>,
     /// Safe HTML.
@@ -49,7 +53,7 @@ struct ProcessPage {
     manage: Option<Manage>,
 }
 
-/// What operators can change.
+/// What operators and owners can change.
 struct Manage {
     request: String,
     roles: RoleForm,
@@ -68,11 +72,12 @@ pub(super) async fn show(
     let row = version(&catalog, &visitor, &name, options.version)?;
     let head = read::head(&catalog, &visitor.caller.org, &name).map_err(|fatal| damaged(&fatal))?;
     let latest = head.map_or(row.number, |head| head.latest);
-    let manage = if visitor.caller.operator && row.number == latest {
+    let manage = if visitor.owns(&name) && row.number == latest {
         Some(Manage::new(groups(&web, &visitor).await?, &row, options.published == Some(latest)))
     } else {
         None
     };
+    let schedules = Schedules::read(&web, &visitor, &name).await?;
     let process = &row.process;
     let source = read::source(&catalog, &visitor.caller.org, &name, row.number).map_err(|fatal| damaged(&fatal))?;
     let workflows = workflows_of(&source.unwrap_or_default());
@@ -88,9 +93,12 @@ pub(super) async fn show(
         latest,
         maps: Maps::of(process),
         steps: steps(process, &workflows),
+        schedules,
         roles: roles.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
+        has_named_agents: bindings::rules(&catalog, &visitor.caller.org, &name)?
+            .is_some_and(|row| !row.rules.access.agents.is_empty()),
         systems: process.systems.clone(),
         profiles,
         body: prose::body(&row.body, 3),
@@ -134,13 +142,13 @@ async fn set_retired(
     form: &ChangeForm,
     is_retired: bool,
 ) -> Result<Response, PageError> {
-    let (operator, process) = (visitor.operator()?, name.to_owned());
+    let (owner, process) = (visitor.owner().await?, name.to_owned());
     let change = visitor.form_change(&form.request, json!(["retire_process", process, is_retired]));
     web.change(change, async move |operations, id| {
         if is_retired {
-            operations.retire_process(&operator, id, &process).await
+            operations.retire_process(&owner, id, &process).await
         } else {
-            operations.restore_process(&operator, id, &process).await
+            operations.restore_process(&owner, id, &process).await
         }
     })
     .await?;

@@ -30,6 +30,7 @@ use super::super::frame::{Frame, Section, html};
 use super::super::time::Moment;
 use super::super::tour::Guide;
 use super::super::visitor::Visitor;
+use super::events::Events;
 use super::live::Live;
 use super::marks::marks;
 use super::moves::{Move, Tag, moves};
@@ -67,6 +68,7 @@ struct RunPage {
     started_by: String,
     note: String,
     moves: Vec<Move>,
+    events: Events,
     /// SVG, which escapes its texts itself. None if the process is unknown.
     maps: Vec<String>,
     timeline: Vec<Row>,
@@ -93,15 +95,15 @@ async fn show(
 ) -> Result<Response, PageError> {
     let id: RunId = run.parse().map_err(|_| run_not_found())?;
     let caller = &visitor.caller;
-    let revision = web.api.run_revision(&caller.org, id).await?;
+    let revision = web.api.run_revision(caller, id).await?;
     // This one fires due timers, so it comes before the other content.
     let view = web.get_run(caller, &run).await?;
-    let found = async { typed::<FoundRun>(&web.api.find_run(&caller.org, id).await?) };
+    let found = async { typed::<FoundRun>(&web.api.find_run(caller, id).await?) };
     let journal = async {
         if choice.print.is_some() {
-            web.api.long_journal(&caller.org, id, choice.before).await
+            web.api.long_journal(caller, id, choice.before).await
         } else {
-            web.api.last_changes(&caller.org, id, choice.before).await
+            web.api.last_changes(caller, id, choice.before).await
         }
     };
     let (found, journal) = tokio::try_join!(found, journal)?;
@@ -126,7 +128,7 @@ async fn show(
     let files = web.api.file_infos(&caller.org, &cited_files(&story)).await?;
     let reader = Reader { view: &view, process, clock, files: &files, names: &names, tables: 0.into() };
     let timeline = rows(&reader, &story);
-    let mut moves = moves(&found, caller, &visitor.clock);
+    let mut moves = moves(&found, caller, visitor.owns(&found.process), &visitor.clock);
     for next in &mut moves {
         next.who.use_name(&names);
     }
@@ -146,6 +148,7 @@ async fn show(
         started_by: names.of(&found.started_by),
         note: ended.and_then(|ended| ended.note.clone()).unwrap_or_default(),
         moves,
+        events: Events::new(&found, process, &visitor, &names),
         maps,
         timeline,
         other_steps: steps.map(|step| (step.id.clone(), title(&step.id))).collect(),
@@ -194,9 +197,10 @@ async fn cancel(
 /// The signed record, which `quorate audit verify` checks.
 async fn record(State(web): State<Arc<Web>>, visitor: Visitor, Path(run): Path<String>) -> Result<Response, PageError> {
     let run: RunId = run.parse().map_err(|_| run_not_found())?;
-    let lines = async { web.operations.run_record(&visitor.operator()?, &run.to_string()).await };
+    let lines = async { web.operations.run_record(&visitor.auditor()?, &run.to_string()).await };
     let Ok(lines) = lines.await else {
-        let message = "The record of this run is not available. Only operators can export it, while the run exists.";
+        let message =
+            "The record of this run is not available. Only operators and auditors can export it, while the run exists.";
         return Err(PageError::not_found(message));
     };
     let disposition = format!("attachment; filename=\"{run}.jsonl\"");

@@ -8,7 +8,7 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use axum::routing::get;
-use quorate_model::admin::{StuckCause, StuckStep};
+use quorate_model::admin::{HeldEvent, StuckCause, StuckStep};
 use quorate_model::sentence::title;
 use quorate_service::api::Names;
 use serde::Deserialize;
@@ -70,6 +70,11 @@ impl Cause {
                 "Nobody can do it",
                 format!("The group “{group}” has no members. Add people to it at your identity provider, or reassign its work."),
             ),
+            "no_approver" => (
+                "Nobody may approve",
+                "Each known assignee, or the deputy of an absent one, has requested the run or given another approval. Reassign the work."
+                    .to_owned(),
+            ),
             "stop_requested" => {
                 ("Asked to stop", "Those who started these runs ask you to cancel them. To decline, open the run.".to_owned())
             }
@@ -85,6 +90,10 @@ impl Cause {
                 "Agents wait",
                 "Agents give these steps back and try again later. They need no decision: read the note, and fix what they wait for."
                     .to_owned(),
+            ),
+            "unawaited_event" => (
+                "Events that no step awaits",
+                "Open a run to send the event with the right name, and correct the sender.".to_owned(),
             ),
             "failing" => (
                 "Agents fail",
@@ -133,8 +142,9 @@ impl Row {
             reason.extend(step.handoff.and_then(|handoff| handoff.progress).map(|note| format!("“{note}”")));
         }
         reason.extend(issues);
+        reason.extend(step.event.as_ref().map(HeldEvent::outlook));
         let open = step.run.open.iter().find(|open| open.id == step.step_id);
-        let item = open.and_then(|open| open.work_item.as_ref());
+        let item = open.and_then(|open| open.work_item.as_ref()).filter(|_| step.event.is_none());
         Self {
             name: name(&step.run),
             step: format!("{}, {}", title(&step.run.process), title(&step.step_id)),
@@ -158,7 +168,7 @@ struct Done {
 }
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor, Query(done): Query<Done>) -> Result<Response, PageError> {
-    let found = web.operations.stuck_runs(&visitor.operator()?).await?;
+    let found = web.operations.stuck_runs(&visitor.inspector().await?).await?;
     let names = web.names(&visitor.caller.org).await;
     let causes: Vec<_> = found.causes.into_iter().map(|cause| Cause::new(cause, &visitor.clock, &names)).collect();
     let runs: std::collections::BTreeSet<_> = causes.iter().flat_map(|cause| &cause.rows).map(|row| &row.run).collect();

@@ -6,8 +6,9 @@ use std::sync::{Mutex, PoisonError};
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Claim, Command, GroupId, Refusal, Reply, RunRevision};
+use quorate_proto::{Claim, Command, FeatureLevels, GroupId, Refusal, Reply, RunRevision};
 use quorate_statemachine::coordinator::{Coordinator, NextAction};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -50,6 +51,10 @@ impl Api {
 
     /// Proposes what the [`Coordinator`] of a write asks for, until the write has an outcome.
     pub(crate) async fn coordinate(&self, write: Write, target: u16) -> Result<Reply, ToolError> {
+        // A replica of an older release ignores grants, and would accept a write that the others refuse.
+        if rights::is_limited_by_grants(&write.caller) {
+            self.require_level(FeatureLevels::BINDINGS).await?;
+        }
         // An upload has looked for the home already.
         let is_upload = matches!(write.action, Action::Upload { .. });
         let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };
@@ -116,6 +121,7 @@ impl Api {
             | Reply::Catalog(_)
             | Reply::Request(_)
             | Reply::Leaving(_)
+            | Reply::EventSentTo { .. }
             | Reply::Reminded(_) => {
                 return Err(retry("unexpected reply of the shard").into());
             }
@@ -123,7 +129,7 @@ impl Api {
         Ok(data.into())
     }
 
-    async fn run_view(&self, call: &Call, revision: RunRevision) -> ToolResult {
+    pub(crate) async fn run_view(&self, call: &Call, revision: RunRevision) -> ToolResult {
         let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
         let view = read::run_at(&state, &self.definitions, &revision).map_err(|e| storage_error(&e))?;
         let mut view = view.ok_or_else(run_not_found)?;

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use agentprocess::Process;
 use agentprocess::json::{Object, Value};
-use quorate_model::admin::StopRequest;
+use quorate_model::admin::{HeldEvent, StopRequest};
 use quorate_model::sentence::subject_name;
 use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups};
-use quorate_statemachine::catalog::names::{NameRow, by_id, label};
+use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::subject::subject;
 
@@ -45,6 +45,11 @@ impl Names {
     /// Such as “Mira Lee (mira@example.com)” for an identity id or an address. An agent or an unknown person stays as it is.
     pub fn of(&self, who: &str) -> String {
         self.find(who).unwrap_or_else(|| who.to_owned())
+    }
+
+    /// The identity id of the person with this address, if the two differ.
+    pub fn id_of(&self, address: &str) -> Option<String> {
+        id_of(self.catalog.as_ref()?, &self.org, address).ok()?
     }
 
     /// `None` if no person is known by this identity id or address.
@@ -107,30 +112,56 @@ impl Api {
         let (org, run) = (&caller.org, &view.run);
         let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
         let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        let stop_request = self.stop_request(org, run).await?;
+        let OpenRun { stop_request, held_events, more_held_events, item_rules } = self.open_run(caller, run).await?;
         let names = Names::read(&*self.groups, org).await;
         let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
         let requester = Some(names.of(&run.started_by));
-        let own_part = own_part(&view, &caller.id);
-        let reports = self.reports(org, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
+        let mut own_part = own_part(&view, &caller.id);
+        for item in &view.work_items {
+            let excluded = item_rules.get(&item.id).and_then(|rules| rules.exclusion(caller));
+            own_part.extend(excluded.map(|reason| format!("You cannot decide the step {}. {reason}", item.step_id)));
+        }
+        let reports =
+            self.reports(caller, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
+        let input_files = self.input_files(caller, &view).await?;
         let choices = choices(&version.process);
-        let context =
-            RunContext { body: version.body, people, own_part, case, requester, stop_request, reports, choices };
+        let context = RunContext {
+            body: version.body,
+            people,
+            own_part,
+            case,
+            requester,
+            stop_request,
+            held_events,
+            more_held_events,
+            reports,
+            choices,
+            input_files,
+        };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
     }
 
-    async fn stop_request(&self, org: &str, run: &Run) -> Result<Option<StopRequest>, Refusal> {
+    async fn open_run(&self, reader: &Caller, run: &Run) -> Result<OpenRun, Refusal> {
         if run.has_ended() {
-            return Ok(None);
+            return Ok(OpenRun::default());
         }
         let unexpected = || retry("unexpected answer of the shard");
         let id: RunId = run.id.parse().map_err(|_| unexpected())?;
-        let found = self.find_run(org, id).await?;
-        let Some(request) = found.get("stopRequest") else { return Ok(None) };
-        serde_json::from_str(&request.to_string()).map(Some).map_err(|_| unexpected())
+        let found = self.find_run(reader, id).await?;
+        serde_json::from_str(&found.to_string()).map_err(|_| unexpected())
     }
+}
+
+/// The part of a run's context that only its shard knows.
+#[derive(Default, serde::Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct OpenRun {
+    item_rules: BTreeMap<String, quorate_model::admin::ItemRules>,
+    stop_request: Option<StopRequest>,
+    held_events: Vec<HeldEvent>,
+    more_held_events: bool,
 }
 
 /// See [`RunContext::choices`].

@@ -6,6 +6,8 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::memory::Memory;
 use quorate_env::engine::{EngineRead as _, Table};
+use quorate_proto::agent_keys::AgentKey;
+use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, KeyChange, Node, NodeCommand};
 use quorate_proto::homes::{HomeMove, HomesCommand};
 use quorate_proto::shard::{Action, ShardCommand, Write};
@@ -144,6 +146,12 @@ fn write_deletion_samples(server: &RaftServer) {
     for command in [
         CatalogCommand::ReportRetention { node: 1, rules: rules() },
         CatalogCommand::ReportSettings { node: 1, report },
+        CatalogCommand::AdoptRules(Box::new(InstallRules {
+            org: org(),
+            process: "old".to_owned(),
+            number: 9,
+            rules: RunRules::default(),
+        })),
         CatalogCommand::PauseDeletion { org: org(), by: by(), reason: reason() },
         CatalogCommand::ResumeDeletion { org: org(), by: by(), now },
         CatalogCommand::CheckClock { previous: Some(now), now: Timestamp::MAX, jumped_from: Some(now) },
@@ -254,10 +262,35 @@ fn write_repair_samples(server: &RaftServer, run: RunId) {
     server.catalog(CatalogCommand::RetireVersion { org: org(), process, version: 1, retired: true, by: by() });
 }
 
+fn write_agent_key_samples(server: &RaftServer) {
+    let [org, by] = ["demo", "olga"].map(|text| move || text.to_owned());
+    for id in ["kept", "revoked"] {
+        let processes = [("old".to_owned(), ["a".to_owned()].into())].into();
+        let key = Box::new(AgentKey { id: id.to_owned(), name: "worker".to_owned(), processes, ..AgentKey::default() });
+        server.catalog(CatalogCommand::CreateAgentKey { org: org(), by: by(), key, hash: [5; 32] });
+    }
+    server.catalog(CatalogCommand::RevokeAgentKey { org: org(), by: by(), key: "revoked".to_owned() });
+    server.catalog(CatalogCommand::RecordKeyUse { keys: ["kept".to_owned()].into() });
+}
+
+/// A run has its reader rows, and a second backfill has not begun.
+fn write_access_samples(server: &RaftServer) {
+    for is_restricted in [true, false, true] {
+        propose_to_shards(server, &Command::Shard(ShardCommand::Tick { run: None }));
+        super::restricted::restrict(server, "supplier-onboarding", is_restricted);
+    }
+}
+
 /// Writes rows and log entries. Kinds that the data folders in `tests/released/` lack must be among them.
 fn write_samples() {
     let (engine, server) = start(&[], 0);
+    // First, since it expects no other process and no other work.
     run_supplier_process(&server);
+    super::run_keys::write_samples(&server);
+    super::input_files::write_samples(&server);
+    super::four_eyes::write_samples(&server);
+    super::schedules::write_samples(&server);
+    super::webhooks::write_samples(&server);
     server.publish(&DELIVERY.replace("due: 1h", &format!("due: 1h\n    workflow: {WORKFLOW}")));
     let ended = start_run(&server, "ended");
     send_event(&server, &ended);
@@ -309,6 +342,7 @@ fn write_samples() {
         command: Box::new(retire),
         client: ClientInfo::default(),
     });
+    write_access_samples(&server);
     for command in node_commands() {
         server.catalog(CatalogCommand::NodeByOperator { org: org(), by: by(), command });
     }
@@ -317,6 +351,7 @@ fn write_samples() {
     {
         server.catalog(CatalogCommand::ChangeKeys { org: org(), by: by(), change });
     }
+    write_agent_key_samples(&server);
     write_name_and_reindex_samples(&server);
     let samples: Vec<_> = TABLES.into_iter().flat_map(|(table, name)| all_rows(&engine, table, name)).collect();
     write("store", &samples);
@@ -337,10 +372,12 @@ fn the_data_of_each_feature_level_can_be_read() {
 /// The runs continue where they were.
 fn check_runs(level: u32, rows: &[Sample]) {
     let (_, server) = start(rows, 2);
-    let runs = server.ok("mira", "list_runs", "{}");
-    let mut states = [0, 1, 2, 3, 4, 5].map(|position| text(&runs, &format!("items.{position}.state")));
+    let supplier = server.ok("olga", "list_runs", r#"{"process":"supplier-onboarding"}"#);
+    assert_eq!(text(&supplier, "items.0.state"), "ended");
+    let runs = server.ok("mira", "list_runs", r#"{"process":"delivery"}"#);
+    let mut states = [0, 1, 2, 3, 4].map(|position| text(&runs, &format!("items.{position}.state")));
     states.sort();
-    assert_eq!(states, ["active", "active", "cancelled", "ended", "ended", "waiting"]);
+    assert_eq!(states, ["active", "active", "cancelled", "ended", "waiting"]);
     let run = start_run(&server, "ready");
     finish(&server, &run);
     let has_workflows = level >= FeatureLevels::WORKFLOWS;
