@@ -53,7 +53,11 @@ pub fn check(states: &States) {
     let runs = runs_by_request(states);
     for row in schedules::all(catalog).expect("readable schedules") {
         let history = schedules::history(catalog, &row.id).expect("a readable history");
-        require!(history.len() < HISTORY_MAX, "the history of {:?} is too long to check: {history:?}", row.id);
+        // Starts and other entries each have their own limit.
+        let starts =
+            history.iter().filter(|it| matches!(it.event, ScheduleEvent::Due(TimeOutcome::Started(_)))).count();
+        let is_whole = starts.max(history.len() - starts) < HISTORY_MAX;
+        require!(is_whole, "the history of {:?} is too long to check: {history:?}", row.id);
         check_has_no_gap(catalog, &row, &history);
         // A disaster loses the last writes of each group, so a run may lack its entry, or an entry its run.
         if !world().record.with(|record| record.is_closed) {
