@@ -1,4 +1,6 @@
 //! The binary format of rows and log entries: one byte for the format's version, then postcard.
+//!
+//! serde handles a `Vec<u8>` byte by byte. Give a large one `#[serde(with = "serde_bytes")]`, which copies the same bytes at once.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -74,5 +76,22 @@ fn decode_start<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Result<(T, &[u
         }
         Some((other, _)) => Err(DecodeError(format!("this build cannot read format {other}"))),
         None => Err(DecodeError("no bytes".to_owned())),
+    }
+}
+
+/// Like `serde_bytes`, for a list of keys and values.
+pub mod byte_rows {
+    use serde::{Deserialize, Deserializer, Serializer};
+    use serde_bytes::{ByteBuf, Bytes};
+
+    type Row = (Vec<u8>, Vec<u8>);
+
+    pub fn serialize<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(rows.iter().map(|(key, value)| (Bytes::new(key), Bytes::new(value))))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Row>, D::Error> {
+        let rows = Vec::<(ByteBuf, ByteBuf)>::deserialize(deserializer)?;
+        Ok(rows.into_iter().map(|(key, value)| (key.into_vec(), value.into_vec())).collect())
     }
 }

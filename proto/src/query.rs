@@ -326,6 +326,7 @@ pub struct FilePart {
     pub content_type: String,
     /// SHA-256 of the whole content.
     pub sha256: [u8; 32],
+    #[serde(with = "serde_bytes")]
     pub bytes: Vec<u8>,
     /// First chunk of the next part. `None` if this is the last part.
     pub next: Option<u32>,

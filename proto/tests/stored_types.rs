@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_proto::codec;
 use quote::ToTokens;
 use syn::{Attribute, Fields, Item};
 
@@ -29,6 +30,8 @@ const SOURCES: [&str; 13] = [
 /// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON. The others
 /// are answers of an issuer.
 const JSON_TYPES: [&str; 3] = ["GroupProgress(", "Answer(", "Endpoints("];
+/// With these attributes, postcard writes the same bytes faster.
+const NEUTRAL_ATTRIBUTES: [&str; 2] = [r#"#[serde(with="serde_bytes")]"#, r#"#[serde(with="codec::byte_rows")]"#];
 const UNRELEASED: &str = "proto/tests/unreleased_types.txt";
 
 fn in_repository(path: &str) -> PathBuf {
@@ -86,7 +89,11 @@ fn describe(source: &str) -> BTreeSet<String> {
             }
         }
     }
-    lines
+    lines.iter().map(|line| without_neutral_attributes(line)).collect()
+}
+
+fn without_neutral_attributes(line: &str) -> String {
+    NEUTRAL_ATTRIBUTES.iter().fold(line.to_owned(), |line, attribute| line.replace(attribute, ""))
 }
 
 fn describe_all(path: &Path) -> BTreeSet<String> {
@@ -100,7 +107,7 @@ fn describe_all(path: &Path) -> BTreeSet<String> {
 }
 
 fn lines(path: &Path) -> BTreeSet<String> {
-    read(path).lines().map(str::to_owned).collect()
+    read(path).lines().map(without_neutral_attributes).collect()
 }
 
 fn only_in(lines: &BTreeSet<String>, others: &BTreeSet<String>) -> String {
@@ -156,5 +163,22 @@ fn each_change_of_the_bytes_changes_a_line() {
         "A = 7, B { x: u8, y: u8 }",
     ] {
         assert!(!keeps(changed), "{changed}");
+    }
+}
+
+#[test]
+fn neutral_attributes_change_no_bytes() {
+    #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct Fields(
+        #[serde(with = "serde_bytes")] Vec<u8>,
+        #[serde(with = "serde_bytes")] Option<Vec<u8>>,
+        #[serde(with = "codec::byte_rows")] Vec<(Vec<u8>, Vec<u8>)>,
+    );
+    for length in [0, 1, 127, 128, 20_000] {
+        let bytes: Vec<u8> = (0..=255).cycle().take(length).collect();
+        let fields = Fields(bytes.clone(), (length != 1).then(|| bytes.clone()), vec![(vec![200], bytes); length % 3]);
+        let plain = codec::encode(&(&fields.0, &fields.1, &fields.2));
+        assert_eq!(codec::encode(&fields), plain);
+        assert_eq!(codec::decode(&plain), Ok(fields));
     }
 }

@@ -41,6 +41,7 @@ impl Position {
 struct Chunk {
     /// Checksum of the previous chunk.
     previous: [u8; 32],
+    #[serde(with = "codec::byte_rows")]
     rows: Vec<Row>,
     last: bool,
     checksum: [u8; 32],

@@ -22,6 +22,7 @@ use crate::groups::{GroupState, Unavailable};
 pub struct ArchivedEntry {
     pub term: u64,
     /// An encoded [`Entry`](quorate_proto::Entry). `None`: the entry changes no rows.
+    #[serde(with = "serde_bytes")]
     pub content: Option<Vec<u8>>,
 }
 

@@ -23,6 +23,7 @@ pub(super) enum Request {
         /// Only with the first chunk.
         first: Option<SnapshotMeta>,
         /// A chunk of [`quorate_statemachine::transfer`].
+        #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
     },
     /// Asks how much of an interrupted snapshot transfer has arrived.
@@ -40,7 +41,7 @@ pub(super) enum Request {
     Status,
     Digest(StateDigest),
     /// A request to the API of the node: a tool call or a query.
-    Api(Vec<u8>),
+    Api(#[serde(with = "serde_bytes")] Vec<u8>),
     /// Tells a replica which entry it acknowledged last to the leader with this vote. Sent if it seems to have lost it.
     Acknowledged {
         vote: Vote,
@@ -68,7 +69,7 @@ pub(super) enum Response {
     Leader(LeaderResponse),
     AcceptsLeadership(bool),
     Status(NodeStats),
-    Api(Vec<u8>),
+    Api(#[serde(with = "serde_bytes")] Vec<u8>),
     /// The replica cannot handle the request.
     Failed(String),
     Details(NodeDetails),
