@@ -32,7 +32,33 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(INITIAL_CAPACITY);
     bytes.push(FORMAT);
     #[expect(clippy::expect_used, reason = "serializing an owned value of ours into memory cannot fail")]
-    postcard::to_extend(value, bytes).expect("our types serialize")
+    postcard::serialize_with_flavor(value, Buffer(bytes)).expect("our types serialize")
+}
+
+/// Leaves room after a large field. Otherwise the next byte would double the buffer, and copy the field again.
+struct Buffer(Vec<u8>);
+
+impl postcard::ser_flavors::Flavor for Buffer {
+    type Output = Vec<u8>;
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        if bytes.len() > self.0.spare_capacity_mut().len() {
+            self.0.reserve(bytes.len().saturating_add(INITIAL_CAPACITY));
+        }
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<Vec<u8>> {
+        Ok(self.0)
+    }
 }
 
 /// The length of what [`encode`] returns for a value, in bytes.

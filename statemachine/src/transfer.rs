@@ -54,8 +54,9 @@ pub fn export(store: &dyn Read, position: &Position, bytes_max: usize) -> Result
     let (mut bytes, mut next, mut last) = (0, position.next.clone(), false);
     while bytes < bytes_max && !last {
         // One row of an upload can fill a chunk, and rows that do not fit are read in vain. So the rows so far say how many to read.
+        // Their number only doubles with each scan, since large rows can follow a small one.
         let expected_rows = (bytes_max - bytes).saturating_mul(rows.len()).checked_div(bytes).unwrap_or(0);
-        let limit = expected_rows.saturating_add(2).min(ROWS_PER_SCAN);
+        let limit = expected_rows.min(rows.len()).saturating_add(1).min(ROWS_PER_SCAN);
         let scanned = rows_from(store, next.clone(), limit)?;
         last = scanned.len() < limit;
         for row in scanned {

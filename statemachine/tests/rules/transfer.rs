@@ -64,6 +64,16 @@ fn an_export_reads_each_row_at_most_twice() {
 }
 
 #[test]
+fn an_export_reads_large_rows_once_and_few_of_them_after_a_small_one() {
+    let mut from = CountingStore(store(1), Cell::new(0));
+    for n in 1..100_u32 {
+        from.0.put(n.to_be_bytes().to_vec(), vec![7; 1000]);
+    }
+    chunks(&from, 1000);
+    assert_eq!(from.1.get(), 101);
+}
+
+#[test]
 fn an_import_refuses_damaged_missing_repeated_and_foreign_chunks() {
     let chunks = chunks(&store(200), 500);
     let other = self::chunks(&store(199), 500);

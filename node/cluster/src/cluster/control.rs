@@ -15,7 +15,7 @@ use quorate_env::volume::Volume;
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
-use quorate_raft::raft::{MemberChange, NodeHealth, RaftGroups, ReplicaStats};
+use quorate_raft::raft::{CatchUpLog, MemberChange, NodeHealth, RaftGroups, ReplicaStats};
 
 use super::bootstrap::{BootstrapSettings, Identity};
 use super::decide::{Action, Observed, decide};
@@ -88,6 +88,7 @@ struct LoopState {
     /// When the planner was last due.
     planned_at: Option<Instant>,
     refusal_advice: Arc<RefusalAdvice>,
+    catch_up: CatchUpLog,
 }
 
 impl Control {
@@ -149,6 +150,7 @@ impl Control {
     async fn observe(&self, state: &mut LoopState) -> Observed {
         let groups = self.groups.all_stats();
         self.observe_disk(state);
+        state.catch_up.check(&self.groups);
         let applied = groups.first().map(|catalog| catalog.applied);
         if applied != state.topology_index
             && let Some(topology) = Topology::read_local(&self.groups)

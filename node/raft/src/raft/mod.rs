@@ -25,6 +25,7 @@
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
 //! | `state_machine`, `state_rows` | `RaftStateMachine` |
 //! | `snapshot`, `snapshot_sender` | Receiving and sending snapshots |
+//! | `catch_up` | Logs the progress of replicas that are behind |
 //! | `transport`, `message`, `network`, `serve` | Requests between nodes, and `RaftNetworkV2` |
 //! | `recent_changes` | Changes for clients that wait for them |
 //! | `leadership`, `membership`, `status`, `details` | Operations for the control loop, and what it observes |
@@ -38,6 +39,7 @@
 //! | `archive`, `restore` | What a backup reads, and how a group is restored from it |
 
 mod archive;
+mod catch_up;
 mod confirmations;
 mod consistency_check;
 mod details;
@@ -74,6 +76,7 @@ mod transport;
 mod type_config;
 
 pub use archive::{ArchivedEntry, StateAtEntry};
+pub use catch_up::CatchUpLog;
 pub use details::{NodeDetails, SnapshotCopy};
 pub use group::PurgePolicy;
 pub use groups::{ApiHandler, RaftGroups};

@@ -66,17 +66,15 @@ impl RaftGroups {
                 raft.pre_vote(vote).await.map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
             }
             Request::SnapshotChunk { first, bytes } => {
-                if let Err(why) = self.check_space_for_snapshot(group.id) {
-                    return Response::Failed(why);
-                }
-                let new_writer = || group.state_machine().snapshot_writer();
-                let written = group.incoming_snapshot.write_chunk(first, &bytes, new_writer);
-                written.map_or_else(|e| Response::Failed(e.to_string()), |()| Response::Done)
+                self.receive_chunk(group, first, &bytes).await.map_or_else(Response::Failed, |()| Response::Done)
             }
             Request::SnapshotProgress(meta) => Response::SnapshotProgress(group.incoming_snapshot.last_checksum(&meta)),
             Request::InstallSnapshot { vote, meta } => match group.incoming_snapshot.finish(&meta) {
                 Ok(snapshot) => {
                     let installed = raft.install_full_snapshot(vote, snapshot).await;
+                    if installed.is_ok() {
+                        tracing::info!(group = %name(group.id), "received a snapshot");
+                    }
                     installed.map_or_else(|e| Response::Failed(group.stop_reason(&e)), Response::SnapshotInstalled)
                 }
                 Err(e) => Response::Failed(e.to_string()),

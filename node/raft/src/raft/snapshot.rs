@@ -5,18 +5,27 @@
 //! small batch that makes this generation the current state.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use quorate_env::engine::{Batch, Engine, EngineRead, Table, keys};
+use quorate_env::engine::{Batch, Engine, EngineRead, Table, flush, keys};
 use quorate_proto::GroupId;
 use quorate_statemachine::store::{Fatal, Overlay, Read};
 use quorate_statemachine::transfer::{self, Import, Position};
 
+use super::group::Group;
+use super::groups::RaftGroups;
 use super::scrub::mark_deletion;
 use super::state_rows::StateRows;
 use super::type_config::{Snapshot, SnapshotMeta};
 
 /// Approximate size of a chunk.
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
+/// The sender waits for a flush after this many bytes. Otherwise it could outrun the disk, and delay the flushes of other groups.
+const FLUSH_BYTES: u64 = 2 << 20;
+/// Free space is measured once a second. With less than this, a transfer at full speed could fill the disk unnoticed.
+const LOW_SPACE_BYTES: u64 = 8 << 30;
+/// The pause after each chunk then, for about 32 MiB/s.
+const LOW_SPACE_PAUSE: Duration = Duration::from_millis(8);
 
 pub(crate) enum SnapshotData {
     /// A view of this replica's own state.
@@ -64,6 +73,7 @@ pub(crate) struct SnapshotWriter {
     snapshot: ReceivedSnapshot,
     rows: StateRows,
     import: Import,
+    received_bytes: u64,
     complete: bool,
 }
 
@@ -72,7 +82,7 @@ impl SnapshotWriter {
         let rows: Arc<dyn EngineRead> = Arc::clone(&engine) as _;
         let rows = StateRows::new(rows, group, generation);
         let snapshot = ReceivedSnapshot { engine, group, generation, installed: false };
-        Self { snapshot, rows, import: Import::new(), complete: false }
+        Self { snapshot, rows, import: Import::new(), received_bytes: 0, complete: false }
     }
 
     pub(super) fn write_chunk(&mut self, bytes: &[u8]) -> Result<(), Fatal> {
@@ -81,6 +91,7 @@ impl SnapshotWriter {
         let mut batch = Batch::default();
         self.rows.write(&mut batch, overlay.into_writes().0);
         self.snapshot.engine.write(batch)?;
+        self.received_bytes += bytes.len() as u64;
         self.complete = last;
         Ok(())
     }
@@ -98,6 +109,28 @@ impl SnapshotWriter {
             next = after;
         }
         self.finish()
+    }
+}
+
+impl RaftGroups {
+    /// Returns when this node is ready for the next chunk.
+    pub(super) async fn receive_chunk(
+        &self,
+        group: &Group,
+        first: Option<SnapshotMeta>,
+        bytes: &[u8],
+    ) -> Result<(), String> {
+        self.check_space_for_snapshot(group.id)?;
+        let incoming = &group.incoming_snapshot;
+        incoming.write_chunk(first, bytes, || group.state_machine().snapshot_writer()).map_err(|e| e.to_string())?;
+        let is_flush_due = incoming.received_bytes().is_some_and(|total| total % FLUSH_BYTES < bytes.len() as u64);
+        if is_flush_due {
+            flush(self.context.engine.as_ref()).await.map_err(|e| e.to_string())?;
+        }
+        if self.health().disk_free_bytes.is_some_and(|free| free < LOW_SPACE_BYTES) {
+            tokio::time::sleep(LOW_SPACE_PAUSE).await;
+        }
+        Ok(())
     }
 }
 
@@ -139,6 +172,10 @@ impl IncomingSnapshot {
             incoming.receiving = None;
         }
         written
+    }
+
+    pub(super) fn received_bytes(&self) -> Option<u64> {
+        self.lock().receiving.as_ref().map(|(_, writer)| writer.received_bytes)
     }
 
     /// Checksum of the last chunk that was written, if this snapshot is unfinished. The sender continues after this

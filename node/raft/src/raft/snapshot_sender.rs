@@ -1,9 +1,12 @@
 //! Sends a snapshot to a peer. An interrupted transfer continues where it stopped (ADR 0019).
+//!
+//! Only one chunk is in flight, because heartbeats and writes wait behind it on the same stream. The next one is read meanwhile.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join;
 use openraft::RPCTypes;
 use quorate_proto::GroupId;
 use quorate_statemachine::shard::usage;
@@ -15,9 +18,8 @@ use super::network::{PeerClient, RpcError, network_error};
 use super::snapshot::{CHUNK_BYTES, SnapshotData};
 use super::state_rows::StateRows;
 use super::type_config::{Snapshot, SnapshotMeta, Vote, name};
+use crate::groups::run_blocking;
 
-/// Maximum rate for one peer, so that its disk and the link have capacity for other work.
-const BYTES_PER_S_MAX: u32 = 32 << 20;
 /// How long to keep a snapshot after the last chunk was sent. An interrupted transfer can continue until then.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Until a snapshot is dropped, the log after it and replaced rows stay on disk. So its transfer ends after this time,
@@ -83,6 +85,10 @@ impl OutgoingSnapshot {
         outgoing.peers.iter().map(copy).collect()
     }
 
+    pub(super) fn sent_bytes(&self, peer: u64) -> Option<u64> {
+        self.lock().as_ref()?.peers.get(&peer).map(|[start, _]| start.exported_bytes())
+    }
+
     pub(super) fn is_active(&self) -> bool {
         self.lock().is_some()
     }
@@ -136,6 +142,23 @@ impl OutgoingSnapshot {
     }
 }
 
+struct ExportedChunk {
+    start: Position,
+    bytes: Vec<u8>,
+    /// `None` for the last chunk.
+    end: Option<Position>,
+}
+
+/// Reads and hashes the chunk at `start`, if there is one, without blocking other tasks.
+async fn read_chunk(rows: &StateRows, start: Option<Position>) -> Result<Option<ExportedChunk>, RpcError> {
+    let Some(start) = start else { return Ok(None) };
+    let rows = rows.clone();
+    let read =
+        move || transfer::export(&rows, &start, CHUNK_BYTES).map(|(bytes, end)| ExportedChunk { start, bytes, end });
+    let chunk = run_blocking(read).await.map_err(|e| network_error(&e.0))?;
+    chunk.map(Some).map_err(|e| network_error(&format!("cannot read the snapshot: {e}")))
+}
+
 impl PeerClient {
     /// Sends all chunks, then the request to install the snapshot. Returns the response to it, or the first error
     /// response.
@@ -153,31 +176,30 @@ impl PeerClient {
         // After the first response: an unreachable peer must not keep a snapshot.
         outgoing.start(&meta, &rows);
         let mut first = resumed.is_none().then(|| meta.clone());
-        let mut next = Some(resumed.unwrap_or_default());
-        let transfer_started = Instant::now();
-        while let Some(position) = next {
-            let started = Instant::now();
-            if transfer_started.elapsed() >= lifetime_max(position.exported_bytes()) {
+        let started = Instant::now();
+        let mut next = read_chunk(&rows, Some(resumed.unwrap_or_default())).await?;
+        while let Some(ExportedChunk { start, bytes, end }) = next {
+            if started.elapsed() >= lifetime_max(start.exported_bytes()) {
                 return Err(network_error("the peer receives the snapshot too slowly"));
             }
-            let (bytes, after) = transfer::export(&rows, &position, CHUNK_BYTES)
-                .map_err(|e| network_error(&format!("cannot read the snapshot: {e}")))?;
-            if let Some(after) = &after {
-                outgoing.record_chunk(&meta, self.target, &position, after);
+            if let Some(end) = &end {
+                outgoing.record_chunk(&meta, self.target, &start, end);
             }
-            let duration_min =
-                Duration::from_secs(1) * u32::try_from(bytes.len()).unwrap_or(u32::MAX) / BYTES_PER_S_MAX;
-            let request = Request::SnapshotChunk { first: first.take(), bytes };
-            let response = self.call(RPCTypes::InstallSnapshot, &request, timeout).await?;
-            if !matches!(response, Response::Done) {
-                return Ok(response);
+            let sent =
+                self.call(RPCTypes::InstallSnapshot, &Request::SnapshotChunk { first: first.take(), bytes }, timeout);
+            let (response, read) = join(sent, read_chunk(&rows, end)).await;
+            if !matches!(response, Ok(Response::Done)) {
+                return response;
             }
-            tokio::time::sleep(duration_min.saturating_sub(started.elapsed())).await;
-            next = after;
+            next = read?;
         }
         let install = Request::InstallSnapshot { vote, meta };
         let response = self.call(RPCTypes::InstallSnapshot, &install, INSTALL_TIMEOUT).await?;
         outgoing.finish_peer(self.target);
+        if matches!(response, Response::SnapshotInstalled(_)) {
+            let seconds = started.elapsed().as_secs();
+            tracing::info!(group = %name(self.group), peer = self.target, seconds, "sent a snapshot");
+        }
         Ok(response)
     }
 
@@ -201,7 +223,7 @@ mod tests {
     fn a_snapshot_of_any_size_is_kept_until_it_has_arrived() {
         for gibibytes in [1, 30, 1000] {
             let bytes = gibibytes << 30;
-            assert!(lifetime_max(bytes) > Duration::from_secs(bytes / u64::from(BYTES_PER_S_MAX)), "{gibibytes} GiB");
+            assert!(lifetime_max(bytes) > Duration::from_secs(bytes / BYTES_PER_S_MIN), "{gibibytes} GiB");
         }
         assert!(lifetime_max(0) <= Duration::from_mins(15), "a slow peer must not fill this disk");
     }

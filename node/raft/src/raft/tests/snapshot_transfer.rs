@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::future::BoxFuture;
 use quorate_proto::codec;
+use tokio::sync::{Semaphore, watch};
 
 use super::super::PeerCallError;
 use super::super::message::Request;
+use super::super::snapshot::CHUNK_BYTES;
 use super::test_network::{
     TestNetwork, start_node, start_nodes, start_with, stop_node, three_engines, wait_for_leader,
 };
@@ -127,5 +129,74 @@ async fn an_interrupted_snapshot_transfer_continues() {
     assert_eq!(digest_of(&nodes[stopped], SHARD).await, digest_of(&nodes[leader], SHARD).await);
     let delivered = delivered.load(Ordering::Relaxed);
     assert!((30..40).contains(&delivered), "{delivered} chunks were delivered");
+    shut_down(&nodes).await;
+}
+
+/// Holds back each chunk until the test gives it a permit.
+struct SlowTransport {
+    network: TestNetwork,
+    permits: Arc<Semaphore>,
+    sent: watch::Sender<usize>,
+}
+
+impl Transport for SlowTransport {
+    fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
+        if group != SHARD || !matches!(codec::decode(&request), Ok(Request::SnapshotChunk { .. })) {
+            return self.network.call(peer, group, request);
+        }
+        self.sent.send_modify(|sent| *sent += 1);
+        let network = self.network.clone();
+        let permits = Arc::clone(&self.permits);
+        Box::pin(async move {
+            permits.acquire().await.unwrap().forget();
+            network.call(peer, group, request).await
+        })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_waits_for_the_link_and_the_disk_and_both_sides_know_its_progress() {
+    let (network, engines) = (TestNetwork::default(), three_engines());
+    let permits = Arc::new(Semaphore::new(8));
+    let (sent, mut chunks) = watch::channel(0);
+    let start = async |node: u64, engine: Arc<Memory>| {
+        let transport =
+            SlowTransport { network: network.transport_of(node), permits: Arc::clone(&permits), sent: sent.clone() };
+        start_with(&network, Options { node, transport: Arc::new(transport), ..options(engine) }).await
+    };
+    let mut nodes = Vec::new();
+    for (node, engine) in (1..).zip(&engines) {
+        nodes.push(start(node, Arc::clone(engine)).await);
+    }
+    let leader = wait_for_leader(&nodes).await;
+    let stopped = (leader + 1) % 3;
+    let late = nodes[stopped].node();
+    stop_node(&network, &nodes[stopped]).await;
+    for index in 0..200 {
+        let bytes = vec![7; if index < 12 { CHUNK_BYTES } else { 1 }];
+        nodes[leader].propose(SHARD, store_chunk(index, bytes)).await.unwrap().unwrap();
+    }
+    wait_for_purge(&engines[leader], 150).await;
+    let engine = Arc::new(engines[stopped].crashed());
+    nodes[stopped] = start(late, Arc::clone(&engine)).await;
+    tokio::time::timeout(Duration::from_mins(1), chunks.wait_for(|sent| *sent > 8)).await.unwrap().unwrap();
+
+    let flushed = engine.crashed().scan(Table::State, keys::generations(SHARD, 0, None), false, usize::MAX).unwrap();
+    assert_eq!(flushed.iter().filter(|(_, value)| value.len() == CHUNK_BYTES).count(), 8);
+    write(&nodes[leader], 200).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(*chunks.borrow(), 9, "only one chunk is in flight");
+    let progress = |side: usize| nodes[side].group(SHARD).unwrap().progress()[&late];
+    for seen in [leader, stopped].map(progress) {
+        assert_eq!(seen.snapshot_bytes.map(|bytes| bytes >> 20), Some(2));
+        assert!(seen.committed >= seen.index + 200, "{seen:?}");
+    }
+
+    permits.add_permits(100);
+    assert_eq!(written(&nodes[stopped], 201).await.len(), 201);
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    for seen in [leader, stopped].map(progress) {
+        assert_eq!((seen.index, seen.snapshot_bytes), (seen.committed, None));
+    }
     shut_down(&nodes).await;
 }
