@@ -105,7 +105,9 @@ worker-outages: setup ## Let 200 steps wait through outages of two minutes, and 
 
 bench-access: ## Compare the lists of a person who may read ten runs with those of an operator (ARGS="--runs 100000")
 bench-figures: ## Measure the figures of a process: their page, and their cost for a write (ARGS="--runs 100000 --rounds 7")
-bench-fleet: ## Check 100 agents that take the first item, and 100 idle subscribers (ARGS="--runs 5 --seconds 10 --nodes 1,3")
+bench-fleet: ## Check 100 agents that take the first item or try a page in order, and 100 idle subscribers (ARGS="--runs 5 --seconds 10 --nodes 1,3")
+bench-get-work: ## Measure the CPU time that get_work adds to the loop of agents (ARGS="--agents 48,480 --ready 100,100000")
+bench-idle: ## Measure the CPU time of three idle nodes (ARGS="--shards 30 --seconds 10")
 bench-isolation: ## Measure how much one client at its worst slows others (ARGS="--rounds 9")
 bench-listeners: ## Measure clients that wait for work, and how soon they get it (ARGS="--listeners 5000 --seconds 20")
 bench-pages: ## Measure how fast the pages open with many open runs (ARGS="--open 100000")
@@ -114,11 +116,14 @@ bench-restart: ## Measure the restart of a node with many runs (ARGS="--open 100
 bench-scale: ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
 bench-schedules: ## Measure idle schedules, and many that are due at once (ARGS="--idle 10000 --due 1000 --seconds 60")
 bench-uploads: ## Measure the bytes that a node writes for each uploaded byte (ARGS="--mib 1024")
-$(addprefix bench-,access figures fleet isolation listeners pages refusals restart scale schedules uploads): bench-%: setup
+$(addprefix bench-,access figures fleet get-work idle isolation listeners pages refusals restart scale schedules uploads): bench-%: setup
 	@$(call harness,bench) $* $(ARGS)
 
 bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an overload (LIMIT_S=60)
 	@$(call harness,bench) crowd --seconds $(LIMIT_S) $(ARGS)
+
+bench-peers: setup ## Compare the loop of agents with Restate (ARGS="--runs 5 --seconds 8 --limits 1,20")
+	@restate=$$(tests/harness/restate/setup) && $(call harness,bench) peers --restate "$$restate" $(ARGS)
 
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
 	@tests/services/worker-proof bench

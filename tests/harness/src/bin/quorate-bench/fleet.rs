@@ -1,4 +1,4 @@
-//! Measures fleets of ordinary agents: each claims the first item of `get_work`, and uses random UUIDs as request ids.
+//! Measures fleets of ordinary agents: they claim from the top of `get_work`, and use random UUIDs as request ids.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,6 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_load::Error;
 use quorate_load::actor::request_id;
 use quorate_load::client::{Client, Outcome, http};
+use quorate_load::cluster_status::list;
 use quorate_load::listener::Listener;
 use quorate_load::quorate_cluster::QuorateCluster;
 use quorate_load::stats::median;
@@ -19,6 +20,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::Figures;
+use super::agent_loop::{call, claim, is_lost};
 
 pub(super) const TARGET_MET: &str = "fleet_target_met";
 const STEP_TIME: Duration = Duration::from_millis(500);
@@ -31,9 +33,9 @@ const SETTLE_TIME: Duration = Duration::from_secs(1);
 const PATIENCE: u32 = 5;
 /// A step starves if the work of this many seconds overtakes it.
 const OVERTAKEN_SECONDS_MAX: u32 = 3;
-const RETRY_LIMIT: Duration = Duration::from_secs(30);
 const SHARE_MIN: f64 = 0.8;
 const LOST_CLAIMS_MAX: f64 = 1.0;
+const IN_ORDER_LOST_CLAIMS_MAX: f64 = 2.0;
 const IDLE_LISTS_MAX: f64 = 10.0;
 
 const ONE_STEP: TestProcess = TestProcess {
@@ -59,16 +61,21 @@ pub(super) struct Options {
     /// Sizes of the clusters
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     nodes: Vec<usize>,
+    /// The cases to measure
+    #[arg(long, value_delimiter = ',', default_value = "one-identity,many-identities,in-order,idle")]
+    cases: Vec<Case>,
     /// Number of measurements of each case, in turn; the JSON line has the medians, but the total of starved steps
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 enum Case {
     /// All steps are ready at the start.
     OneIdentity,
     ManyIdentities,
+    /// The agents have one identity. After a lost claim, they try the next item of their page.
+    InOrder,
     /// The agents subscribe, and the steps arrive one by one.
     Idle,
 }
@@ -78,6 +85,7 @@ impl Case {
         match self {
             Self::OneIdentity => "one_identity",
             Self::ManyIdentities => "many_identities",
+            Self::InOrder => "in_order",
             Self::Idle => "idle",
         }
     }
@@ -113,7 +121,7 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
     let mut all = BTreeMap::<(usize, Case), Vec<Measurement>>::new();
     for run in 1..=options.runs {
         for nodes in &options.nodes {
-            for case in [Case::OneIdentity, Case::ManyIdentities, Case::Idle] {
+            for &case in &options.cases {
                 // A new cluster knows nothing of the agents.
                 let folder = data.join(format!("{run}-{nodes}-{}", case.name()));
                 let one = measure_case(binary, &folder, (*nodes, case), options).await?;
@@ -143,7 +151,11 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
         } else {
             insert("steps_per_s", json!(rate));
             insert("share_of_possible", json!(rate / possible));
-            is_met &= rate / possible >= SHARE_MIN && lost <= LOST_CLAIMS_MAX;
+            is_met &= if case == Case::InOrder {
+                lost <= IN_ORDER_LOST_CLAIMS_MAX
+            } else {
+                rate / possible >= SHARE_MIN && lost <= LOST_CLAIMS_MAX
+            };
         }
         is_met &= starved == 0;
     }
@@ -160,7 +172,7 @@ async fn measure_case(
 ) -> Result<Measurement, Error> {
     let cluster = QuorateCluster::start_with(binary, data, nodes, Testbed::shared(), &ONE_STEP).await?;
     let (count, urls) = (usize::try_from(options.agents)?, cluster.mcp_urls());
-    let identities = if case == Case::OneIdentity { 1 } else { count };
+    let identities = if matches!(case, Case::OneIdentity | Case::InOrder) { 1 } else { count };
     let tokens = (0..identities).map(|n| cluster.cli.agent_token(&format!("fleet-{n}")));
     let (tokens, http) = (tokens.collect::<Result<Vec<_>, _>>()?, http(count)?);
     let agent = |n: usize| Client::new(http.clone(), urls.clone(), n, tokens[n % identities].as_str());
@@ -187,7 +199,7 @@ async fn measure_case(
         starts.buffer_unordered(count).try_collect::<()>().await?;
         let start = Instant::now();
         for n in 0..count {
-            agents.spawn(work(agent(n), counts.clone()));
+            agents.spawn(work(agent(n), case, counts.clone()));
         }
         (steps, start)
     };
@@ -228,24 +240,23 @@ fn overtaken(claimed: &[String], limit: usize) -> usize {
 
 async fn wait_and_work(mut listener: Listener, agent: Client, counts: SharedCounts) -> Result<(), Error> {
     loop {
-        work(agent.clone(), counts.clone()).await?;
+        work(agent.clone(), Case::Idle, counts.clone()).await?;
         listener.changed().await?.ok_or("the server has ended a subscription")?;
     }
 }
 
 /// Until the list is empty.
-async fn work(agent: Client, counts: SharedCounts) -> Result<(), Error> {
+async fn work(agent: Client, case: Case, counts: SharedCounts) -> Result<(), Error> {
     loop {
         counts.get().lists += 1;
         let page = call(&agent, "get_work", json!({})).await.data()?;
-        let Some(item) = page["items"].get(0) else { return Ok(()) };
-        let claim = json!({ "runId": item["runId"], "stepId": item["stepId"], "requestId": request_id() });
-        let claim = call(&agent, "claim", claim).await;
-        if matches!(&claim, Outcome::Refused(code, _) if code == "conflict") {
-            counts.get().lost_claims += 1;
-            continue;
+        let items = list(&page["items"]);
+        if items.is_empty() {
+            return Ok(());
         }
-        let token = claim.data()?["token"].take();
+        let tried = if case == Case::InOrder { items } else { &items[..1] };
+        let Some((item, outcome)) = claim_in_order(&agent, tried, &counts).await else { continue };
+        let token = outcome.data()?["token"].take();
         let since = item["readySince"].as_str().ok_or("an item lacks `readySince`")?;
         counts.get().claimed.push(since.to_owned());
         sleep(STEP_TIME).await;
@@ -256,16 +267,23 @@ async fn work(agent: Client, counts: SharedCounts) -> Result<(), Error> {
     }
 }
 
+/// Returns the first item whose claim is not lost, and the outcome of that claim.
+async fn claim_in_order<'a>(agent: &Client, items: &'a [Value], counts: &SharedCounts) -> Option<(&'a Value, Outcome)> {
+    for item in items {
+        let outcome = claim(agent, &item["runId"], &item["stepId"]).await;
+        if !is_lost(&outcome) {
+            return Some((item, outcome));
+        }
+        counts.get().lost_claims += 1;
+    }
+    None
+}
+
 async fn start_run(client: Client) -> Result<(), Error> {
     call(&client, "start_run", json!({ "process": NAME, "inputs": {}, "requestId": request_id() }))
         .await
         .data()
         .map(drop)
-}
-
-async fn call(client: &Client, tool: &str, arguments: Value) -> Outcome {
-    let start = Instant::now();
-    client.call_with_retries(tool, &arguments, || start.elapsed() > RETRY_LIMIT).await.0
 }
 
 #[cfg(test)]

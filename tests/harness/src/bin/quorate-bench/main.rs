@@ -1,20 +1,28 @@
 //! Measures writes, reads, memory and restarts of real servers through MCP.
 
 mod access;
+mod agent_loop;
 mod cluster;
 mod crowd;
 mod disk;
 mod fleet;
+mod get_work;
+mod idle;
 mod import;
 mod isolation;
 mod listeners;
 mod load;
+mod loop_cluster;
 mod pages;
+mod peers;
+mod phase;
 mod process_figures;
 mod refusals;
 mod restart;
+mod restate;
 mod scale;
 mod schedules;
+mod series;
 mod single_node;
 mod uploads;
 
@@ -87,8 +95,14 @@ enum Command {
         #[arg(long, default_value_t = 60)]
         seconds: u64,
     },
-    /// Measure only agents that all take the first item of their list; fails if they get in each other's way
+    /// Measure only agents that compete for the items of their list; fails if they get in each other's way
     Fleet(fleet::Options),
+    /// Measure only the loop of agents, and compare it with Restate; fails if a target is missed
+    Peers(peers::Options),
+    /// Measure only the CPU time that asking for work adds to the loop of agents; fails if it is over 15 %
+    GetWork(get_work::Options),
+    /// Measure only the CPU time of three idle nodes
+    Idle(idle::Options),
     /// Measure only whether refused writes get slower; fails if the last cost more than 1.5 times the first
     Refusals {
         /// Number of refused writes
@@ -148,6 +162,8 @@ async fn main() -> Result<ExitCode, Error> {
         access::TARGET_MET,
         refusals::TARGET_MET,
         fleet::TARGET_MET,
+        peers::TARGET_MET,
+        get_work::TARGET_MET,
         schedules::TARGET_MET,
         process_figures::TARGET_MET,
     ];
@@ -168,6 +184,18 @@ async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
         }
         Some(Command::Fleet(fleet)) => {
             fleet::measure(&options.binary, data, fleet, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Peers(own)) => {
+            peers::measure(&options.binary, data, own, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::GetWork(own)) => {
+            get_work::measure(&options.binary, data, own, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Idle(own)) => {
+            idle::measure(&options.binary, data, own, &mut figures).await?;
             return Ok(figures);
         }
         Some(Command::Scale(scale)) => {

@@ -1,0 +1,171 @@
+//! Compares the agent's loop with a Restate handler of three journaled steps.
+//!
+//! Each measurement has a new cluster, and no other cluster runs beside it. The goals compare the CPU time of the servers
+//! alone: Restate's service does the steps, as Quorate's clients do.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::ValueEnum;
+use quorate_load::Error;
+use serde_json::json;
+
+use super::Figures;
+use super::agent_loop::Source;
+use super::loop_cluster::LoopCluster;
+use super::phase::Phase;
+use super::restate::{Restate, RestateCluster};
+use super::series::{Series, meets};
+
+pub(super) const TARGET_MET: &str = "peers_target_met";
+const WARM_UP: Duration = Duration::from_secs(2);
+const ALONE_TIME: Duration = Duration::from_secs(1);
+/// The CPU time for a run with limit 1, divided by Restate's.
+const GOALS: [(Shape, f64); 3] = [(Shape::Single, 1.0), (Shape::OneShard, 1.0), (Shape::Sharded, 1.25)];
+
+#[derive(clap::Args)]
+pub(super) struct Options {
+    /// The folder that tests/harness/restate/setup prints; without it, Restate is skipped
+    #[arg(long, value_name = "FOLDER")]
+    restate: Option<PathBuf>,
+    /// Only these servers, separated by commas
+    #[arg(long, value_delimiter = ',')]
+    shapes: Vec<Shape>,
+    /// Page sizes of the list of work; with 0, each client claims the steps of its own run without a list
+    #[arg(long, value_delimiter = ',', default_value = "1,20", value_parser = clap::value_parser!(u32).range(..=100))]
+    limits: Vec<u32>,
+    /// Number of concurrent clients
+    #[arg(long, default_value_t = 48, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    clients: u16,
+    /// Duration of each measurement, in seconds
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=600))]
+    seconds: u64,
+    /// Number of measurements of each shape, in turn
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    runs: u32,
+    /// Do not measure how long one run takes alone
+    #[arg(long)]
+    skip_alone: bool,
+}
+
+/// Restate comes before the shapes that are compared with it.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Shape {
+    /// Restate, one node
+    RestateSingle,
+    /// Quorate, one node
+    Single,
+    /// Restate, three nodes
+    RestateCluster,
+    /// Quorate, three nodes with one shard
+    OneShard,
+    /// Quorate, three nodes with the default number of shards
+    Sharded,
+}
+
+impl Shape {
+    fn name(self) -> &'static str {
+        match self {
+            Self::RestateSingle => "1_node_restate",
+            Self::Single => "1_node",
+            Self::RestateCluster => "3_nodes_restate",
+            Self::OneShard => "3_nodes_1_shard",
+            Self::Sharded => "3_nodes_default",
+        }
+    }
+
+    fn nodes(self) -> usize {
+        if matches!(self, Self::RestateSingle | Self::Single) { 1 } else { 3 }
+    }
+}
+
+pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figures: &mut Figures) -> Result<(), Error> {
+    let restate = options.restate.as_ref().map(|folder| Restate::start_service(folder, data)).transpose()?;
+    let is_chosen = |shape: &Shape| options.shapes.is_empty() || options.shapes.contains(shape);
+    let mut series = Series::default();
+    for run in 1..=options.runs {
+        println!("run {run} of {}", options.runs);
+        let mut restate_by_size = BTreeMap::new();
+        for shape in Shape::value_variants().iter().copied().filter(is_chosen) {
+            let folder = data.join(shape.name());
+            let size = shape.nodes();
+            if matches!(shape, Shape::RestateSingle | Shape::RestateCluster) {
+                let Some(restate) = &restate else {
+                    println!("{}: skipped without --restate", shape.name());
+                    continue;
+                };
+                let cluster = restate.start_cluster(&folder, size, options.clients.into()).await?;
+                restate_by_size.insert(size, measure_restate(cluster, shape, options, &mut series).await?);
+            } else {
+                let cluster =
+                    LoopCluster::start(binary, &folder, size, (shape == Shape::OneShard).then_some(1)).await?;
+                measure_quorate(cluster, shape, restate_by_size.get(&size), options, &mut series).await?;
+            }
+            std::fs::remove_dir_all(folder)?;
+        }
+    }
+    series.report("peers", figures);
+    let verdicts =
+        GOALS.map(|(shape, goal)| meets(figures, &format!("peers_{}_limit_1_cpu_to_restate", shape.name()), goal));
+    figures.insert(TARGET_MET.to_owned(), json!(verdicts.into_iter().flatten().reduce(|a, b| a && b)));
+    Ok(())
+}
+
+async fn measure_restate(
+    mut cluster: RestateCluster<'_>,
+    shape: Shape,
+    options: &Options,
+    series: &mut Series,
+) -> Result<Phase, Error> {
+    cluster.run(options.clients.into(), WARM_UP).await?;
+    let phase = cluster.run(options.clients.into(), Duration::from_secs(options.seconds)).await?;
+    let mut row = vec![
+        ("runs_per_s", phase.loops_per_s),
+        ("cpu_ms", phase.cpu_ms),
+        ("service_cpu_ms", phase.service_cpu_ms),
+        ("cpu_with_service_ms", phase.cpu_ms + phase.service_cpu_ms),
+    ];
+    if !options.skip_alone {
+        row.push(("alone_ms", cluster.run(1, ALONE_TIME).await?.p50_ms));
+    }
+    series.record(shape.name().to_owned(), row);
+    cluster.check().await?;
+    Ok(phase)
+}
+
+async fn measure_quorate(
+    mut cluster: LoopCluster,
+    shape: Shape,
+    restate: Option<&Phase>,
+    options: &Options,
+    series: &mut Series,
+) -> Result<(), Error> {
+    for (n, &limit) in options.limits.iter().enumerate() {
+        let source = if limit == 0 { Source::OwnRun } else { Source::GetWork { limit } };
+        if n == 0 {
+            cluster.run(source, options.clients.into(), WARM_UP).await?;
+        }
+        let phase = cluster.run(source, options.clients.into(), Duration::from_secs(options.seconds)).await?;
+        // Each client does as many steps as it starts, so no run stays open.
+        if f64::from(phase.counts.ended_runs) < phase.loops {
+            return Err(format!("only {} of {} runs have ended", phase.counts.ended_runs, phase.loops).into());
+        }
+        let mut row = vec![
+            ("runs_per_s", phase.loops_per_s),
+            ("cpu_ms", phase.cpu_ms),
+            ("lost_claims_per_step", phase.per_step(phase.counts.lost_claims)),
+            ("get_work_per_step", phase.per_step(phase.counts.lists)),
+            ("flushes_per_write", phase.flushes_per_write()),
+        ];
+        if !options.skip_alone {
+            row.push(("alone_ms", cluster.run(source, 1, ALONE_TIME).await?.p50_ms));
+        }
+        if let Some(restate) = restate {
+            row.push(("cpu_to_restate", phase.cpu_ms / restate.cpu_ms));
+            row.push(("cpu_to_restate_with_service", phase.cpu_ms / (restate.cpu_ms + restate.service_cpu_ms)));
+        }
+        series.record(format!("{}_limit_{limit}", shape.name()), row);
+    }
+    cluster.check().await
+}
