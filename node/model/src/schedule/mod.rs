@@ -6,8 +6,9 @@ mod tests;
 use agentprocess::time::Timestamp;
 use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule};
-use jiff::ZonedDateTime;
-use jiff::tz::TimeZone;
+use jiff::civil::DateTime;
+use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{SignedDuration, ZonedDateTime};
 use quorate_proto::schedules::MissedTimes;
 
 const CRON_BYTES_MAX: usize = 200;
@@ -16,6 +17,8 @@ const FORM: &str = "write minute, hour, day, month and weekday, such as \"0 6 * 
 pub const COUNTED_MAX: usize = 100;
 /// In the year 4949. The search for a time ends in 5000, and the years in between have all kinds of calendars.
 const LATE_START: Timestamp = Timestamp(94_030_000_000_000);
+/// No zone sets its clocks back by more.
+const FOLD_MAX: SignedDuration = SignedDuration::from_secs(3 * 3600);
 
 #[derive(Clone, Debug)]
 pub struct Times {
@@ -41,15 +44,8 @@ pub fn check_cron(text: &str) -> Result<Cron, String> {
     if !is_nickname && !matches!(fields, 5 | 6) {
         return Err(format!("must have 5 fields, not {fields}; {FORM}"));
     }
-    let parse = |rule| {
-        let cron = CronParser::builder().fixed_time_rule(rule).build().parse(text);
-        cron.map_err(|error| format!("is not valid ({}); {FORM}", error.to_string().trim_end_matches('.')))
-    };
-    // Chosen hours happen once a day, also when the clocks change. An expression for all hours keeps its interval instead.
-    let mut cron = parse(FixedTimeRule::All)?;
-    if cron.pattern.hours.values().len() == 24 {
-        cron = parse(FixedTimeRule::SingleValue)?;
-    }
+    let cron = CronParser::builder().fixed_time_rule(FixedTimeRule::SingleValue).build().parse(text);
+    let cron = cron.map_err(|error| format!("is not valid ({}); {FORM}", error.to_string().trim_end_matches('.')))?;
     if cron.pattern.seconds.values().len() != 1 {
         return Err("starts more than once a minute; the first of 6 fields must be one second from 0 to 59".to_owned());
     }
@@ -61,7 +57,11 @@ pub fn check_cron(text: &str) -> Result<Cron, String> {
 impl Times {
     /// The first time after `after`.
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
-        self.cron.find_next_occurrence(&self.local(after)?, false).ok().as_ref().map(instant)
+        let local = self.local(after)?;
+        if self.has_all_hours() {
+            return self.cron.find_next_occurrence(&local, false).ok().as_ref().map(instant);
+        }
+        self.cron.iter_after(local.datetime()).map_while(|wall| self.first_reached(wall)).find(|time| *time > after)
     }
 
     pub fn all_after(&self, after: Timestamp) -> impl Iterator<Item = Timestamp> {
@@ -93,7 +93,27 @@ impl Times {
     }
 
     fn last_until(&self, until: Timestamp) -> Option<Timestamp> {
-        self.cron.find_previous_occurrence(&self.local(until)?, true).ok().as_ref().map(instant)
+        let local = self.local(until)?;
+        if self.has_all_hours() {
+            return self.cron.find_previous_occurrence(&local, true).ok().as_ref().map(instant);
+        }
+        // The clocks may have shown a later time before they were set back.
+        let end = local.datetime().checked_add(FOLD_MAX).ok()?;
+        self.cron.iter_before(end).map_while(|wall| self.first_reached(wall)).find(|time| *time <= until)
+    }
+
+    /// Chosen hours happen once a day, also when the clocks change. An expression for all hours keeps its interval instead.
+    fn has_all_hours(&self) -> bool {
+        self.cron.pattern.hours.values().len() == 24
+    }
+
+    /// When the clocks first reach or pass `wall`. croner would drop a time in a gap that ends on a day that does not match.
+    fn first_reached(&self, wall: DateTime) -> Option<Timestamp> {
+        let candidates = self.zone.to_ambiguous_timestamp(wall);
+        let is_in_gap = matches!(candidates.offset(), AmbiguousOffset::Gap { .. });
+        let earlier = candidates.earlier().ok()?;
+        let time = if is_in_gap { self.zone.following(earlier).next()?.timestamp() } else { earlier };
+        Some(Timestamp(time.as_millisecond()))
     }
 
     /// Rounds down to a whole second.

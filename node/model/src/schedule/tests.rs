@@ -109,6 +109,17 @@ fn scheduled_times_of_the_manual() {
 }
 
 #[test]
+fn a_time_in_a_gap_before_midnight_starts_on_the_next_day() {
+    let times = check("30 23 * * SAT", "America/Nuuk").unwrap();
+    let midnight = times.next(at("2025-03-28T00:00:00Z")).unwrap();
+    assert_eq!(times.show(midnight), "2025-03-30 00:00 -01:00");
+    assert_eq!(times.show(times.next(midnight).unwrap()), "2025-04-05 23:30 -01:00");
+    let (latest, missed) = times.latest_due(at("2025-03-21T00:00:00Z"), midnight).unwrap();
+    assert_eq!(latest, midnight);
+    assert_eq!(missed.unwrap().count, Some(1));
+}
+
+#[test]
 fn a_wrong_schedule_gets_a_repair() {
     for (cron, zone, repair) in [
         ("", "UTC", "5 fields, not 0"),
