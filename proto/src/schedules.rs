@@ -23,6 +23,8 @@ pub enum ScheduleCommand {
         time: Timestamp,
         missed: Option<MissedTimes>,
         shard: u16,
+        /// Why the time starts nothing. Then no `Finish` follows.
+        skipped: Option<TimeOutcome>,
     },
     /// Records the outcome of the chosen time. Refused if another node has done that.
     Finish {
@@ -65,7 +67,7 @@ pub struct MissedTimes {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TimeOutcome {
     Started(RunId),
-    /// An earlier try has started a run whose id is unknown, for example because it was deleted.
+    /// An earlier try has started a run that is deleted by now.
     StartedBefore,
     /// Runs must not overlap, and this one was open.
     StillOpen(RunId),

@@ -16,8 +16,10 @@ use crate::figures::FigureBatch;
 use crate::homes::HomesCommand;
 use crate::id::{FileId, RunId, WorkItemId};
 use crate::input_files::CheckedInput;
+use crate::refusal::Refusal;
 pub use crate::request::ReservedRequest;
 use crate::request::{RequestCommand, RequestIdStatus};
+use crate::schedules::ScheduleId;
 use crate::usage::Capacity;
 use crate::webhooks::{WebhookCommand, WebhookId};
 
@@ -83,6 +85,9 @@ pub enum ShardCommand {
     HandOverWithAlias { org: String, person: Assigned, deputy: Assigned, alias: String },
     /// Lists approvals as stuck, or no longer (FOUR-EYES). Since feature level 3.
     ReviewApprovals(Vec<ApprovalReview>),
+    /// Returns the run that this time of a schedule has started here. If there is none, all later tries get `refusal`.
+    /// Since feature level 3.
+    FenceTime { id: Box<ScheduleId>, time: Timestamp, refusal: Refusal },
 }
 
 /// A person or a channel that gets messages about work.

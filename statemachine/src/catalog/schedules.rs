@@ -176,7 +176,7 @@ pub(super) fn apply(
         ProcessCommand { store, at, org: &id.org, process: &id.process, by, client }.add_audit_row(action)
     };
     match command {
-        ScheduleCommand::Begin { revision, time, missed, shard } => {
+        ScheduleCommand::Begin { revision, time, missed, shard, skipped } => {
             if *revision != row.revision || *time > at {
                 return Ok(Err(outdated()));
             }
@@ -184,16 +184,15 @@ pub(super) fn apply(
                 record(store, id, missed.first, ScheduleEvent::Missed(*missed))?;
             }
             row = ScheduleRow { cursor: *time, pending: Some(*time), shard: Some(*shard), ..row };
+            if let Some(outcome) = skipped {
+                finish(store, &mut row, *time, outcome)?;
+            }
         }
         ScheduleCommand::Finish { time, outcome } => {
-            if row.pending.take() != Some(*time) {
+            if row.pending != Some(*time) {
                 return Ok(Err(outdated()));
             }
-            if let TimeOutcome::Started(run) = outcome {
-                row.last_run = Some(*run);
-            }
-            row.was_refused = matches!(outcome, TimeOutcome::Refused(_));
-            record(store, id, *time, ScheduleEvent::Due(outcome.clone()))?;
+            finish(store, &mut row, *time, outcome)?;
         }
         ScheduleCommand::SetPaused { is_paused, .. } if *is_paused == row.is_paused => {
             return Ok(Ok(CatalogReply::Done));
@@ -210,16 +209,22 @@ pub(super) fn apply(
         }
         ScheduleCommand::RecordManualRun { by, run } => {
             row.was_refused = false;
-            // Otherwise, a new leader could record a time as skipped that has started a run.
-            if row.pending.is_none() {
-                row.last_run = Some(*run);
-            }
+            row.last_run = Some(*run);
             record(store, id, at, ScheduleEvent::ManualRun { by: by.clone(), run: *run })?;
             audit(store, by, AuditAction::ScheduleRun { schedule: id.name.clone(), run: *run })?;
         }
     }
     put(store, row)?;
     Ok(Ok(CatalogReply::Done))
+}
+
+fn finish(store: &mut dyn Store, row: &mut ScheduleRow, time: Timestamp, outcome: &TimeOutcome) -> Result<(), Fatal> {
+    row.pending = None;
+    if let TimeOutcome::Started(run) = outcome {
+        row.last_run = Some(*run);
+    }
+    row.was_refused = matches!(outcome, TimeOutcome::Refused(_));
+    record(store, &row.id, time, ScheduleEvent::Due(outcome.clone()))
 }
 
 fn next_revision(store: &mut dyn Store) -> Result<u64, Fatal> {

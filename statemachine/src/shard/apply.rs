@@ -62,6 +62,7 @@ pub fn apply(
         }
         ShardCommand::StoreChunk { file, index, bytes } => chunks::store_chunk(store, (*file, *index), bytes, at),
         ShardCommand::Request { org, request, command } => request::apply(store, (org, request), command).map(Ok),
+        ShardCommand::FenceTime { id, time, refusal } => scheduled::fence(store, id, *time, refusal),
         ShardCommand::DeleteRuns { runs, ended_for } => done(retention::delete_runs(store, at, runs, *ended_for)),
         ShardCommand::ReleaseRequests { requests } => retention::release_requests(store, requests),
         ShardCommand::Homes(command) => super::request_ids::homes::apply(store, command),

@@ -59,7 +59,7 @@
 //! | A1 | `Uncounted` organization, run | the revision up to which a changed run is counted (`u64`) |
 //! | A2 | `Tally` organization, process, number, day | [`quorate_proto::figures::Tally`] |
 //! | A3 | `Exception` organization, process, start (latest first), run | nothing; runs with a rejection, an escalation or the like |
-//! | B0 | `ScheduledTime` organization, trigger, time | nothing; the latest times of a schedule that have started a run; since feature level 3 |
+//! | B0 | `ScheduledTime` organization, trigger, time | the latest times of a schedule: nothing if it has started a run here, or else a `Refusal`; since feature level 3 |
 //!
 //! Rows 30 to 50 are computed from the head of their run alone ([`super::index`]), except the rows of [`crate::shard::access`],
 //! the audit log, the run lists of words and

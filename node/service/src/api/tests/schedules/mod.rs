@@ -1,14 +1,16 @@
 //! Schedules through stalls, failovers, restores and wrong clocks.
 
+mod races;
+
 use std::sync::Arc;
 
 use agentprocess::json::Object;
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::bindings::{Bindings, Schedule};
+use quorate_proto::bindings::{Bindings, RunRules, Schedule};
 use quorate_proto::catalog::{CatalogCommand, SetBindings};
 use quorate_proto::schedules::{MissedTimes, ScheduleCommand, ScheduleId, TimeOutcome};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Code, Command, GroupId, Outcome, RunId, StateRow};
+use quorate_proto::{Code, Command, GroupId, Outcome, Refusal, RunId, StateRow};
 use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::catalog;
@@ -35,8 +37,13 @@ fn hour(hour: u8) -> Timestamp {
 }
 
 fn bind<G: TestGroups>(server: &TestServer<G>, schedule: Option<Schedule>) {
+    bind_with_rules(server, schedule, RunRules::default());
+}
+
+fn bind_with_rules<G: TestGroups>(server: &TestServer<G>, schedule: Option<Schedule>, rules: RunRules) {
     let ScheduleId { org, process, name } = id();
-    let bindings = Bindings { schedules: schedule.map(|one| (name, one)).into_iter().collect(), ..Bindings::default() };
+    let schedules = schedule.map(|one| (name, one)).into_iter().collect();
+    let bindings = Bindings { rules, schedules, ..Bindings::default() };
     server.catalog(CatalogCommand::SetBindings(Box::new(SetBindings {
         org,
         process,
@@ -84,6 +91,11 @@ fn only_start(server: &TestServer) -> ScheduleEvent {
     ScheduleEvent::Due(TimeOutcome::Started(run))
 }
 
+fn retire(server: &TestServer) {
+    let ScheduleId { org, process, .. } = id();
+    server.catalog(CatalogCommand::Retire { org, process, retired: true, by: "olga".to_owned() });
+}
+
 fn cancel(server: &TestServer, run: RunId) {
     server.ok("olga", "cancel", &format!(r#"{{"runId":"{run}","reason":"Test.","requestId":"cancel"}}"#));
 }
@@ -101,10 +113,10 @@ fn restore_catalog(server: &TestServer, backup: &MemoryStore) {
 }
 
 /// Loses the commands for which the function returns `true`.
-struct Losing(Arc<MemoryGroups>, fn(&Command) -> bool);
+struct Losing<F>(Arc<MemoryGroups>, F);
 
 #[async_trait]
-impl Groups for Losing {
+impl<F: Fn(&Command) -> bool + Send + Sync + 'static> Groups for Losing<F> {
     fn shards(&self) -> Shards {
         self.0.shards()
     }
@@ -118,13 +130,17 @@ impl Groups for Losing {
     }
 }
 
+fn try_losing(server: &TestServer, is_lost: impl Fn(&Command) -> bool + Send + Sync + 'static) -> Result<(), Code> {
+    let groups = Arc::new(Losing(Arc::clone(&server.groups), is_lost));
+    let leader = Api::new(groups, Settings::new(""), Arc::clone(&server.clock));
+    wait(start_due(&leader, &ScheduleMetrics::default(), &id())).map_err(|refusal| refusal.code)
+}
+
 /// At 10:00, a leader fails at the first such command.
 fn fail_at(is_lost: fn(&Command) -> bool) -> TestServer {
     let server = server_with(hourly());
     server.advance(60);
-    let groups = Arc::new(Losing(Arc::clone(&server.groups), is_lost));
-    let leader = Api::new(groups, Settings::new(""), Arc::clone(&server.clock));
-    assert_eq!(wait(start_due(&leader, &ScheduleMetrics::default(), &id())).unwrap_err().code, Code::Retry);
+    assert_eq!(try_losing(&server, is_lost), Err(Code::Retry));
     assert_eq!(history(&server), []);
     server
 }
@@ -170,17 +186,6 @@ fn a_deleted_run_does_not_start_again() {
     after(&server, 1);
     assert_eq!(history(&server), [ScheduleEvent::Due(TimeOutcome::StartedBefore)]);
     assert_eq!(runs(&server), []);
-}
-
-#[test]
-fn new_inputs_do_not_start_a_time_again() {
-    let server = fail_at(is_finish);
-    let mut schedule = hourly();
-    schedule.inputs.set("n", 1_u64);
-    bind(&server, Some(schedule));
-    after(&server, 1);
-    assert_eq!(history(&server), [ScheduleEvent::Due(TimeOutcome::StartedBefore)]);
-    assert_eq!(runs(&server).len(), 1);
 }
 
 #[test]
@@ -252,8 +257,7 @@ fn the_history_says_why_a_time_started_nothing() {
         "{refused:?}"
     );
     assert_eq!(state(&server), "refused");
-    let ScheduleId { org, process, .. } = id();
-    server.catalog(CatalogCommand::Retire { org, process, retired: true, by: "olga".to_owned() });
+    retire(&server);
     after(&server, 60);
     assert_eq!(history(&server)[1], ScheduleEvent::Due(TimeOutcome::Retired));
 }
@@ -271,4 +275,7 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     bind(server, Some(Schedule { cron: "* * * * *".to_owned(), ..hourly() }));
     after(server, 2);
     set_paused(server, true);
+    let refusal = Refusal::new(Code::Invalid, "Why.");
+    let fence = ShardCommand::FenceTime { id: Box::new(id()), time: hour(8), refusal };
+    wait(server.groups.propose(GroupId::Shard(0), Command::Shard(fence))).unwrap().unwrap_err();
 }
