@@ -11,6 +11,8 @@ use crate::dice::dice;
 use crate::world::{sleep_ms, world};
 
 const PROCESS: &str = "scheduled";
+/// Its schedules share one business key, so some of their starts are refused.
+pub const CONTESTED: &str = "contested";
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
 pub async fn manage() -> Option<()> {
@@ -29,8 +31,21 @@ pub async fn manage() -> Option<()> {
         })
         .await
         .ok(),
+        3 => contest_key().await,
         _ => None,
     }
+}
+
+async fn contest_key() -> Option<()> {
+    static BINDINGS: OnceLock<Value> = OnceLock::new();
+    let mut file = BINDINGS.get_or_init(|| bindings(5000)).clone();
+    file["key"] = json!("ledger");
+    for name in NAMES {
+        file["schedules"][name]["inputs"] = json!({ "ledger": "main" });
+    }
+    let mut front = front();
+    front["inputs"] = json!({ "ledger": "string" });
+    ensure(CONTESTED, front, file).await
 }
 
 pub async fn set_paused(process: String, name: String, is_paused: bool) -> Result<(), String> {

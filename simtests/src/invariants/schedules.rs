@@ -12,7 +12,7 @@ use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::store::Read as _;
 
 use super::States;
-use crate::clients::schedules::set_paused;
+use crate::clients::schedules::{CONTESTED, set_paused};
 use crate::dice::dice;
 use crate::record::decode;
 use crate::report;
@@ -122,6 +122,7 @@ fn check_is_true(row: &ScheduleRow, history: &[ScheduleEntry], runs: &BTreeMap<S
                 report::count("event", "ScheduledRun");
                 recorded.insert((*at, *run));
             }
+            ScheduleEvent::Due(TimeOutcome::Refused(_)) if row.id.process == CONTESTED => {}
             ScheduleEvent::Due(TimeOutcome::Retired | TimeOutcome::Refused(_) | TimeOutcome::StartedBefore) => {
                 violated!("{:?} has {event:?} at {at} without a cause", row.id)
             }
