@@ -15,7 +15,7 @@ use crate::exact;
 use crate::lease::{Lease, SLOW_CALL_TIMEOUT};
 use crate::log::{log, shorten};
 use crate::server::{CallError, request_id};
-use crate::task::{Task, Usage};
+use crate::task::{ReadyStep, Task, Usage};
 use crate::worker::Worker;
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(9);
@@ -24,17 +24,25 @@ const NAME_CHARS: usize = 200;
 const REPORTED_TOOLS: usize = 200;
 const REPORTED_FILES: usize = 1000;
 
+/// The step that a submission has made ready.
+pub struct NextStep {
+    pub ready: ReadyStep,
+    /// When the submission was first sent. A repeated call gets the original answer, which can be that old.
+    pub submitted_at: Instant,
+}
+
 pub struct Delivery<'a> {
     worker: &'a Worker,
     lease: &'a Lease<'a>,
     /// The ids by name, type and hash. A later try cites the same upload.
     uploads: HashMap<(String, String, Vec<u8>), String>,
     pub usage: Option<Usage>,
+    pub next: Option<NextStep>,
 }
 
 impl<'a> Delivery<'a> {
     pub fn new(worker: &'a Worker, lease: &'a Lease<'a>) -> Self {
-        Self { worker, lease, uploads: HashMap::new(), usage: None }
+        Self { worker, lease, uploads: HashMap::new(), usage: None, next: None }
     }
 
     /// Returns what has become of the step.
@@ -51,11 +59,16 @@ impl<'a> Delivery<'a> {
             ids.push(self.upload(file, task).await?);
         }
         self.report(&ids).await;
+        let submitted_at = Instant::now();
         match self.lease.finish("submit", answer.submission(&ids)).await {
             Ok(view) if view.state_of(&task.ready.step_id) == Some("waiting") => {
                 Ok("the check is unsure, so a person decides")
             }
-            Ok(_) => Ok("the step is done"),
+            Ok(view) => {
+                let ready = view.next_step().map(|id| ReadyStep { step_id: id.to_owned(), ..task.ready.clone() });
+                self.next = ready.map(|ready| NextStep { ready, submitted_at });
+                Ok("the step is done")
+            }
             Err(CallError::Refused(refusal)) if matches!(refusal.code.as_str(), "not_accepted" | "invalid") => {
                 Err(Failure::Retry(if refusal.issues.is_empty() { vec![refusal.message] } else { refusal.issues }))
             }

@@ -1,4 +1,6 @@
 //! Finds ready steps, starts one for each free slot, and drains at a signal.
+//!
+//! Steps come from `get_work`, or from the answer of `submit`: a slot that has finished a step follows its run to the next one.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use crate::breaker::Novelty;
+use crate::delivery::NextStep;
 use crate::log::log;
 use crate::rate::Turn;
 use crate::server::{CALL_TIMEOUT, CallError};
@@ -27,6 +30,8 @@ const WORK: &str = "work://ready";
 /// random among this many of the oldest steps, so that workers rarely claim the same one.
 const CANDIDATES: usize = 32;
 const CANDIDATES_MAX_AGE: Duration = Duration::from_secs(2);
+/// How many steps in a row a slot claims from answers of `submit`. Then it takes a listed step, so that older work does not starve.
+const FOLLOWED_MAX: usize = 7;
 const LARGEST_PAGE: usize = 100;
 /// Pause before the worker reads further pages of steps that its filters exclude.
 const PAGE_PAUSE: Duration = Duration::from_millis(20);
@@ -57,6 +62,7 @@ pub async fn run(worker: Arc<Worker>, mut signals: StopSignals) -> anyhow::Resul
         candidates: Vec::new(),
         listed_at: Instant::now(),
         unsupported: HashSet::new(),
+        forbidden: HashSet::new(),
         postponed: HashSet::new(),
         turn: None,
         stop: CancellationToken::new(),
@@ -77,14 +83,22 @@ fn work_lists(processes: &[String]) -> Vec<Vec<String>> {
     [own, vec![WORK.to_owned()]].into_iter().filter(|uris| !uris.is_empty()).collect()
 }
 
+struct Running {
+    ready: ReadyStep,
+    /// How many steps in a row its slot has claimed from answers of `submit`. 0 for a listed step.
+    followed: usize,
+}
+
 struct Dispatcher {
     worker: Arc<Worker>,
     tasks: JoinSet<Result<Report, CallError>>,
-    running: HashMap<Id, ReadyStep>,
+    running: HashMap<Id, Running>,
     candidates: Vec<ReadyStep>,
     listed_at: Instant,
     /// Process, version and id of the steps that this worker cannot do.
     unsupported: HashSet<(String, u64, String)>,
+    /// Likewise, the steps whose claim was forbidden. The worker claims them only if `get_work` lists them.
+    forbidden: HashSet<(String, u64, String)>,
     /// With `--once`, the run and id of the steps that have to wait.
     postponed: HashSet<(String, String)>,
     /// The turn that the dispatcher has waited for.
@@ -114,6 +128,7 @@ impl Dispatcher {
         }
         let worker = self.worker.clone();
         let next_probe = worker.health.next_change();
+        let was_broken = worker.health.problem().is_some();
         let (mut turn, mut waits_for_rate) = (self.turn.take(), false);
         while self.tasks.len() < worker.args.limits.concurrency.into() {
             let Some(ready) = self.next_candidate().await? else { break };
@@ -122,9 +137,7 @@ impl Dispatcher {
                 waits_for_rate = true;
                 break;
             };
-            worker.health.started(&ready);
-            let task = self.tasks.spawn(step::run(worker.clone(), ready.clone(), turn, self.stop.clone()));
-            self.running.insert(task.id(), ready);
+            self.start(ready, turn, 0);
         }
         drop(turn);
         if worker.args.once && self.tasks.is_empty() && !waits_for_rate {
@@ -137,13 +150,43 @@ impl Dispatcher {
             }
             return Ok(false);
         }
-        tokio::select! {
-            Some(joined) = self.tasks.join_next_with_id() => self.finish(joined)?,
-            () = changed.notified(), if !waits_for_rate => (),
-            turn = worker.rate.turn(), if waits_for_rate => self.turn = Some(turn),
-            () = sleep_until(next_probe.unwrap_or_else(Instant::now)), if next_probe.is_some() => (),
+        let busy_slots = self.tasks.len();
+        loop {
+            tokio::select! {
+                Some(joined) = self.tasks.join_next_with_id() => {
+                    self.finish(joined)?;
+                    // If the slot follows its run, the other slots need no new list, unless this success has ended a pause.
+                    if self.tasks.len() == busy_slots && !was_broken {
+                        continue;
+                    }
+                }
+                () = changed.notified(), if !waits_for_rate => (),
+                turn = worker.rate.turn(), if waits_for_rate => self.turn = Some(turn),
+                () = sleep_until(next_probe.unwrap_or_else(Instant::now)), if next_probe.is_some() => (),
+            }
+            return Ok(true);
         }
-        Ok(true)
+    }
+
+    fn start(&mut self, ready: ReadyStep, turn: Turn, followed: usize) {
+        self.worker.health.started(&ready);
+        let task = self.tasks.spawn(step::run(self.worker.clone(), ready.clone(), turn, self.stop.clone()));
+        self.running.insert(task.id(), Running { ready, followed });
+    }
+
+    /// Starts the step in the slot that has just become free, or leaves it to `get_work`.
+    fn follow(&mut self, NextStep { ready, submitted_at }: NextStep, followed: usize) {
+        if followed <= FOLLOWED_MAX
+            && submitted_at.elapsed() <= CANDIDATES_MAX_AGE
+            // The worker does not rest, and no probe is due.
+            && matches!(self.worker.health.choices(), Some([Novelty::Any]))
+            && self.wants(&ready, Novelty::Any)
+            && !self.forbidden.contains(&ready.definition())
+            && let Some(turn) = self.worker.rate.try_turn()
+        {
+            self.candidates.retain(|candidate| *candidate != ready);
+            self.start(ready, turn, followed);
+        }
     }
 
     async fn next_candidate(&mut self) -> anyhow::Result<Option<ReadyStep>> {
@@ -165,9 +208,17 @@ impl Dispatcher {
 
     fn finish(&mut self, joined: Result<(Id, Result<Report, CallError>), JoinError>) -> anyhow::Result<()> {
         let (id, report) = joined?;
-        let ready = self.running.remove(&id).context("an unknown task has ended")?;
+        let Running { ready, followed } = self.running.remove(&id).context("an unknown task has ended")?;
         self.worker.health.ended(&ready);
+        // The server has not offered this step, so a refusal is no error, and says nothing about the candidates.
+        if followed > 0 && matches!(report, Ok(Report::Taken) | Err(CallError::Refused(_))) {
+            if report.is_err_and(|error| error.is("forbidden")) {
+                self.forbidden.insert(ready.definition());
+            }
+            return Ok(());
+        }
         match report.with_context(|| format!("{ready}: cannot claim"))? {
+            Report::Next(next) => self.follow(next, followed + 1),
             Report::Postponed if self.worker.args.once => {
                 self.postponed.insert((ready.run_id, ready.step_id));
             }
@@ -223,7 +274,7 @@ impl Dispatcher {
             && self.worker.health.admits(ready, novelty)
             && !self.postponed.contains(&(ready.run_id.clone(), ready.step_id.clone()))
             && !self.unsupported.contains(&ready.definition())
-            && !self.running.values().any(|running| running == ready)
+            && !self.running.values().any(|running| running.ready == *ready)
     }
 
     async fn drain(mut self, signals: &mut StopSignals) {

@@ -62,6 +62,15 @@ impl RunView {
     pub fn state_of(&self, step: &str) -> Option<&str> {
         self.steps.iter().find(|state| state["id"] == step)?["state"].as_str()
     }
+
+    /// In the answer of `submit`, the agent step that the submission has made ready.
+    ///
+    /// `None` while parallel branches are open. A ready step may then be an older one that `get_work` leaves out for a pause.
+    pub fn next_step(&self) -> Option<&str> {
+        let mut open = self.steps.iter().filter(|step| !step["state"].is_null() && step["state"] != "done");
+        let step = open.next().filter(|step| step["kind"] == "agent" && step["state"] == "ready")?;
+        if open.next().is_some() { None } else { step["id"].as_str() }
+    }
 }
 
 impl<'a> Lease<'a> {

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::answer::{Answer, Failure};
 use crate::child::Children;
-use crate::delivery::Delivery;
+use crate::delivery::{Delivery, NextStep};
 use crate::earlier;
 use crate::executor::Executor;
 use crate::folder::StepFolder;
@@ -39,6 +39,8 @@ const NO_WORKFLOW: &str = "This step has no workflow, and the worker that claime
 /// What the dispatcher needs to know.
 pub enum Report {
     Ended,
+    /// The step is done, and another agent step of its run is ready.
+    Next(NextStep),
     /// The step waits for a later try.
     Postponed,
     /// The step was no longer ready.
@@ -126,7 +128,7 @@ pub async fn run(
     worker.metrics.steps.get_or_create(&[("outcome", name)]).inc();
     worker.metrics.step_seconds.observe(start.elapsed().as_secs_f64());
     log!("{ready}: {} after {:.1?}: {detail}", name.replace('_', " "), start.elapsed());
-    Ok(report)
+    Ok(step.delivery.next.take().map_or(report, Report::Next))
 }
 
 /// A call that may have taken effect gets some more time.

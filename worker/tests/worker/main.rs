@@ -11,6 +11,7 @@ mod issuer;
 mod lifecycle;
 mod load;
 mod model;
+mod next_step;
 mod outage;
 mod providers;
 mod results;
