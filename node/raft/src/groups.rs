@@ -120,8 +120,8 @@ pub trait Groups: Send + Sync + 'static {
 
     /// Waits for changes after a log entry. Returns at once if `after` is `None`, or if this node no longer knows the changes
     /// since then.
-    async fn changes(&self, _: GroupId, _after: Option<u64>) -> Changes {
-        std::future::pending().await
+    async fn changes(&self, _: GroupId, after: Option<u64>) -> Changes {
+        if after.is_some() { std::future::pending().await } else { Changes { index: 0, topics: None } }
     }
 
     fn leader(&self, _: GroupId) -> Leader {

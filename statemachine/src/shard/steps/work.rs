@@ -39,22 +39,10 @@ pub fn work_page(
     size: PageSize,
     at: Timestamp,
 ) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
-    let of_limited_agent = agents::ready_steps(store, definitions, caller, process, (after, size.items + 1))?;
-    let ranges = if of_limited_agent.is_some() { Vec::new() } else { ranges(caller, process, after) };
-    let ReadySteps { places: mut keys, mut end } = of_limited_agent.unwrap_or_default();
-    for range in ranges {
-        let found = decidable::scan(store, definitions, caller, range, size.items + 1)?;
-        end = end.into_iter().chain(found.cut).min();
-        for (key, _) in found.rows {
-            match Key::decode(&key) {
-                Some(Key::Ready { place, .. } | Key::Item { place, .. }) => keys.insert(place),
-                Some(_) | None => return Err(Fatal("a work row without a work key".to_owned())),
-            };
-        }
-    }
+    let (keys, end) = work_keys(store, definitions, caller, process, after, size.items)?;
     let (mut page, mut bytes) = (Page { rows: Vec::new(), more: None }, 0);
-    for key in keys.into_iter().take_while(|key| end.is_none_or(|end| *key <= end)) {
-        if page.rows.len() == size.items || bytes >= size.bytes {
+    for key in keys {
+        if bytes >= size.bytes {
             return Ok(page);
         }
         let item = list_item(store, definitions, caller.kind, key, at)?;
@@ -64,6 +52,29 @@ pub fn work_page(
     }
     page.more = end;
     Ok(page)
+}
+
+/// The keys of at most `limit` such items, and the key after which more can follow.
+pub fn work_keys(store: &dyn Read, definitions: &Definitions, caller: &Caller, process: Option<&str>, after: Option<&WorkKey>, limit: usize) -> Result<(Vec<WorkKey>, Option<WorkKey>), Fatal> {
+    let of_limited_agent = agents::ready_steps(store, definitions, caller, process, (after, limit + 1))?;
+    let ranges = if of_limited_agent.is_some() { Vec::new() } else { ranges(caller, process, after) };
+    let ReadySteps { places: mut keys, mut end } = of_limited_agent.unwrap_or_default();
+    for range in ranges {
+        let found = decidable::scan(store, definitions, caller, range, limit + 1)?;
+        end = end.into_iter().chain(found.cut).min();
+        for (key, _) in found.rows {
+            match Key::decode(&key) {
+                Some(Key::Ready { place, .. } | Key::Item { place, .. }) => keys.insert(place),
+                Some(_) | None => return Err(Fatal("a work row without a work key".to_owned())),
+            };
+        }
+    }
+    let mut keys: Vec<_> = keys.into_iter().take_while(|key| end.is_none_or(|end| *key <= end)).collect();
+    if keys.len() > limit {
+        keys.truncate(limit);
+        end = keys.last().copied();
+    }
+    Ok((keys, end))
 }
 
 /// The index ranges of the caller's work: one for each process of an agent (WORK-MAY), or for each group of a person
@@ -88,7 +99,8 @@ pub(crate) fn assigned_to(caller: &Caller) -> impl Iterator<Item = Assigned> {
     groups.chain(read::assignees(caller).map(|own| index::index_form(&own)))
 }
 
-fn list_item(
+/// `key` must come from [`work_keys`] for the same state.
+pub fn list_item(
     store: &dyn Read,
     definitions: &Definitions,
     kind: CallerKind,

@@ -17,6 +17,7 @@ use super::arguments::Arguments;
 use crate::api::envelope::{self, Envelope, ToolError, retry};
 use crate::api::lists::query::{GroupsQuery, QueryResponse};
 use crate::api::updates::changes::ChangesQuery;
+use crate::api::work::free_steps::{FreeSteps, FreeStepsRequest};
 use crate::api::work::offers::OfferRequest;
 use crate::api::{Api, ToolId};
 
@@ -55,6 +56,8 @@ pub(crate) enum PeerRequest {
     Changes(ChangesQuery),
     /// Since feature level 2.
     Offer(OfferRequest),
+    /// Since feature level 3.
+    FreeSteps(Box<FreeStepsRequest>),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,6 +66,7 @@ pub(crate) enum PeerResponse {
     Query(Box<QueryResponse>),
     Changes(Changes),
     Offer(Option<WorkKey>),
+    FreeSteps(Option<FreeSteps>),
 }
 
 /// A node's response to a call.
@@ -154,7 +158,7 @@ impl Api {
                             }
                         }
                         Ok(PeerResponse::Call(response)) => return Some(response),
-                        Ok(PeerResponse::Query(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_)) => {}
+                        Ok(PeerResponse::Query(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) | PeerResponse::FreeSteps(_)) => {}
                         Err(e) => tracing::debug!(
                             node,
                             tool = call.tool.name(),
@@ -180,6 +184,7 @@ impl Api {
             Ok(PeerRequest::Query(query)) => PeerResponse::Query(Box::new(self.answer_query(*query).await)),
             Ok(PeerRequest::Changes(query)) => self.answer_changes(query).await,
             Ok(PeerRequest::Offer(request)) => PeerResponse::Offer(self.offers.offer(&request.steps)),
+            Ok(PeerRequest::FreeSteps(request)) => PeerResponse::FreeSteps(self.answer_free_steps(&request).await),
             Err(e) => {
                 PeerResponse::Call(CallResponse::Done(envelope::refused(&retry(&format!("unreadable request: {e}")))))
             }

@@ -123,7 +123,7 @@ impl Api {
         };
         match self.ask_peer(node, group, codec::encode(&PeerRequest::Query(Box::new(query)))).await? {
             PeerResponse::Query(response) => Ok(*response),
-            PeerResponse::Call(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) => {
+            PeerResponse::Call(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) | PeerResponse::FreeSteps(_) => {
                 Err(Unavailable(format!("node {node} does not answer queries")))
             }
         }

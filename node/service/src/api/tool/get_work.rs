@@ -1,7 +1,7 @@
 //! `get_work`: the caller's work in all shards, oldest first (WORK-ORDER, PAGE-CURSOR).
 
 use agentprocess::json::Value;
-use quorate_proto::{CallerKind, WorkKey};
+use quorate_proto::{Caller, CallerKind, ClientInfo, WorkKey};
 use quorate_statemachine::shard::work::DEFERRED;
 
 use crate::api::Api;
@@ -12,7 +12,9 @@ use crate::api::work::work_list::WorkList;
 
 impl Api {
     pub(crate) async fn get_work(&self, call: &Call) -> ToolResult {
-        let list = WorkList { caller: call.caller.clone(), process: call.arguments.string("process") };
+        // Replicas of an agent have the same list, whatever their address.
+let caller = Caller { client: ClientInfo::default(), ..call.caller.clone() };
+let list = WorkList { caller, process: call.arguments.string("process") };
         self.recent_agents.note(&call.caller, list.process.as_deref());
         let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {
             None if call.caller.kind == CallerKind::Agent => {

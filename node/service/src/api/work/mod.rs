@@ -3,3 +3,6 @@
 pub(crate) mod offers;
 pub(crate) mod recent_agents;
 pub(crate) mod work_list;
+pub(crate) mod crowd;
+mod expiring;
+pub(crate) mod free_steps;

@@ -2,7 +2,6 @@
 //!
 //! All of this is a hint in memory. An offer reserves nothing, and losing one costs at most a lost claim.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -10,8 +9,8 @@ use agentprocess::json::Value;
 use quorate_proto::{Caller, Code, FeatureLevels, GroupId, WorkKey, codec};
 use quorate_raft::groups::Leader;
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 
+use super::expiring::ExpiringMap;
 use crate::api::calls::call::{Call, PeerRequest, PeerResponse};
 use crate::api::envelope::Envelope;
 use crate::api::{Api, ToolId};
@@ -21,9 +20,7 @@ pub(crate) const OFFER_LIFE: Duration = Duration::from_secs(1);
 /// How long an identity counts as competing after a lost claim.
 const LATELY: Duration = Duration::from_secs(30);
 /// How long a leader has to answer.
-const ASK_LIMIT: Duration = Duration::from_millis(500);
-/// Of each kind. Beyond that, the oldest are forgotten early.
-const ENTRIES_MAX: usize = 16 << 10;
+pub(super) const ASK_LIMIT: Duration = Duration::from_millis(500);
 
 /// Asks the leader of a shard for the first of these steps that is not offered to another agent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -34,19 +31,19 @@ pub(crate) struct OfferRequest {
 
 pub(crate) struct Offers {
     /// Run id and step id of the items that this node has listed first.
-    listed_first: Mutex<ExpiringSet<(String, String)>>,
+    listed_first: Mutex<ExpiringMap<(String, String)>>,
     /// Organization and id of the identities that have called this node, and lost the claim of such a step.
-    competing: Mutex<ExpiringSet<(String, String)>>,
-    /// In the shards that this node leads.
-    offered: Mutex<ExpiringSet<WorkKey>>,
+    competing: Mutex<ExpiringMap<(String, String)>>,
+    /// In the shards that this node leads. Includes offers that have ended lately.
+    pub(super) offered: Mutex<ExpiringMap<WorkKey>>,
 }
 
 impl Default for Offers {
     fn default() -> Self {
         Self {
-            listed_first: Mutex::new(ExpiringSet::new(LATELY)),
-            competing: Mutex::new(ExpiringSet::new(LATELY)),
-            offered: Mutex::new(ExpiringSet::new(OFFER_LIFE)),
+            listed_first: Mutex::new(ExpiringMap::new(LATELY)),
+            competing: Mutex::new(ExpiringMap::new(LATELY)),
+            offered: Mutex::new(ExpiringMap::new(LATELY)),
         }
     }
 }
@@ -78,7 +75,7 @@ impl Offers {
     /// An offer outlives the claim of its step, since lists that were read before the claim still have the step.
     pub(crate) fn offer(&self, steps: &[WorkKey]) -> Option<WorkKey> {
         let mut offered = lock(&self.offered);
-        let free = *steps.iter().find(|step| !offered.contains(step))?;
+        let free = *steps.iter().find(|step| offered.age(step).is_none_or(|age| age >= OFFER_LIFE))?;
         offered.insert(free);
         Some(free)
     }
@@ -118,49 +115,4 @@ fn identity(caller: &Caller) -> (String, String) {
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Forgets a key some time after it was last inserted.
-pub(super) struct ExpiringSet<K> {
-    life: Duration,
-    ends: BTreeMap<K, Instant>,
-    /// Each key once, in the order of first insertion.
-    order: VecDeque<K>,
-}
-
-impl<K: Clone + Ord> ExpiringSet<K> {
-    pub(super) fn new(life: Duration) -> Self {
-        Self { life, ends: BTreeMap::new(), order: VecDeque::new() }
-    }
-
-    pub(super) fn contains(&self, key: &K) -> bool {
-        self.ends.get(key).is_some_and(|end| Instant::now() < *end)
-    }
-
-    pub(super) fn insert(&mut self, key: K) {
-        if self.ends.insert(key.clone(), Instant::now() + self.life).is_none() {
-            self.order.push_back(key);
-        }
-        while self.order.front().is_some_and(|oldest| self.order.len() > ENTRIES_MAX || !self.contains(oldest))
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.ends.remove(&oldest);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn keys_expire_and_their_number_is_limited() {
-        let mut set = ExpiringSet::new(LATELY);
-        (0..=ENTRIES_MAX).for_each(|key| set.insert(key));
-        assert_eq!((set.contains(&0), set.contains(&1), set.ends.len()), (false, true, ENTRIES_MAX));
-        tokio::time::advance(LATELY).await;
-        assert!(!set.contains(&1));
-        set.insert(0);
-        assert_eq!((set.ends.len(), set.order.len()), (1, 1));
-    }
 }

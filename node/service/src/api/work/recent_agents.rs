@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use quorate_proto::{Caller, CallerKind};
 
-use super::offers::{ExpiringSet, lock};
+use super::expiring::ExpiringMap;
+use super::offers::lock;
 use crate::api::Api;
 use crate::api::updates::resources::NAME_BYTES_MAX;
 
@@ -13,11 +14,11 @@ use crate::api::updates::resources::NAME_BYTES_MAX;
 const LATELY: Duration = Duration::from_mins(2);
 
 /// Organizations and processes. `None` stands for all processes.
-pub(crate) struct RecentAgents(Mutex<ExpiringSet<(String, Option<String>)>>);
+pub(crate) struct RecentAgents(Mutex<ExpiringMap<(String, Option<String>)>>);
 
 impl Default for RecentAgents {
     fn default() -> Self {
-        Self(Mutex::new(ExpiringSet::new(LATELY)))
+        Self(Mutex::new(ExpiringMap::new(LATELY)))
     }
 }
 
@@ -29,7 +30,8 @@ impl RecentAgents {
         }
         let mut asked = lock(&self.0);
         let Some(allowed) = &caller.processes else {
-            return asked.insert((caller.org.clone(), process.map(str::to_owned)));
+            asked.insert((caller.org.clone(), process.map(str::to_owned)));
+return;
         };
         for name in allowed.iter().filter(|name| process.is_none_or(|process| process == name.as_str())) {
             asked.insert((caller.org.clone(), Some(name.clone())));

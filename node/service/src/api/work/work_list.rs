@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use quorate_proto::{Caller, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
 use quorate_statemachine::shard::work::DEFERRED;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::free_steps::OfferedStep;
 use super::offers::OFFER_LIFE;
 use crate::api::Api;
 use crate::api::lists::list::{ListPage, Position};
@@ -19,7 +21,7 @@ const MORE_PAGE_ITEMS: usize = 100;
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 
 /// The work of a caller, in one process or in all.
-#[derive(Clone)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct WorkList {
     pub(crate) caller: Caller,
     pub(crate) process: Option<String>,
@@ -42,9 +44,13 @@ impl Api {
     pub(crate) async fn first_agent_page(&self, list: &WorkList, size: PageSize) -> Result<WorkPage, Refusal> {
         let is_competing = self.settings.spread_work && self.offers.is_competing(&list.caller);
         let (deadline, mut pause) = (Instant::now() + OFFER_LIFE, FIRST_PAUSE);
+        let is_crowd = is_competing && self.joins_crowd(&list.caller.org);
         loop {
+            if is_crowd && let Some(step) = self.step_for_crowd(list, deadline).await {
+                return Ok(self.page_from(list, step, size).await);
+            }
             let mut page = self.work_page(list, &Position::default(), size).await?;
-            let first = self.choose_first(list, &mut page, is_competing).await;
+            let first = Box::pin(self.choose_first(list, &mut page, is_competing)).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
             if first.is_some() || page.0.is_empty() || remaining.is_zero() {
                 return Ok(start_at(page, first, size));
@@ -53,6 +59,19 @@ impl Api {
             tokio::time::sleep(pause.min(remaining)).await;
             pause *= 2;
         }
+    }
+
+    /// The crowd would take further steps before the caller gets to them. But if an agent has passed this step over, others may, too.
+    async fn page_from(&self, list: &WorkList, step: OfferedStep, size: PageSize) -> WorkPage {
+        let (mut rows, after) = (vec![(step.key, step.item)], Position::after(step.key));
+        if step.is_repeated
+            && size.items > 1
+            && let Ok((more, next)) = self.work_page(list, &after, size).await
+        {
+            rows.extend(more.into_iter().filter(|(_, row)| !is_deferred(row)));
+            return start_at((rows, next), None, size);
+        }
+        (rows, Some(after))
     }
 
     /// Adds further pages until there is a step for the caller. Removes the deferred steps if there are others.
@@ -83,7 +102,7 @@ impl Api {
     }
 }
 
-fn is_deferred(row: &WorkListItem) -> bool {
+pub(super) fn is_deferred(row: &WorkListItem) -> bool {
     row.item.as_object().is_some_and(|item| item.get(DEFERRED).is_some())
 }
 

@@ -1,0 +1,177 @@
+//! Serves a *crowd*: competing agents that ask this node for work many times a second (WORK-SPREAD, `docs/contributors/adr/calls.md`).
+//!
+//! Calls for the same list wait in a queue. The first one asks for all of them, and each gets one step. For example, with five calls:
+//!
+//! 1. It knows the oldest free step of each shard, and asks the shard with the oldest for five steps. It gets three, and returns.
+//! 2. The fourth call knows no further free step. It waits until a leader has one, and asks that shard for two.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_proto::{FeatureLevels, GroupId, WorkKey, codec};
+use quorate_raft::groups::Leader;
+use sha2::{Digest as _, Sha256};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::expiring::ExpiringMap;
+use super::free_steps::{Action, FreeSteps, FreeStepsRequest, OfferedStep};
+use super::offers::{ASK_LIMIT, OFFER_LIFE, lock};
+use super::work_list::WorkList;
+use crate::api::Api;
+use crate::api::calls::call::{PeerRequest, PeerResponse};
+
+/// After this many calls of an organization's competing agents within the life of an offer, further ones are a crowd.
+pub(crate) const CALLS_MIN: usize = 5;
+/// How often all leaders are asked, so that no step starves.
+const SURVEY_INTERVAL: Duration = Duration::from_millis(250);
+/// Steps whose leader is this node count as this much older, because their claims and submissions need no forwarding.
+const LOCAL_BONUS_MS: i64 = 500;
+/// For the same reason, a queue waits this long for a local step before it waits for others.
+const LOCAL_WAIT: Duration = Duration::from_millis(5);
+/// After a leader has not answered, calls read the ordinary list for this long.
+const FAILURE_PAUSE: Duration = Duration::from_secs(2);
+/// How many steps one question asks for.
+const STEPS_MAX: u16 = 256;
+const QUEUE_LIFE: Duration = Duration::from_secs(10);
+
+pub(crate) struct Crowds {
+    /// The times of the last calls of each organization.
+    calls: Mutex<ExpiringMap<String, VecDeque<Instant>>>,
+    /// By the hash of their list, which can be large.
+    queues: Mutex<ExpiringMap<[u8; 32], Arc<Queue>>>,
+}
+
+#[derive(Default)]
+struct Queue {
+    calls: Mutex<VecDeque<oneshot::Sender<OfferedStep>>>,
+    /// The call that asks holds this lock. Only it removes calls.
+    known: tokio::sync::Mutex<Known>,
+}
+
+/// What the leaders have last said about a list.
+#[derive(Default)]
+struct Known {
+    /// The oldest free step of each shard that has one.
+    oldest: Vec<WorkKey>,
+    /// When all leaders have answered, and a step was ready.
+    surveyed: Option<Instant>,
+    failed: Option<Instant>,
+}
+
+impl Default for Crowds {
+    fn default() -> Self {
+        Self { calls: Mutex::new(ExpiringMap::new(OFFER_LIFE)), queues: Mutex::new(ExpiringMap::new(QUEUE_LIFE)) }
+    }
+}
+
+impl Api {
+    /// Counts a call of a competing agent, and returns whether it is part of a crowd.
+    pub(super) fn joins_crowd(&self, org: &str) -> bool {
+        let mut calls = lock(&self.crowds.calls);
+        let times = calls.insert(org.to_owned());
+        times.push_back(Instant::now());
+        times.len() > CALLS_MIN
+            && times.pop_front().is_some_and(|first| first.elapsed() < OFFER_LIFE)
+            && self.groups.feature_level() >= FeatureLevels::CROWDS
+    }
+
+    /// `None` if no step is ready, none was free before the deadline, or a leader did not answer.
+    pub(super) async fn step_for_crowd(&self, list: &WorkList, deadline: Instant) -> Option<OfferedStep> {
+        let hash = Sha256::digest(codec::encode(list)).into();
+        let queue = Arc::clone(lock(&self.crowds.queues).insert(hash));
+        let (sender, mut answer) = oneshot::channel();
+        lock(&queue.calls).push_back(sender);
+        let mut known = tokio::select! {
+            biased;
+            step = &mut answer => return step.ok(),
+            known = queue.known.lock() => known,
+        };
+        loop {
+            match answer.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) if Instant::now() < deadline => {}
+                step => return step.ok(),
+            }
+            if known.failed.is_some_and(|at| at.elapsed() < FAILURE_PAUSE) {
+                lock(&queue.calls).clear();
+            } else if self.serve_queue(list, &queue, &mut known).await.is_none() {
+                *known = Known { failed: Some(Instant::now()), ..Known::default() };
+            }
+        }
+    }
+
+    /// Asks one question for all waiting calls. `None` if a leader did not answer.
+    async fn serve_queue(&self, list: &WorkList, queue: &Queue, known: &mut Known) -> Option<()> {
+        let is_outdated = known.surveyed.is_none_or(|at| at.elapsed() >= SURVEY_INTERVAL);
+        if is_outdated || known.oldest.is_empty() {
+            self.survey(list, known, if is_outdated { Action::Look } else { Action::Wait }).await?;
+        }
+        let leader = |step: &WorkKey| self.groups.leader(GroupId::Shard(step.run.0.shard));
+        let rank = |step: &WorkKey| step.since.0 - if leader(step) == Leader::Here { LOCAL_BONUS_MS } else { 0 };
+        let Some(first) = known.oldest.iter().copied().min_by_key(rank) else {
+            if known.surveyed.is_none() {
+                // Only the ordinary list can say for certain that there is no work.
+                lock(&queue.calls).clear();
+            }
+            return Some(());
+        };
+        lock(&queue.calls).retain(|call| !call.is_closed());
+        // A call that comes later must not get a step of this answer (READ-FRESH).
+        let count = u16::try_from(lock(&queue.calls).len()).unwrap_or(STEPS_MAX).min(STEPS_MAX);
+        let found = self.ask_for_free_steps(list, vec![first.run.0.shard], Action::Offer(count)).await?;
+        known.oldest.retain(|step| *step != first);
+        known.oldest.extend(found.oldest);
+        let mut calls = lock(&queue.calls);
+        for step in found.offered {
+            drop(calls.pop_front()?.send(step));
+        }
+        Some(())
+    }
+
+    /// Asks all leaders for their oldest free steps. A wait ends with the first leader that has one.
+    async fn survey(&self, list: &WorkList, known: &mut Known, action: Action) -> Option<()> {
+        let mut by_leader: BTreeMap<Option<u64>, Vec<u16>> = BTreeMap::new();
+        for shard in 0..self.groups.shards().total {
+            match self.groups.leader(GroupId::Shard(shard)) {
+                Leader::Here => by_leader.entry(None).or_default().push(shard),
+                Leader::Node(node) => by_leader.entry(Some(node)).or_default().push(shard),
+                Leader::Unknown => return None,
+            }
+        }
+        let prefers_local = action == Action::Wait && by_leader.contains_key(&None);
+        let answers = by_leader.into_iter().map(async |(node, shards)| {
+            if prefers_local && node.is_some() {
+                sleep(LOCAL_WAIT).await;
+            }
+            self.ask_for_free_steps(list, shards, action).await
+        });
+        let mut answers: FuturesUnordered<_> = answers.collect();
+        let mut has_steps = false;
+        known.oldest.clear();
+        while let Some(found) = answers.next().await {
+            let found = found?;
+            has_steps |= found.has_steps;
+            known.oldest.extend(found.oldest);
+            if action == Action::Wait && !known.oldest.is_empty() {
+                return Some(());
+            }
+        }
+        known.surveyed = has_steps.then(Instant::now);
+        Some(())
+    }
+
+    /// The shards must have the same leader.
+    async fn ask_for_free_steps(&self, list: &WorkList, shards: Vec<u16>, action: Action) -> Option<FreeSteps> {
+        let group = GroupId::Shard(*shards.first()?);
+        let request = FreeStepsRequest { list: list.clone(), shards, action };
+        let asked = async {
+            let Leader::Node(node) = self.groups.leader(group) else { return self.answer_free_steps(&request).await };
+            let response = self.ask_peer(node, group, codec::encode(&PeerRequest::FreeSteps(Box::new(request)))).await;
+            if let Ok(PeerResponse::FreeSteps(found)) = response { found } else { None }
+        };
+        timeout(ASK_LIMIT, Box::pin(asked)).await.ok()?
+    }
+}
