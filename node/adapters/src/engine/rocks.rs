@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SendError, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use rocksdb::{DB, ReadOptions, Snapshot, WriteBatch};
@@ -32,6 +32,9 @@ use crate::free_space::free_bytes;
 /// flush would go on to wait for each other.
 const BUSY_CALLERS_MIN: usize = 5;
 const GATHER: Duration = Duration::from_millis(4);
+
+/// What a change needs in a batch of `RocksDB` besides key and value, at most.
+const CHANGE_OVERHEAD_BYTES: usize = 12;
 
 /// How often the limit of compactions follows the files and the free space.
 const COPY_LIMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -140,7 +143,8 @@ fn get(database: &DB, options: &ReadOptions, table: Table, key: &[u8]) -> Result
 
 impl EngineRead for Rocks {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.condition.record_damage(self.with(|database| get(database, &ReadOptions::default(), table, key)))
+        static LATEST: LazyLock<ReadOptions> = LazyLock::new(ReadOptions::default);
+        self.condition.record_damage(self.with(|database| get(database, &LATEST, table, key)))
     }
 
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
@@ -156,7 +160,8 @@ impl Engine for Rocks {
                 let Change::Put(table, key, _) = change else { return None };
                 (ColumnFamily::of(*table, key) == ColumnFamily::State).then_some(key.as_slice())
             }));
-            let mut writes = WriteBatch::default();
+            let bytes = usize::try_from(batch.bytes()).unwrap_or(0) + (batch.0.len() + 1) * CHANGE_OVERHEAD_BYTES;
+            let mut writes = WriteBatch::with_capacity_bytes(bytes);
             for change in batch.0 {
                 match change {
                     Change::Put(table, key, value) => {
@@ -209,7 +214,9 @@ impl Engine for Rocks {
             let sequence = database.latest_sequence_number();
             let snapshot = OwnedSnapshot::new(Arc::clone(database), |database| database.snapshot());
             let (gaps, condition) = (Arc::clone(&self.gaps), Arc::clone(&self.condition));
-            Ok(Arc::new(RocksView { snapshot, sequence, gaps, condition }) as _)
+            let mut options = ReadOptions::default();
+            snapshot.with_dependent(|_, snapshot| options.set_snapshot(snapshot));
+            Ok(Arc::new(RocksView { options, snapshot, sequence, gaps, condition }) as _)
         })
     }
 
@@ -256,6 +263,8 @@ self_cell!(
 );
 
 struct RocksView {
+    /// They point to the snapshot.
+    options: ReadOptions,
     snapshot: OwnedSnapshot,
     /// The last sequence number before the snapshot was taken.
     sequence: u64,
@@ -265,11 +274,7 @@ struct RocksView {
 
 impl EngineRead for RocksView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.snapshot.with_dependent(|database, snapshot| {
-            let mut options = ReadOptions::default();
-            options.set_snapshot(snapshot);
-            self.condition.record_damage(get(database, &options, table, key))
-        })
+        self.condition.record_damage(get(self.snapshot.borrow_owner(), &self.options, table, key))
     }
 
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {

@@ -50,6 +50,9 @@ pub(super) fn database_options() -> Options {
     options.set_max_total_wal_size(WRITE_AHEAD_LOG_BYTES_MAX);
     options.set_keep_log_file_num(TEXT_LOGS_MAX);
     options.set_max_background_jobs(2);
+    // Concurrent writers would spin while they wait for each other, and ignore the hints of the memtable.
+    options.set_allow_concurrent_memtable_write(false);
+    options.set_enable_write_thread_adaptive_yield(false);
     options.set_max_open_files(open_files_max());
     options
 }
@@ -70,7 +73,10 @@ pub(super) fn uncompressed() -> Options {
 }
 
 pub(super) fn family_options(family: ColumnFamily) -> Options {
-    let mut options = uncompressed();
+    // Most rows follow the last one of their group and tag, so the memtable starts its search there.
+    let prefix_bytes = if family == ColumnFamily::Log { 2 } else { 7 };
+    let hint = format!("memtable_insert_with_hint_prefix_extractor=capped:{prefix_bytes}");
+    let mut options = uncompressed().get_options_from_string(hint).expect("options of the linked version of RocksDB");
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&BLOCK_CACHE);
     if family == ColumnFamily::State {

@@ -4,9 +4,6 @@
 //! So the arguments of a tool call are cut out of the body as text and go to the tool as they were sent, and its answer is
 //! written into the response as text.
 
-use std::fmt::Write as _;
-
-use agentprocess::json::Value;
 use axum::body::Bytes;
 use rmcp::model::{ErrorData, JsonRpcError, RequestId};
 use serde::Deserialize;
@@ -77,22 +74,28 @@ pub fn split(body: &Bytes) -> Result<Split, JsonRpcError> {
 }
 
 /// The response to a tool call. It holds the envelope twice, as structured content and as one text block (ERR-ENVELOPE).
-pub fn tool_result(id: RequestId, has_result_type: bool, envelope: &str) -> String {
-    let (id, text) = (id.into_json_value(), Value::from(envelope));
-    let result_type = if has_result_type { r#""resultType":"complete","# } else { "" };
+pub fn tool_result(id: &RequestId, has_result_type: bool, envelope: &str) -> Vec<u8> {
     // The text block has a backslash before each quote.
-    let mut response = String::with_capacity(envelope.len() * 5 / 2 + 256);
-    let _ = write!(
-        response,
-        r#"{{"jsonrpc":"2.0","id":{id},"result":{{{result_type}"content":[{{"type":"text","text":{text}}}],"structuredContent":{envelope}}}}}"#
-    );
+    let mut response = Vec::with_capacity(envelope.len() * 5 / 2 + 256);
+    response.extend_from_slice(br#"{"jsonrpc":"2.0","id":"#);
+    // Writing to memory cannot fail.
+    let _ = serde_json::to_writer(&mut response, id);
+    response.extend_from_slice(br#","result":{"#);
+    if has_result_type {
+        response.extend_from_slice(br#""resultType":"complete","#);
+    }
+    response.extend_from_slice(br#""content":[{"type":"text","text":"#);
+    let _ = serde_json::to_writer(&mut response, envelope);
+    for part in [r#"}],"structuredContent":"#, envelope, "}}"] {
+        response.extend_from_slice(part.as_bytes());
+    }
     response
 }
 
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
-    use agentprocess::json::Object;
+    use agentprocess::json::{Object, Value};
 
     use super::*;
 
@@ -172,7 +175,7 @@ mod tests {
     fn the_envelope_is_written_as_it_is() {
         let envelope = r#"{"ok":true,"data":{"n":12345678901234567890.5,"e":1e3,"z":-0}}"#;
         assert_eq!(
-            tool_result(RequestId::Number(7), true, envelope),
+            String::from_utf8(tool_result(&RequestId::Number(7), true, envelope)).unwrap(),
             r#"{"jsonrpc":"2.0","id":7,"result":{"resultType":"complete","content":[{"type":"text","text":"{\"ok\":true,\"data\":{\"n\":12345678901234567890.5,\"e\":1e3,\"z\":-0}}"}],"structuredContent":{"ok":true,"data":{"n":12345678901234567890.5,"e":1e3,"z":-0}}}}"#
         );
     }
@@ -189,8 +192,8 @@ mod tests {
             arguments.set(key, text);
             let arguments = Value::Object(arguments).to_string();
             proptest::prop_assert_eq!(sent(call(&arguments)), arguments.clone());
-            let response = tool_result(RequestId::Number(1), false, &arguments);
-            let response: serde_json::Value = serde_json::from_str(&response).unwrap();
+            let response = tool_result(&RequestId::Number(1), false, &arguments);
+            let response: serde_json::Value = serde_json::from_slice(&response).unwrap();
             proptest::prop_assert_eq!(response["result"]["content"][0]["text"].as_str(), Some(arguments.as_str()));
             proptest::prop_assert_eq!(&response["result"]["structuredContent"], &serde_json::from_str::<serde_json::Value>(&arguments).unwrap());
         }

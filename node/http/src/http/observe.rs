@@ -183,9 +183,10 @@ fn trace_span(request: &Request, route: &str) -> Span {
     if NOT_TRACED.contains(&route) {
         return Span::none();
     }
-    let (method, name) = (request.method(), format!("{} {route}", request.method()));
+    let method = request.method();
     let span = tracing::trace_span!(
-        "request", otel.kind = "server", otel.name = name, http.request.method = %method, http.route = route,
+        "request", otel.kind = "server", otel.name = format!("{method} {route}"),
+        http.request.method = %method, http.route = route,
         http.response.status_code = Empty, tool = Empty, outcome = Empty
     );
     if let Some(trace_parent) = request.headers().get(TRACE_PARENT).and_then(|header| header.to_str().ok()) {

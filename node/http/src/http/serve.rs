@@ -102,6 +102,8 @@ async fn accept_connections(
     let connections = Connections::new(limits.connections_max, metrics.evicted_connections.clone());
     metrics.limits.add(connections.usage(limits.name));
     let builder = Arc::new(builder());
+    // Otherwise each request builds the layers of its route.
+    let router = router.with_state(());
     let stopping = CancellationToken::new();
     loop {
         let accepted = tokio::select! {

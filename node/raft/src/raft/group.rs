@@ -262,7 +262,7 @@ impl Group {
     /// removed.
     pub(super) fn remote_hosts(&self, node: u64) -> Option<Vec<u64>> {
         let hosts = self.hosts.read().unwrap_or_else(PoisonError::into_inner);
-        let usable = hosts.is_empty() || self.leads() || (hosts.contains(&node) && self.voters().contains(&node));
+        let usable = hosts.is_empty() || (hosts.contains(&node) && self.voters().contains(&node)) || self.leads();
         (!usable).then(|| hosts.iter().copied().filter(|host| *host != node).collect())
     }
 

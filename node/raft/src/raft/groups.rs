@@ -95,6 +95,9 @@ impl RaftGroups {
 
     /// Waits a moment for a group that this node has not opened: other nodes can know an added shard earlier.
     async fn added_group(&self, group: GroupId) -> Result<Arc<Group>, Unavailable> {
+        if let Ok(group) = self.group(group) {
+            return Ok(group);
+        }
         let opened = async {
             while self.group(group).is_err() {
                 tokio::time::sleep(RETRY).await;

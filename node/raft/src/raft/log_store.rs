@@ -22,7 +22,7 @@ use super::type_config::{LogEntry, LogId, TypeConfig, Vote, name};
 const READ_ENTRIES_MAX: u64 = 64;
 /// Limits the entries of one append request: the entry that exceeds it is the last.
 const APPEND_BYTES: usize = 512 << 10;
-/// Number of entries to read at once for an append request. They may exceed [`APPEND_BYTES`].
+/// Maximum number of entries to read at once for an append request. The first read takes one, since entries can be large.
 const APPEND_SCAN_ENTRIES: u64 = 16;
 
 #[derive(Clone)]
@@ -146,7 +146,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         }
         let (mut rows, mut bytes, mut from) = (Vec::new(), 0, start);
         while from < end && bytes < APPEND_BYTES {
-            let to = from.saturating_add(APPEND_SCAN_ENTRIES).min(end);
+            let to = from.saturating_add((from - start).clamp(1, APPEND_SCAN_ENTRIES)).min(end);
             for row in self.engine.scan(Table::Log, keys::log_range(self.group, from, Some(to)), false, usize::MAX)? {
                 if bytes < APPEND_BYTES {
                     bytes += row.1.len();

@@ -60,6 +60,7 @@ mod recovery;
 mod replica_cleanup;
 mod restore;
 mod rounds;
+mod row_cache;
 mod runtime;
 mod scrub;
 mod serve;

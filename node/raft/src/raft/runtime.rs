@@ -3,6 +3,7 @@
 //! Openraft drops the answer to a heartbeat after the heartbeat interval, and a vote after the shortest election time-out. With slow
 //! disks or long round trips, it would drop them all. Longer intervals would delay each failover instead.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend};
@@ -14,6 +15,9 @@ use quorate_madsim_runtime::MadsimRuntime as Base;
 
 /// A peer flushes before it answers, and may have to wait for an earlier flush.
 pub(super) const ANSWER_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// The groups of a node tick at the same moments, so that they share a wake-up and their heartbeats a message. This is a little less
+/// than the time between two ticks.
+const TICK_GRID: Duration = Duration::from_millis(30);
 
 #[derive(Debug)]
 pub(crate) struct Runtime(Base);
@@ -59,8 +63,13 @@ impl AsyncRuntime for Runtime {
         Base::sleep(duration)
     }
 
+    /// Openraft waits here for the next tick of a group.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        Base::sleep_until(deadline)
+        static FIRST: OnceLock<<Base as AsyncRuntime>::Instant> = OnceLock::new();
+        let first = *FIRST.get_or_init(|| deadline);
+        let since_first = (deadline.max(first) - first).as_nanos();
+        let rest = since_first.next_multiple_of(TICK_GRID.as_nanos()) - since_first;
+        Base::sleep_until(deadline + Duration::from_nanos(u64::try_from(rest).unwrap_or(0)))
     }
 
     fn is_panic(error: &Self::JoinError) -> bool {

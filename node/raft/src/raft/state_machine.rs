@@ -22,6 +22,7 @@ use tokio::sync::Notify;
 
 use super::confirmations::Confirmations;
 use super::recent_changes::RecentChanges;
+use super::row_cache::{CachedRows, RowCache};
 use super::scrub::{deletes_data, mark_deletion};
 use super::snapshot::{SnapshotData, SnapshotWriter, generation_range};
 use super::snapshot_sender::OutgoingSnapshot;
@@ -81,6 +82,7 @@ pub(crate) struct StateMachineStore {
     machine: Machine,
     applied: AppliedState,
     cache: ShardCache,
+    row_cache: Arc<RowCache>,
     shared: Arc<GroupShared>,
     /// Locked during each write.
     writes_stopped: Arc<Mutex<bool>>,
@@ -110,6 +112,7 @@ impl StateMachineStore {
             machine,
             applied,
             cache: ShardCache::default(),
+            row_cache: Arc::default(),
             shared,
             writes_stopped: Arc::default(),
         })
@@ -165,7 +168,8 @@ impl StateMachineStore {
         // Without a view: nobody else writes the state of this group.
         let engine: Arc<dyn Engine> = Arc::clone(&self.engine);
         let rows = StateRows::new(engine, self.group, self.applied.generation);
-        let mut overlay = Overlay::with_cache(&rows, self.cache);
+        let cached_rows = CachedRows { rows: &rows, cache: &self.row_cache };
+        let mut overlay = Overlay::with_cache(&cached_rows, self.cache);
         let mut applied = self.applied.clone();
         let (mut responses, mut log_bytes) = (Vec::with_capacity(entries.len()), 0);
         let mut batch = Batch::default();
@@ -179,6 +183,9 @@ impl StateMachineStore {
             responses.extend(responder.map(|responder| (responder, response)));
         }
         let (writes, cache) = overlay.into_writes();
+        for (key, value) in &writes {
+            self.row_cache.update(key, value.as_ref());
+        }
         let timer = first_tick_in(&writes).map_or(i64::MAX, |first| first.0);
         let topics = if let GroupId::Shard(_) = self.group { topics_in(&writes)? } else { BTreeSet::new() };
         rows.write(&mut batch, writes);
@@ -295,7 +302,7 @@ impl RaftStateMachine<TypeConfig> for StateMachineStore {
         }
         self.write(batch).map_err(io::Error::other)?;
         flush(self.engine.as_ref()).await?;
-        (self.applied, self.cache) = (applied, ShardCache::default());
+        (self.applied, self.cache, self.row_cache) = (applied, ShardCache::default(), Arc::default());
         self.shared.recent_changes.reset(self.applied.index());
         self.shared.timer_changed.notify_one();
         Ok(())

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_env::engine::keys::{self, MetaKey};
-use quorate_env::engine::{Batch, EngineError, EngineRead, Table};
+use quorate_env::engine::{Batch, EngineRead, Table};
 use quorate_proto::{GroupId, codec};
 use quorate_statemachine::store::{Fatal, Read, Row};
 
@@ -66,10 +66,17 @@ impl StateRows {
 
     /// Adds writes of the state machine to a batch. `None` deletes a key.
     pub(crate) fn write(&self, batch: &mut Batch, writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
-        for (key, value) in writes {
+        let writes = writes.into_iter();
+        batch.0.reserve(writes.size_hint().0 + 1);
+        for (mut key, value) in writes {
+            // Most keys have room for the prefix.
+            let length = key.len();
+            key.resize(length + self.prefix.len(), 0);
+            key.copy_within(..length, self.prefix.len());
+            key[..self.prefix.len()].copy_from_slice(&self.prefix);
             match value {
-                Some(value) => batch.put(Table::State, self.key(&key), value),
-                None => batch.delete(Table::State, self.key(&key)),
+                Some(value) => batch.put(Table::State, key, value),
+                None => batch.delete(Table::State, key),
             }
         }
     }
@@ -88,7 +95,10 @@ impl Read for StateRows {
 
     fn scan(&self, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>, Fatal> {
         let range = self.key(&range.start)..self.key(&range.end);
-        let rows: Result<Vec<Row>, EngineError> = self.engine.scan(Table::State, range, reverse, limit);
-        Ok(rows?.into_iter().map(|(key, value)| (key[self.prefix.len()..].to_vec(), value)).collect())
+        let mut rows = self.engine.scan(Table::State, range, reverse, limit)?;
+        for (key, _) in &mut rows {
+            key.drain(..self.prefix.len());
+        }
+        Ok(rows)
     }
 }

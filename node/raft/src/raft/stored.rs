@@ -68,8 +68,7 @@ impl LogEntry {
     pub(crate) fn to_row(&self, group: GroupId) -> Row {
         let key = keys::log(group, self.log_id.index);
         let content = codec::encode(self);
-        let mut value = checksum(&key, &content).to_vec();
-        value.extend(content);
+        let value = [checksum(&key, &content).as_slice(), &content].concat();
         (key, value)
     }
 }

@@ -1,5 +1,7 @@
 //! The envelope around every answer (§4, ERR-ENVELOPE).
 
+use std::fmt::Write as _;
+
 use agentprocess::json::{self, Object, Value};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::store::Fatal;
@@ -12,6 +14,8 @@ pub const ENVELOPE_SCHEMA: &str = include_str!("../../../../schemas/shared/envel
 
 /// The text before `data`.
 const DATA_START: &str = r#"{"ok":true,"data":"#;
+/// Most answers are not longer.
+const USUAL_BYTES: usize = 2048;
 
 /// The `data` of an answer.
 pub(crate) type ToolResult = Result<Value, ToolError>;
@@ -60,7 +64,10 @@ impl Envelope {
 }
 
 pub fn ok(data: &Value) -> Envelope {
-    Envelope { text: format!("{DATA_START}{data}}}"), error_code: None }
+    let mut text = String::with_capacity(USUAL_BYTES);
+    // Writing to a string cannot fail.
+    let _ = write!(text, "{DATA_START}{data}}}");
+    Envelope { text, error_code: None }
 }
 
 pub fn refused(refusal: &Refusal) -> Envelope {
