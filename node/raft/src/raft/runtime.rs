@@ -63,9 +63,12 @@ impl AsyncRuntime for Runtime {
         Base::sleep(duration)
     }
 
-    /// Openraft waits here for the next tick of a group.
+    /// Openraft waits here for the next tick of a group. It also waits here for a microsecond after a flush, which must not take longer.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
         static FIRST: OnceLock<<Base as AsyncRuntime>::Instant> = OnceLock::new();
+        if deadline < <Self::Instant as openraft::Instant>::now() + Duration::from_millis(1) {
+            return Base::sleep_until(deadline);
+        }
         let first = *FIRST.get_or_init(|| deadline);
         let since_first = (deadline.max(first) - first).as_nanos();
         let rest = since_first.next_multiple_of(TICK_GRID.as_nanos()) - since_first;
