@@ -28,10 +28,9 @@ use super::{
 use crate::free_space::free_bytes;
 
 /// If a flush had at least this number of callers, the next one waits for [`GATHER`], so that more callers share it. On
-/// a fast disk, each flush costs more processor time than disk time. With a smaller number, a few callers that once share a
-/// flush would go on to wait for each other.
-const BUSY_CALLERS_MIN: usize = 5;
-const GATHER: Duration = Duration::from_millis(4);
+/// a fast disk, each flush costs more processor time than disk time. The appends of busy leaders arrive at about the same time.
+const BUSY_CALLERS_MIN: usize = 2;
+const GATHER: Duration = Duration::from_micros(500);
 
 /// What a change needs in a batch of `RocksDB` besides key and value, at most.
 const CHANGE_OVERHEAD_BYTES: usize = 12;

@@ -87,9 +87,7 @@ impl Calls {
 
     /// The body of a response, and the outcome of the call.
     fn body(&self, call: &Call, envelope: &Envelope, caller: &Caller) -> (Body, &'static str) {
-        let text = |envelope: &Envelope| {
-            json_rpc::tool_result(&call.id, call.has_result_type, &envelope.text)
-        };
+        let text = |envelope: &Envelope| json_rpc::tool_result(&call.id, call.has_result_type, &envelope.text);
         if let Some(body) = transfer::text(text(envelope), &self.bodies, caller) {
             return (body, envelope.code());
         }

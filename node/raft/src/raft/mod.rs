@@ -23,7 +23,7 @@
 //! | `type_config`, `runtime` | openraft's type configuration, and its time-outs |
 //! | `stored` | The stored forms of openraft's types |
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
-//! | `state_machine`, `state_rows` | `RaftStateMachine` |
+//! | `state_machine`, `state_rows`, `row_cache` | `RaftStateMachine` |
 //! | `snapshot`, `snapshot_sender` | Receiving and sending snapshots |
 //! | `catch_up` | Logs the progress of replicas that are behind |
 //! | `transport`, `message`, `network`, `serve` | Requests between nodes, and `RaftNetworkV2` |
@@ -39,6 +39,7 @@
 //! | `archive`, `restore` | What a backup reads, and how a group is restored from it |
 
 mod archive;
+mod beat;
 mod catch_up;
 mod confirmations;
 mod consistency_check;

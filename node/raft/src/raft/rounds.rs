@@ -1,9 +1,9 @@
 //! A busy leader passes its proposals to openraft together, in rounds.
 //!
 //! Much of the cost of a write is for its batch: messages, flushes, and tasks that wake up. Without rounds, each further shard
-//! makes the batches smaller. A round starts when the one before is applied, so its size follows the load.
+//! makes the batches smaller. A round starts when the one before is applied, so its size follows the load. On a busy node, it
+//! also waits for the [`Beat`].
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -11,11 +11,12 @@ use futures_util::StreamExt as _;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::WriteResult;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
+use super::beat::Beat;
 use super::type_config::{EncodedEntry, Raft, TypeConfig};
 
-/// While fewer proposals are in progress, a new one waits for nothing.
+/// While fewer proposals are in progress on the node, a new one waits for nothing.
 const BUSY_PROPOSALS_MIN: usize = 4;
 /// The next round starts after this time, even if the disks or the network are slower.
 const ROUND_MAX: Duration = Duration::from_millis(20);
@@ -25,32 +26,23 @@ type Proposal = (EncodedEntry, oneshot::Sender<Written>);
 
 pub(super) struct Rounds {
     raft: Raft,
-    in_progress: AtomicUsize,
+    beat: Arc<Beat>,
     /// The proposals of the next round. `None` while no task runs the rounds.
     next: Mutex<Option<Vec<Proposal>>>,
 }
 
-struct InProgress<'a>(&'a AtomicUsize);
-
-impl Drop for InProgress<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
 impl Rounds {
-    pub(super) fn new(raft: Raft) -> Arc<Self> {
-        Arc::new(Self { raft, in_progress: AtomicUsize::new(0), next: Mutex::default() })
+    pub(super) fn new(raft: Raft, beat: Arc<Beat>) -> Arc<Self> {
+        Arc::new(Self { raft, beat, next: Mutex::default() })
     }
 
     /// Commits and applies an entry.
     pub(super) async fn write(self: Arc<Self>, entry: EncodedEntry) -> Written {
-        let others = self.in_progress.fetch_add(1, Ordering::Relaxed);
-        let _in_progress = InProgress(&self.in_progress);
-        if others >= BUSY_PROPOSALS_MIN {
+        let (_counted, others) = self.beat.count_proposal();
+        if others >= BUSY_PROPOSALS_MIN || self.beat.interval_ms().is_some() {
             return self.add(entry).await.unwrap_or(Err(Fatal::Stopped));
         }
-        match self.raft.client_write(entry).await {
+        match Box::pin(self.raft.client_write(entry)).await {
             Ok(written) => Ok(Ok(written.into())),
             Err(RaftError::APIError(e)) => Ok(Err(e)),
             Err(RaftError::Fatal(e)) => Err(e),
@@ -68,8 +60,12 @@ impl Rounds {
     }
 
     async fn run(self: Arc<Self>) {
-        while let Some(round) = self.take_round() {
+        loop {
+            self.beat.wait().await;
+            let Some(round) = self.take_round() else { return };
+            let start = Instant::now();
             drop(timeout(ROUND_MAX, tokio::spawn(write_all(self.raft.clone(), round))).await);
+            self.beat.record_round(start.elapsed());
         }
     }
 

@@ -129,7 +129,7 @@ impl Api {
             organizations: Live::fixed(BTreeMap::new()),
             subscriptions: Arc::default(),
             offers: work::offers::Offers::default(),
-    crowds: work::crowd::Crowds::default(),
+            crowds: work::crowd::Crowds::default(),
             recent_agents: work::recent_agents::RecentAgents::default(),
             claims: tool::RunningClaims::default(),
             unverified: webhooks::UnverifiedLimit::default(),

@@ -55,7 +55,14 @@ pub fn work_page(
 }
 
 /// The keys of at most `limit` such items, and the key after which more can follow.
-pub fn work_keys(store: &dyn Read, definitions: &Definitions, caller: &Caller, process: Option<&str>, after: Option<&WorkKey>, limit: usize) -> Result<(Vec<WorkKey>, Option<WorkKey>), Fatal> {
+pub fn work_keys(
+    store: &dyn Read,
+    definitions: &Definitions,
+    caller: &Caller,
+    process: Option<&str>,
+    after: Option<&WorkKey>,
+    limit: usize,
+) -> Result<(Vec<WorkKey>, Option<WorkKey>), Fatal> {
     let of_limited_agent = agents::ready_steps(store, definitions, caller, process, (after, limit + 1))?;
     let ranges = if of_limited_agent.is_some() { Vec::new() } else { ranges(caller, process, after) };
     let ReadySteps { places: mut keys, mut end } = of_limited_agent.unwrap_or_default();

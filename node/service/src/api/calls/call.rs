@@ -158,7 +158,12 @@ impl Api {
                             }
                         }
                         Ok(PeerResponse::Call(response)) => return Some(response),
-                        Ok(PeerResponse::Query(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) | PeerResponse::FreeSteps(_)) => {}
+                        Ok(
+                            PeerResponse::Query(_)
+                            | PeerResponse::Changes(_)
+                            | PeerResponse::Offer(_)
+                            | PeerResponse::FreeSteps(_),
+                        ) => {}
                         Err(e) => tracing::debug!(
                             node,
                             tool = call.tool.name(),

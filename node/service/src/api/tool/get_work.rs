@@ -13,8 +13,8 @@ use crate::api::work::work_list::WorkList;
 impl Api {
     pub(crate) async fn get_work(&self, call: &Call) -> ToolResult {
         // Replicas of an agent have the same list, whatever their address.
-let caller = Caller { client: ClientInfo::default(), ..call.caller.clone() };
-let list = WorkList { caller, process: call.arguments.string("process") };
+        let caller = Caller { client: ClientInfo::default(), ..call.caller.clone() };
+        let list = WorkList { caller, process: call.arguments.string("process") };
         self.recent_agents.note(&call.caller, list.process.as_deref());
         let (rows, next) = match self.cursor::<Position<WorkKey>>(call).await? {
             None if call.caller.kind == CallerKind::Agent => {

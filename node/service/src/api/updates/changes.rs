@@ -67,7 +67,10 @@ impl Api {
                         self.groups.learn_leader(group, leader);
                         Err(Unavailable(format!("node {node} does not lead it")))
                     }
-                    PeerResponse::Call(_) | PeerResponse::Query(_) | PeerResponse::Offer(_) | PeerResponse::FreeSteps(_) => {
+                    PeerResponse::Call(_)
+                    | PeerResponse::Query(_)
+                    | PeerResponse::Offer(_)
+                    | PeerResponse::FreeSteps(_) => {
                         Err(Unavailable(format!("node {node} sent an unexpected response")))
                     }
                 }

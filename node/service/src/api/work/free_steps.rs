@@ -74,7 +74,8 @@ impl Api {
                 // Before the state is read, so that no change is missed.
                 let seen = self.groups.changes(*group, None).await.index;
                 changes.push(self.groups.changes(*group, Some(seen)));
-                let (free, has_steps) = self.free_keys(&self.groups.state_with_own_writes(*group).await.ok()?, list, 1)?;
+                let (free, has_steps) =
+                    self.free_keys(&self.groups.state_with_own_writes(*group).await.ok()?, list, 1)?;
                 found.oldest.extend(free.first());
                 found.has_steps |= has_steps;
             }

@@ -31,7 +31,7 @@ impl RecentAgents {
         let mut asked = lock(&self.0);
         let Some(allowed) = &caller.processes else {
             asked.insert((caller.org.clone(), process.map(str::to_owned)));
-return;
+            return;
         };
         for name in allowed.iter().filter(|name| process.is_none_or(|process| process == name.as_str())) {
             asked.insert((caller.org.clone(), Some(name.clone())));
