@@ -112,6 +112,5 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> R
         .merge(mcp)
         .merge(openapi)
         .merge(pages)
-        .layer(from_fn_with_state(guard, guard::check))
-        .layer(from_fn_with_state(metrics, observe::observe))
+        .layer((from_fn_with_state(metrics, observe::observe), from_fn_with_state(guard, guard::check)))
 }

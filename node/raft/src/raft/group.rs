@@ -26,6 +26,7 @@ use super::snapshot::IncomingSnapshot;
 use super::state_machine::{GroupShared, StateMachineStore};
 use super::state_rows::StateRows;
 use super::type_config::{EncodedEntry, LogId, Raft, TypeConfig, name};
+use crate::groups::GroupState;
 
 /// How long a replica may take to notice that another node was elected.
 const ELECTION_NOTICE: Duration = Duration::from_millis(500);
@@ -158,6 +159,14 @@ impl Group {
                 return LeaderResponse::ReadIndex(ReadIndex { log_id, at: clock.now() });
             }
         }
+    }
+
+    /// The local state, if it is known to contain this entry. This reads no row.
+    pub(super) fn known_state(&self, engine: &dyn Engine, log_id: LogId) -> Option<GroupState> {
+        let known = self.shared.summary().filter(|known| known.last_log_id >= Some(log_id))?;
+        let rows = StateRows::new(engine.view().ok()?, self.id, known.generation);
+        let is_valid = self.shared.summary() == Some(known) && self.shared.fatal.get().is_none();
+        is_valid.then(|| GroupState::new(Arc::new(rows), known.clock))
     }
 
     /// Waits until the entry with this log id is applied, and returns a view of the state.

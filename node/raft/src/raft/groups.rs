@@ -27,7 +27,7 @@ use super::open::GroupContext;
 use super::scrub::ScrubState;
 use super::status::Warnings;
 use super::transport::call_peer;
-use super::type_config::{Runtime, name};
+use super::type_config::{LogId, Runtime, name};
 use crate::groups::{Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable, async_trait};
 
 /// Pause before the leader is asked again.
@@ -142,6 +142,17 @@ impl RaftGroups {
     pub fn local_state(&self, group: GroupId) -> Result<GroupState, Unavailable> {
         let group = self.group(group)?;
         let (rows, _) = group.view(self.context.engine.as_ref()).map_err(Unavailable)?;
+        let at = group.clock(&rows).map_err(Unavailable)?;
+        Ok(GroupState::new(Arc::new(rows), at))
+    }
+
+    /// The state of the local replica, once it has applied this entry.
+    async fn state_with(&self, group: &Group, log_id: LogId) -> Result<GroupState, Unavailable> {
+        let engine = self.context.engine.as_ref();
+        if let Some(state) = group.known_state(engine, log_id) {
+            return Ok(state);
+        }
+        let rows = Box::pin(self.in_time(group.id, group.view_with(engine, log_id))).await?;
         let at = group.clock(&rows).map_err(Unavailable)?;
         Ok(GroupState::new(Arc::new(rows), at))
     }
@@ -350,18 +361,16 @@ impl Groups for RaftGroups {
         let confirmed = async { group.shared_read_index.get(confirm).await.map_err(|e: Unavailable| e.0) };
         let span = tracing::trace_span!("confirm_leader", group = %name(id));
         let ReadIndex { log_id, at } = self.in_time(id, confirmed).instrument(span).await?;
-        let rows = self.in_time(id, group.view_with(self.context.engine.as_ref(), log_id)).await?;
-        let at = at.max(group.clock(&rows).map_err(Unavailable)?);
-        Ok(GroupState::new(Arc::new(rows), at))
+        let mut state = self.state_with(&group, log_id).await?;
+        state.at = state.at.max(at);
+        Ok(state)
     }
 
     async fn state_with_own_writes(&self, id: GroupId) -> Result<GroupState, Unavailable> {
         let group = self.group(id)?;
         let last = group.last_answered().filter(|_| group.remote_hosts(self.context.node).is_none());
         let Some(log_id) = last else { return self.state(id).await };
-        let rows = self.in_time(id, group.view_with(self.context.engine.as_ref(), log_id)).await?;
-        let at = group.clock(&rows).map_err(Unavailable)?;
-        Ok(GroupState::new(Arc::new(rows), at))
+        self.state_with(&group, log_id).await
     }
 
     async fn changes(&self, group: GroupId, after: Option<u64>) -> Changes {

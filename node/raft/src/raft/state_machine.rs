@@ -8,6 +8,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use agentprocess::time::Timestamp;
 use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry as _;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -59,9 +60,28 @@ pub(super) struct GroupShared {
     pub(super) outgoing_snapshot: OutgoingSnapshot,
     pub(super) recent_changes: RecentChanges,
     pub(super) confirmations: Confirmations,
+    /// `None` while the state is being written, and until a shard's next entry after any other change.
+    summary: Mutex<Option<StateSummary>>,
+}
+
+/// What each reader of a state needs to know about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct StateSummary {
+    pub(super) last_log_id: Option<LogId>,
+    pub(super) generation: u32,
+    pub(super) clock: Timestamp,
 }
 
 impl GroupShared {
+    /// If this is the same before and after a view of the engine is taken, it describes that view.
+    pub(super) fn summary(&self) -> Option<StateSummary> {
+        *self.summary.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn set_summary(&self, summary: Option<StateSummary>) {
+        *self.summary.lock().unwrap_or_else(PoisonError::into_inner) = summary;
+    }
+
     /// The state of which a digest is due, and the index of its entry.
     pub(super) fn take_check(&self) -> Option<(u64, StateRows)> {
         self.check.lock().unwrap_or_else(PoisonError::into_inner).take()
@@ -121,15 +141,18 @@ impl StateMachineStore {
     /// Fails all later writes. Raft's shutdown does not wait for running ones.
     pub(super) fn stop_writes(&self) {
         *self.writes_stopped.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        self.shared.set_summary(None);
     }
 
-    fn write(&self, batch: Batch) -> Result<(), Fatal> {
+    fn write(&self, batch: Batch, summary: Option<StateSummary>) -> Result<(), Fatal> {
         let stopped = self.writes_stopped.lock().unwrap_or_else(PoisonError::into_inner);
         if *stopped {
-            Err(Fatal("the replica was removed from this node".to_owned()))
-        } else {
-            Ok(self.engine.write(batch)?)
+            return Err(Fatal("the replica was removed from this node".to_owned()));
         }
+        self.shared.set_summary(None);
+        self.engine.write(batch)?;
+        self.shared.set_summary(summary);
+        Ok(())
     }
 
     /// Records why the replica stops. Openraft stops it when a method of its state machine fails.
@@ -193,7 +216,8 @@ impl StateMachineStore {
         // A refused call writes little to the state, but its entry can be large.
         self.shared.bytes_since_purge.fetch_add(batch.bytes().max(log_bytes), Ordering::Relaxed);
         self.shared.log_bytes.fetch_add(log_bytes, Ordering::Relaxed);
-        self.write(batch)?;
+        let AppliedState { last_log_id, generation, .. } = applied;
+        self.write(batch, cache.clock.map(|clock| StateSummary { last_log_id, generation, clock }))?;
         (self.applied, self.cache) = (applied, cache);
         // After the write: the timers task sets `known_timer` to 0 before it reads the state.
         let known_timer = self.shared.known_timer.load(Ordering::SeqCst);
@@ -300,7 +324,7 @@ impl RaftStateMachine<TypeConfig> for StateMachineStore {
             // The old state may have runs that were deleted since.
             mark_deletion(&mut batch, self.group, applied.index());
         }
-        self.write(batch).map_err(io::Error::other)?;
+        self.write(batch, None).map_err(io::Error::other)?;
         flush(self.engine.as_ref()).await?;
         (self.applied, self.cache, self.row_cache) = (applied, ShardCache::default(), Arc::default());
         self.shared.recent_changes.reset(self.applied.index());
