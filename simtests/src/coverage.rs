@@ -51,6 +51,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "ReportedRun",
                 "ScheduledRun",
                 "MissedTime",
+                "ShortPage",
             ]
             .map(String::from)
             .into(),

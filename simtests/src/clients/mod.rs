@@ -6,6 +6,7 @@ mod agent_keys;
 pub mod bound;
 pub mod call;
 pub mod crowd;
+mod fleet;
 pub mod four_eyes;
 pub mod give_back;
 pub mod owner;
@@ -72,6 +73,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
         repeat(5000, agent_keys::use_and_revoke),
         repeat(3000, repairs::repair),
         repeat(2000, give_back::race),
+        repeat(8000, fleet::compete),
         repeat(4000, four_eyes::race),
         repeat(5000, access::change),
         repeat(1500, access::read),

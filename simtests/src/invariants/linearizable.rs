@@ -60,6 +60,21 @@ pub fn check(run: &Run, attempts: &[Attempt]) {
             operations.push((attempt.sent, answer.received, Operation::Read(fitting)));
         }
     }
+    for attempt in attempts.iter().filter(|attempt| attempt.call.tool == "get_work") {
+        let Some((answer, page)) = attempt.answer.zip(attempt.data()) else { continue };
+        for item in page["items"].as_array().into_iter().flatten().filter(|item| item["runId"] == id) {
+            // The items of people name no step.
+            let Some(step) = item["stepId"].as_str().and_then(|step| run.document.process.step_index(step)) else {
+                continue;
+            };
+            let ready = heads.iter().filter(|head| head.steps[step].state == Some(StepState::Ready));
+            operations.push((
+                attempt.sent,
+                answer.received,
+                Operation::Read(ready.map(|head| head.revision).collect()),
+            ));
+        }
+    }
     require!(is_linearizable(operations.clone()), "no order explains the calls about {id}: {operations:.3?}");
 }
 

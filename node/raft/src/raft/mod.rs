@@ -22,6 +22,7 @@
 //! | `open`, `groups`, `group` | Start; all groups of a node; one of them |
 //! | `type_config`, `runtime` | openraft's type configuration, and its time-outs |
 //! | `stored` | The stored forms of openraft's types |
+//! | `rounds`, `beat` | When a busy leader passes its proposals on |
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
 //! | `state_machine`, `state_rows`, `row_cache` | `RaftStateMachine` |
 //! | `snapshot`, `snapshot_sender` | Receiving and sending snapshots |

@@ -87,6 +87,16 @@ impl Api {
         from: &Position<R::Key>,
         size: PageSize,
     ) -> Result<ListPage<R>, Refusal> {
+        self.list_within(LIST_LIMIT, query, from, size).await
+    }
+
+    pub(crate) async fn list_within<R: ListRow>(
+        &self,
+        limit: Duration,
+        query: impl Fn(Option<R::Key>) -> Query,
+        from: &Position<R::Key>,
+        size: PageSize,
+    ) -> Result<ListPage<R>, Refusal> {
         let (mut pages, mut missing) = (Vec::new(), BTreeSet::new());
         let (mut asked, mut shards) = (0, self.groups.shards().total);
         // Shards may have been added a moment ago, so the catalog is asked for their number. If there are more than this
@@ -99,7 +109,7 @@ impl Api {
             }
             let responses = by_position
                 .into_iter()
-                .map(async |(after, groups)| self.query_groups(groups, &query(after), LIST_LIMIT).await);
+                .map(async |(after, groups)| self.query_groups(groups, &query(after), limit).await);
             for response in join_all(responses).await {
                 pages.extend(response.answers);
                 missing.extend(response.unanswered.into_keys());

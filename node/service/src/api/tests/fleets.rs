@@ -44,16 +44,16 @@ pub(super) fn with_paused_time(test: impl Future<Output = ()>) {
     tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap().block_on(test);
 }
 
-async fn call(server: &TestServer, who: &str, tool: &str, arguments: &str) -> Value {
+pub(super) async fn call(server: &TestServer, who: &str, tool: &str, arguments: &str) -> Value {
     value(&server.api.call(&caller(who), tool, arguments).await.unwrap())
 }
 
-async fn list(server: &TestServer, who: &str) -> Vec<String> {
+pub(super) async fn list(server: &TestServer, who: &str) -> Vec<String> {
     runs_of(at(&call(server, who, "get_work", "{}").await, "data").unwrap())
 }
 
 /// `a1` gets the first step, and `a2` loses it.
-async fn compete(server: &TestServer) {
+pub(super) async fn compete(server: &TestServer) {
     let first = list(server, "a2").await.remove(0);
     call(server, "a1", "claim", &claim(&first, "won")).await;
     assert_eq!(text(&call(server, "a2", "claim", &claim(&first, "lost")).await, "error.code"), "conflict");

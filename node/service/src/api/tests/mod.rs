@@ -5,6 +5,7 @@ mod arguments;
 mod audit;
 mod checks;
 mod clock_jumps;
+mod crowds;
 mod deletion;
 mod deputies;
 mod document_schema;

@@ -60,6 +60,8 @@ struct Known {
     /// When all leaders have answered, and a step was ready.
     surveyed: Option<Instant>,
     failed: Option<Instant>,
+    /// How often in a row other queues have taken the free steps first.
+    misses: u32,
 }
 
 impl Default for Crowds {
@@ -124,6 +126,11 @@ impl Api {
         let found = self.ask_for_free_steps(list, vec![first.run.0.shard], Action::Offer(count)).await?;
         known.oldest.retain(|step| *step != first);
         known.oldest.extend(found.oldest);
+        known.misses = if found.offered.is_empty() { known.misses.saturating_add(1) } else { 0 };
+        if known.misses > 1 && known.oldest.is_empty() {
+            // Agents with many identities have many queues, and each new step wakes them all.
+            sleep(LOCAL_WAIT.saturating_mul(2u32.saturating_pow(known.misses - 2)).min(SURVEY_INTERVAL)).await;
+        }
         let mut calls = lock(&queue.calls);
         for step in found.offered {
             drop(calls.pop_front()?.send(step));

@@ -8,7 +8,7 @@ use quorate_proto::{CallerKind, GroupId, WorkKey, WorkListItem};
 use quorate_raft::groups::{GroupState, Leader};
 use quorate_statemachine::shard::work::{list_item, work_keys};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::offers::{OFFER_LIFE, lock};
 use super::work_list::{WorkList, is_deferred};
@@ -67,8 +67,11 @@ impl Api {
         if let Action::Offer(count) = action {
             return self.offer_free_steps(list, first, usize::from(*count)).await;
         }
-        let deadline = Instant::now() + WAIT_MAX;
+        let start = Instant::now();
+        let deadline = start + WAIT_MAX;
         loop {
+            // Changes of other lists wake this, too. So the longer it has waited, the less often it looks.
+            let next_look = Instant::now() + start.elapsed() / 2;
             let (mut found, mut changes) = (FreeSteps::default(), Vec::new());
             for group in &groups {
                 // Before the state is read, so that no change is missed.
@@ -80,8 +83,11 @@ impl Api {
                 found.has_steps |= has_steps;
             }
             let is_done = *action == Action::Look || !found.oldest.is_empty() || Instant::now() >= deadline;
-            if is_done || timeout_at(deadline, select_all(changes)).await.is_err() {
+            if is_done || timeout(WAIT_MAX.saturating_sub(start.elapsed()), select_all(changes)).await.is_err() {
                 return Some(found);
+            }
+            if Instant::now() < next_look {
+                sleep_until(next_look.min(deadline)).await;
             }
         }
     }
@@ -113,9 +119,10 @@ impl Api {
             let keys;
             (keys, after) = work_keys(state, &self.definitions, &list.caller, process, after.as_ref(), limit).ok()?;
             has_steps |= !keys.is_empty();
+            let is_cut = keys.len() < limit;
             let offered = lock(&self.offers.offered);
             free.extend(keys.into_iter().filter(|key| offered.age(key).is_none_or(|age| age >= OFFER_LIFE)));
-            if free.len() >= count || after.is_none() {
+            if free.len() >= count || is_cut || after.is_none() {
                 break;
             }
         }

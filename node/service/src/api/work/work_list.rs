@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::free_steps::OfferedStep;
-use super::offers::OFFER_LIFE;
+use super::offers::{ASK_LIMIT, OFFER_LIFE};
 use crate::api::Api;
-use crate::api::lists::list::{ListPage, Position};
+use crate::api::lists::list::{LIST_LIMIT, ListPage, Position};
 use crate::api::lists::page::{merge, page_of};
 
 /// If the first page has no step for the caller, this many more are read.
@@ -27,6 +27,12 @@ pub(crate) struct WorkList {
     pub(crate) process: Option<String>,
 }
 
+impl WorkList {
+    fn query(&self, size: PageSize) -> impl Fn(Option<WorkKey>) -> Query {
+        move |after| Query::Work { caller: self.caller.clone(), process: self.process.clone(), after, size }
+    }
+}
+
 pub(crate) type WorkPage = ListPage<WorkListItem>;
 
 impl Api {
@@ -37,8 +43,7 @@ impl Api {
         from: &Position<WorkKey>,
         size: PageSize,
     ) -> Result<WorkPage, Refusal> {
-        let query = |after| Query::Work { caller: list.caller.clone(), process: list.process.clone(), after, size };
-        self.list::<WorkListItem>(query, from, size).await
+        self.list::<WorkListItem>(list.query(size), from, size).await
     }
 
     pub(crate) async fn first_agent_page(&self, list: &WorkList, size: PageSize) -> Result<WorkPage, Refusal> {
@@ -46,10 +51,14 @@ impl Api {
         let (deadline, mut pause) = (Instant::now() + OFFER_LIFE, FIRST_PAUSE);
         let is_crowd = is_competing && self.joins_crowd(&list.caller.org);
         loop {
+            let start = Instant::now();
             if is_crowd && let Some(step) = self.step_for_crowd(list, deadline).await {
                 return Ok(self.page_from(list, step, size).await);
             }
-            let mut page = self.work_page(list, &Position::default(), size).await?;
+            // The crowd may have waited for a silent leader already (LIST-PARTIAL).
+            let limit = LIST_LIMIT.saturating_sub(start.elapsed().min(ASK_LIMIT));
+            let mut page =
+                self.list_within::<WorkListItem>(limit, list.query(size), &Position::default(), size).await?;
             let first = Box::pin(self.choose_first(list, &mut page, is_competing)).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
             if first.is_some() || page.0.is_empty() || remaining.is_zero() {

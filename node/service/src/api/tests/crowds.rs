@@ -1,0 +1,220 @@
+//! Competing agents that ask for work many times a second (WORK-SPREAD).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use quorate_proto::{Command, FeatureLevels, GroupId, Outcome};
+use quorate_raft::groups::{Changes, GroupState, Groups, Leader, NoAnswer, Shards, Unavailable, async_trait};
+use quorate_raft::memory::MemoryGroups;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+
+use super::fleets::{call, claim, compete, list, runs_of, with_paused_time, with_runs};
+use super::server::{TestServer, at, caller, text, value};
+use crate::api::work::crowd::CALLS_MIN;
+use crate::api::work::free_steps::WAIT_MAX;
+use crate::api::work::offers::OFFER_LIFE;
+use crate::api::{Api, Settings};
+
+const READ_TIME: Duration = Duration::from_millis(2);
+
+/// Another node leads shard 0. A current state takes time, and is old when it arrives.
+struct TwoNodes {
+    groups: Arc<MemoryGroups>,
+    other: Arc<Api>,
+    is_other_silent: AtomicBool,
+    level: AtomicU32,
+    reads: AtomicUsize,
+    changed: Notify,
+}
+
+#[async_trait]
+impl Groups for TwoNodes {
+    fn shards(&self) -> Shards {
+        self.groups.shards()
+    }
+
+    fn feature_level(&self) -> u32 {
+        self.level.load(SeqCst)
+    }
+
+    async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
+        self.changed.notify_waiters();
+        self.groups.propose(group, command).await
+    }
+
+    async fn state(&self, group: GroupId) -> Result<GroupState, Unavailable> {
+        self.reads.fetch_add(1, SeqCst);
+        join(self.groups.state(group), sleep(READ_TIME)).await.0
+    }
+
+    async fn state_with_own_writes(&self, group: GroupId) -> Result<GroupState, Unavailable> {
+        self.groups.state(group).await
+    }
+
+    async fn changes(&self, _: GroupId, after: Option<u64>) -> Changes {
+        if after.is_some() {
+            self.changed.notified().await;
+        }
+        Changes { index: 0, topics: None }
+    }
+
+    fn leader(&self, group: GroupId) -> Leader {
+        if group == GroupId::Shard(0) { Leader::Node(2) } else { Leader::Here }
+    }
+
+    async fn send(&self, _: u64, _: GroupId, request: Vec<u8>) -> Result<Vec<u8>, NoAnswer> {
+        if self.is_other_silent.load(SeqCst) {
+            std::future::pending::<()>().await;
+        }
+        Ok(self.other.serve(&request).await)
+    }
+}
+
+/// Runs a test in which `a2` is a crowd. It gets the runs of the free steps, oldest first and a minute apart.
+fn with_crowd(free: usize, test: impl AsyncFnOnce(&TestServer, &TwoNodes, &[String])) {
+    let (mut server, runs) = with_runs(1 + free);
+    let nodes = Arc::new(TwoNodes {
+        groups: server.groups.clone(),
+        other: server.api.clone(),
+        is_other_silent: false.into(),
+        level: FeatureLevels::CROWDS.into(),
+        reads: 0.into(),
+        changed: Notify::new(),
+    });
+    let settings = Settings { operators: "g_ops".to_owned(), ..Settings::new("") };
+    server.api = Api::new(nodes.clone(), settings, server.clock.clone()).into();
+    with_paused_time(async {
+        compete(&server).await;
+        gather(&server).await;
+        test(&server, &nodes, &runs[1..]).await;
+    });
+}
+
+async fn gather(server: &TestServer) {
+    for _ in 0..CALLS_MIN {
+        call(server, "a2", "get_work", r#"{"process":"other"}"#).await;
+    }
+}
+
+/// Starts a run in shard 1.
+async fn start(server: &TestServer, name: &str) -> String {
+    let in_shard = |id: &String| quorate_raft::groups::new_run_shard("demo", id, server.groups.shards()) == 1;
+    let id = (0..1000).map(|n| format!("{name}{n}")).find(in_shard).unwrap();
+    let arguments = format!(r#"{{"process":"p","inputs":{{}},"requestId":"{id}"}}"#);
+    text(&call(server, "mira", "start_run", &arguments).await, "data.run.id")
+}
+
+#[test]
+fn concurrent_calls_share_reads_and_get_one_step_each() {
+    with_crowd(200, async |server, nodes, runs| {
+        nodes.reads.store(0, SeqCst);
+        let pages = join_all(runs.iter().map(|_| list(server, "a2"))).await.concat();
+        assert_eq!((pages.len(), BTreeSet::from_iter(&pages)), (runs.len(), BTreeSet::from_iter(runs)));
+        assert!(nodes.reads.load(SeqCst) <= 8, "{:?} reads", nodes.reads);
+    });
+}
+
+#[test]
+fn old_steps_come_first_on_whichever_node_they_are() {
+    with_crowd(160, async |server, _, runs| {
+        for run in runs {
+            assert_eq!(list(server, "a2").await, [run.as_str()]);
+        }
+    });
+}
+
+#[test]
+fn the_cursor_continues_after_the_step() {
+    with_crowd(9, async |server, _, runs| {
+        let cursor = text(&call(server, "a2", "get_work", "{}").await, "data.nextCursor");
+        let next = call(server, "a2", "get_work", &format!(r#"{{"cursor":"{cursor}"}}"#)).await;
+        assert_eq!(runs_of(at(&next, "data").unwrap()), runs[1..]);
+    });
+}
+
+#[test]
+fn a_step_that_was_passed_over_comes_with_a_whole_page() {
+    with_crowd(30, async |server, _, runs| {
+        assert_eq!(list(server, "a2").await, runs[..1]);
+        sleep(OFFER_LIFE).await;
+        gather(server).await;
+        assert_eq!(list(server, "a2").await, runs[..20]);
+        assert_eq!(list(server, "a2").await, runs[1..2]);
+    });
+}
+
+#[test]
+fn a_new_step_wakes_a_waiting_call() {
+    with_crowd(1, async |server, _, runs| {
+        assert_eq!(list(server, "a2").await, runs);
+        let asked = Instant::now();
+        let (listed, started) = join(list(server, "a2"), start(server, "new")).await;
+        assert_eq!(listed, [started]);
+        assert!(asked.elapsed() < WAIT_MAX / 2);
+    });
+}
+
+#[test]
+fn a_page_is_empty_only_if_no_step_is_ready() {
+    with_crowd(1, async |server, _, runs| {
+        assert_eq!(join_all((0..9).map(|_| list(server, "a2"))).await, vec![runs; 9]);
+        gather(server).await;
+        call(server, "a1", "claim", &claim(&runs[0], "last")).await;
+        let asked = Instant::now();
+        assert_eq!(join_all((0..9).map(|_| list(server, "a2"))).await.concat(), [""; 0]);
+        assert!(asked.elapsed() < OFFER_LIFE / 2);
+    });
+}
+
+/// READ-FRESH
+#[test]
+fn a_call_gets_no_step_that_was_read_before_it_began() {
+    with_crowd(0, async |server, _, _| {
+        start(server, "first").await;
+        server.advance(1);
+        let second = start(server, "second").await;
+        server.advance(1);
+        let third = start(server, "third").await;
+        let late = async {
+            call(server, "a1", "claim", &claim(&second, "taken")).await;
+            list(server, "a2").await
+        };
+        assert_eq!(join(list(server, "a2"), late).await.1, [third]);
+    });
+}
+
+/// WORK-MAY
+#[test]
+fn an_identity_with_fewer_rights_shares_no_answer() {
+    with_crowd(9, async |server, _, _| {
+        let mut limited = caller("a2");
+        limited.processes = Some(["other".to_owned()].into());
+        let others = join_all((0..3).map(|_| list(server, "a2")));
+        let page = value(&join(others, server.api.call(&limited, "get_work", "{}")).await.1.unwrap());
+        assert_eq!(runs_of(at(&page, "data").unwrap()), [""; 0]);
+    });
+}
+
+/// LIST-PARTIAL
+#[test]
+fn a_silent_leader_leaves_the_steps_of_the_others() {
+    with_crowd(40, async |server, nodes, _| {
+        nodes.is_other_silent.store(true, SeqCst);
+        let asked = Instant::now();
+        let pages = join_all((0..9).map(|_| list(server, "a2"))).await;
+        assert_eq!(pages.iter().map(|page| &page[0]).collect::<BTreeSet<_>>().len(), 9);
+        assert!(asked.elapsed() < Duration::from_secs(2));
+    });
+}
+
+#[test]
+fn an_older_feature_level_has_no_crowds() {
+    with_crowd(9, async |server, nodes, runs| {
+        nodes.level.store(FeatureLevels::CROWDS - 1, SeqCst);
+        assert_eq!(list(server, "a2").await, runs);
+    });
+}
