@@ -115,7 +115,7 @@ bench-refusals: ## Check that refused writes do not get slower (ARGS="--count 10
 bench-restart: ## Measure the restart of a node with many runs (ARGS="--open 100000 --ended 1000000")
 bench-scale: ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
 bench-schedules: ## Measure idle schedules, and many that are due at once (ARGS="--idle 10000 --due 1000 --seconds 60")
-bench-uploads: ## Measure the bytes that a node writes for each uploaded byte (ARGS="--mib 1024")
+bench-uploads: ## Measure uploads, and the catch-up of a node that has missed them (ARGS="--mib 1024")
 $(addprefix bench-,access figures fleet get-work idle isolation listeners pages refusals restart scale schedules uploads): bench-%: setup
 	@$(call harness,bench) $* $(ARGS)
 

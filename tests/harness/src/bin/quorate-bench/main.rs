@@ -136,7 +136,7 @@ enum Command {
         #[arg(long, value_delimiter = ',', value_parser = isolation::names())]
         only: Vec<String>,
     },
-    /// Measure only how many bytes a node writes for each uploaded byte
+    /// Measure only uploads, and the catch-up of a node that has missed them
     Uploads {
         /// Size of all files, in MiB
         #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
