@@ -7,7 +7,7 @@ use axum::http::header::{self, HeaderMap};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use quorate_service::api::{Tool, extension_tools};
-use rmcp::model::{CallToolRequest, JsonRpcRequest, ProtocolVersion, RequestId, RequestMetaObject};
+use rmcp::model::{CallToolRequest, JsonRpcMessage, ProtocolVersion, RequestId, RequestMetaObject};
 use rmcp::transport::common::http_header::{
     BASE64_HEADER_PREFIX, BASE64_HEADER_SUFFIX, HEADER_MCP_METHOD, HEADER_MCP_NAME, HEADER_MCP_PROTOCOL_VERSION,
     JSON_MIME_TYPE,
@@ -25,7 +25,8 @@ impl Call {
     /// Reads a message without its arguments. Returns `None` if the SDK would refuse the call, or there is no such tool.
     pub fn accept(headers: &HeaderMap, message: &[u8], tools: &'static [Tool]) -> Option<Self> {
         // Cheaper than `ClientJsonRpcMessage`, which tries all kinds of requests.
-        let JsonRpcRequest::<CallToolRequest> { id, request, .. } = serde_json::from_slice(message).ok()?;
+        let message: JsonRpcMessage<CallToolRequest, (), ()> = serde_json::from_slice(message).ok()?;
+        let (request, id) = message.into_request()?;
         let tool = tools.iter().chain(extension_tools()).find(|tool| tool.name == request.params.name)?;
         let meta = request.extensions.get::<RequestMetaObject>().cloned().unwrap_or_default();
         let version = accepted_version(headers, &meta, "tools/call", Some(tool.name))?;
