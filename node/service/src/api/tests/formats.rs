@@ -23,7 +23,7 @@ use crate::api::calls::call::{Call, CallResponse, PeerRequest, PeerResponse};
 use crate::api::envelope::Envelope;
 use crate::api::lists::query::{GroupsQuery, QueryResponse};
 use crate::api::updates::changes::ChangesQuery;
-use crate::api::work::free_steps::{self, FreeSteps, FreeStepsRequest, OfferedStep};
+use crate::api::work::free_steps::{FreeSteps, FreeStepsRequest, OfferedStep, Question};
 use crate::api::work::offers::OfferRequest;
 use crate::api::work::work_list::WorkList;
 use crate::api::{Settings, ToolId, extension_tools, tools};
@@ -228,10 +228,10 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     let offer = OfferRequest { shard: 1, steps: vec![step] };
     messages.push(sample("offer", "request", codec::encode(&PeerRequest::Offer(offer))));
     messages.push(sample("offer", "answer", codec::encode(&PeerResponse::Offer(Some(step)))));
-    for action in [free_steps::Action::Look, free_steps::Action::Wait, free_steps::Action::Offer(7)] {
+    for question in [Question::Look, Question::Wait, Question::Offer(7)] {
         let list = WorkList { caller: caller("a1"), process: Some("p".to_owned()) };
-        let request = PeerRequest::FreeSteps(Box::new(FreeStepsRequest { list, shards: vec![1], action }));
-        messages.push(sample("free-steps", &format!("{action:?}"), codec::encode(&request)));
+        let request = PeerRequest::FreeSteps(Box::new(FreeStepsRequest { list, shards: vec![1], question }));
+        messages.push(sample("free-steps", &format!("{question:?}"), codec::encode(&request)));
     }
     let offered = OfferedStep { key: step, item: WorkListItem { item: "item".into(), bytes: 6 }, is_repeated: false };
     let free = FreeSteps { offered: vec![offered], oldest: vec![step], has_steps: true };

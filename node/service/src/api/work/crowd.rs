@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::expiring::ExpiringMap;
-use super::free_steps::{Action, FreeSteps, FreeStepsRequest, OfferedStep};
+use super::free_steps::{FreeSteps, FreeStepsRequest, OfferedStep, Question};
 use super::offers::{ASK_LIMIT, OFFER_LIFE, lock};
 use super::work_list::WorkList;
 use crate::api::Api;
@@ -109,7 +109,7 @@ impl Api {
     async fn serve_queue(&self, list: &WorkList, queue: &Queue, known: &mut Known) -> Option<()> {
         let is_outdated = known.surveyed.is_none_or(|at| at.elapsed() >= SURVEY_INTERVAL);
         if is_outdated || known.oldest.is_empty() {
-            self.survey(list, known, if is_outdated { Action::Look } else { Action::Wait }).await?;
+            self.survey(list, known, if is_outdated { Question::Look } else { Question::Wait }).await?;
         }
         let leader = |step: &WorkKey| self.groups.leader(GroupId::Shard(step.run.0.shard));
         let rank = |step: &WorkKey| step.since.0 - if leader(step) == Leader::Here { LOCAL_BONUS_MS } else { 0 };
@@ -123,7 +123,7 @@ impl Api {
         lock(&queue.calls).retain(|call| !call.is_closed());
         // A call that comes later must not get a step of this answer (READ-FRESH).
         let count = u16::try_from(lock(&queue.calls).len()).unwrap_or(STEPS_MAX).min(STEPS_MAX);
-        let found = self.ask_for_free_steps(list, vec![first.run.0.shard], Action::Offer(count)).await?;
+        let found = self.ask_for_free_steps(list, vec![first.run.0.shard], Question::Offer(count)).await?;
         known.oldest.retain(|step| *step != first);
         known.oldest.extend(found.oldest);
         known.misses = if found.offered.is_empty() { known.misses.saturating_add(1) } else { 0 };
@@ -139,7 +139,7 @@ impl Api {
     }
 
     /// Asks all leaders for their oldest free steps. A wait ends with the first leader that has one.
-    async fn survey(&self, list: &WorkList, known: &mut Known, action: Action) -> Option<()> {
+    async fn survey(&self, list: &WorkList, known: &mut Known, question: Question) -> Option<()> {
         let mut by_leader: BTreeMap<Option<u64>, Vec<u16>> = BTreeMap::new();
         for shard in 0..self.groups.shards().total {
             match self.groups.leader(GroupId::Shard(shard)) {
@@ -148,12 +148,12 @@ impl Api {
                 Leader::Unknown => return None,
             }
         }
-        let prefers_local = action == Action::Wait && by_leader.contains_key(&None);
+        let prefers_local = question == Question::Wait && by_leader.contains_key(&None);
         let answers = by_leader.into_iter().map(async |(node, shards)| {
             if prefers_local && node.is_some() {
                 sleep(LOCAL_WAIT).await;
             }
-            self.ask_for_free_steps(list, shards, action).await
+            self.ask_for_free_steps(list, shards, question).await
         });
         let mut answers: FuturesUnordered<_> = answers.collect();
         let mut has_steps = false;
@@ -162,7 +162,7 @@ impl Api {
             let found = found?;
             has_steps |= found.has_steps;
             known.oldest.extend(found.oldest);
-            if action == Action::Wait && !known.oldest.is_empty() {
+            if question == Question::Wait && !known.oldest.is_empty() {
                 return Some(());
             }
         }
@@ -171,9 +171,9 @@ impl Api {
     }
 
     /// The shards must have the same leader.
-    async fn ask_for_free_steps(&self, list: &WorkList, shards: Vec<u16>, action: Action) -> Option<FreeSteps> {
+    async fn ask_for_free_steps(&self, list: &WorkList, shards: Vec<u16>, question: Question) -> Option<FreeSteps> {
         let group = GroupId::Shard(*shards.first()?);
-        let request = FreeStepsRequest { list: list.clone(), shards, action };
+        let request = FreeStepsRequest { list: list.clone(), shards, question };
         let asked = async {
             let Leader::Node(node) = self.groups.leader(group) else { return self.answer_free_steps(&request).await };
             let response = self.ask_peer(node, group, codec::encode(&PeerRequest::FreeSteps(Box::new(request)))).await;

@@ -25,11 +25,11 @@ const SCANS_MAX: u32 = 5;
 pub(crate) struct FreeStepsRequest {
     pub(crate) list: WorkList,
     pub(crate) shards: Vec<u16>,
-    pub(crate) action: Action,
+    pub(crate) question: Question,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Action {
+pub(crate) enum Question {
     /// The leader does not confirm that it leads, so the answer is only a hint.
     Look,
     /// The same, once a step is free.
@@ -58,13 +58,13 @@ pub(crate) struct OfferedStep {
 impl Api {
     /// `None` if this node cannot answer for one of the shards. The ordinary list then deals with the cause.
     pub(crate) async fn answer_free_steps(&self, request: &FreeStepsRequest) -> Option<FreeSteps> {
-        let FreeStepsRequest { list, shards, action } = request;
+        let FreeStepsRequest { list, shards, question } = request;
         let groups: Vec<_> = shards.iter().copied().map(GroupId::Shard).collect();
         let first = *groups.first()?;
         if groups.iter().any(|group| self.groups.leader(*group) != Leader::Here) {
             return None;
         }
-        if let Action::Offer(count) = action {
+        if let Question::Offer(count) = question {
             return self.offer_free_steps(list, first, usize::from(*count)).await;
         }
         let start = Instant::now();
@@ -82,7 +82,7 @@ impl Api {
                 found.oldest.extend(free.first());
                 found.has_steps |= has_steps;
             }
-            let is_done = *action == Action::Look || !found.oldest.is_empty() || Instant::now() >= deadline;
+            let is_done = *question == Question::Look || !found.oldest.is_empty() || Instant::now() >= deadline;
             if is_done || timeout(WAIT_MAX.saturating_sub(start.elapsed()), select_all(changes)).await.is_err() {
                 return Some(found);
             }
