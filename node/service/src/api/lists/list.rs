@@ -29,7 +29,7 @@ const DUE_TIMERS_MAX: usize = TICKS_MAX * TIMERS_PER_ENTRY_MAX;
 pub(crate) struct Position<K> {
     /// The next page shows rows after this key. `None` is the start of the list.
     after: Option<K>,
-    /// Shards with another position, because they did not answer for an earlier page.
+    /// Shards with another position, mostly because they did not answer for an earlier page.
     lagging: BTreeMap<u16, Option<K>>,
 }
 
@@ -43,6 +43,11 @@ impl<K: Copy + Ord> Position<K> {
     /// After this key in all shards.
     pub(crate) fn after(key: K) -> Self {
         Self { after: Some(key), lagging: BTreeMap::new() }
+    }
+
+    /// After this key in one shard, and at the start of all others.
+    pub(crate) fn in_shard(shard: u16, key: K) -> Self {
+        Self { after: None, lagging: [(shard, Some(key))].into() }
     }
 
     /// Whether some shards did not answer for an earlier page.

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
+use agentprocess::time::Span;
 use futures_util::future::{join, join_all};
-use quorate_proto::{Command, FeatureLevels, GroupId, Outcome};
+use quorate_proto::{Command, FeatureLevels, GroupId, Outcome, RunId};
 use quorate_raft::groups::{Changes, GroupState, Groups, Leader, NoAnswer, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use tokio::sync::Notify;
@@ -100,9 +101,12 @@ async fn gather(server: &TestServer) {
     }
 }
 
-/// Starts a run in shard 1.
-async fn start(server: &TestServer, name: &str) -> String {
-    let in_shard = |id: &String| quorate_raft::groups::new_run_shard("demo", id, server.groups.shards()) == 1;
+fn shard_of(run: &str) -> u16 {
+    run.parse::<RunId>().unwrap().0.shard
+}
+
+async fn start(server: &TestServer, shard: u16, name: &str) -> String {
+    let in_shard = |id: &String| quorate_raft::groups::new_run_shard("demo", id, server.groups.shards()) == shard;
     let id = (0..1000).map(|n| format!("{name}{n}")).find(in_shard).unwrap();
     let arguments = format!(r#"{{"process":"p","inputs":{{}},"requestId":"{id}"}}"#);
     text(&call(server, "mira", "start_run", &arguments).await, "data.run.id")
@@ -128,21 +132,31 @@ fn old_steps_come_first_on_whichever_node_they_are() {
 }
 
 #[test]
-fn the_cursor_continues_after_the_step() {
-    with_crowd(9, async |server, _, runs| {
-        let cursor = text(&call(server, "a2", "get_work", "{}").await, "data.nextCursor");
+fn a_local_step_has_a_head_start_and_the_cursor_brings_the_others() {
+    with_crowd(0, async |server, _, _| {
+        let mut runs = Vec::new();
+        for (shard, name) in [(0, "remote"), (1, "local"), (1, "later")] {
+            server.clock.advance(Span(100));
+            runs.push(start(server, shard, name).await);
+        }
+        let first = call(server, "a2", "get_work", "{}").await;
+        assert_eq!(runs_of(at(&first, "data").unwrap()), [runs.remove(1)]);
+        let cursor = text(&first, "data.nextCursor");
         let next = call(server, "a2", "get_work", &format!(r#"{{"cursor":"{cursor}"}}"#)).await;
-        assert_eq!(runs_of(at(&next, "data").unwrap()), runs[1..]);
+        assert_eq!(runs_of(at(&next, "data").unwrap()), runs);
     });
 }
 
 #[test]
-fn a_step_that_was_passed_over_comes_with_a_whole_page() {
+fn a_step_that_was_passed_over_comes_with_more_of_its_shard() {
     with_crowd(30, async |server, _, runs| {
         assert_eq!(list(server, "a2").await, runs[..1]);
         sleep(OFFER_LIFE).await;
         gather(server).await;
-        assert_eq!(list(server, "a2").await, runs[..20]);
+        let of_shard: Vec<_> =
+            runs.iter().filter(|run| shard_of(run) == shard_of(&runs[0])).take(20).cloned().collect();
+        assert!(of_shard.len() > 1);
+        assert_eq!(list(server, "a2").await, of_shard);
         assert_eq!(list(server, "a2").await, runs[1..2]);
     });
 }
@@ -152,7 +166,7 @@ fn a_new_step_wakes_a_waiting_call() {
     with_crowd(1, async |server, _, runs| {
         assert_eq!(list(server, "a2").await, runs);
         let asked = Instant::now();
-        let (listed, started) = join(list(server, "a2"), start(server, "new")).await;
+        let (listed, started) = join(list(server, "a2"), start(server, 1, "new")).await;
         assert_eq!(listed, [started]);
         assert!(asked.elapsed() < WAIT_MAX / 2);
     });
@@ -174,11 +188,11 @@ fn a_page_is_empty_only_if_no_step_is_ready() {
 #[test]
 fn a_call_gets_no_step_that_was_read_before_it_began() {
     with_crowd(0, async |server, _, _| {
-        start(server, "first").await;
+        start(server, 1, "first").await;
         server.advance(1);
-        let second = start(server, "second").await;
+        let second = start(server, 1, "second").await;
         server.advance(1);
-        let third = start(server, "third").await;
+        let third = start(server, 1, "third").await;
         let late = async {
             call(server, "a1", "claim", &claim(&second, "taken")).await;
             list(server, "a2").await

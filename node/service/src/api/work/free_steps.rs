@@ -104,8 +104,11 @@ impl Api {
             let is_repeated = lock(&self.offers.offered).contains(&key);
             if self.offers.offer(&[key]).is_some() {
                 let item = list_item(&state, &self.definitions, CallerKind::Agent, key, state.at).ok()?;
+                if is_deferred(&item) {
+                    return None;
+                }
                 bytes += item.bytes;
-                found.offered.extend((!is_deferred(&item)).then_some(OfferedStep { key, item, is_repeated }));
+                found.offered.push(OfferedStep { key, item, is_repeated });
             }
         }
         Some(found)

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_proto::{Caller, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
+use quorate_proto::{Caller, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
 use quorate_statemachine::shard::work::DEFERRED;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -48,15 +48,15 @@ impl Api {
 
     pub(crate) async fn first_agent_page(&self, list: &WorkList, size: PageSize) -> Result<WorkPage, Refusal> {
         let is_competing = self.settings.spread_work && self.offers.is_competing(&list.caller);
-        let (deadline, mut pause) = (Instant::now() + OFFER_LIFE, FIRST_PAUSE);
+        let start = Instant::now();
+        let (deadline, mut pause) = (start + OFFER_LIFE, FIRST_PAUSE);
         let is_crowd = is_competing && self.joins_crowd(&list.caller.org);
         loop {
-            let start = Instant::now();
             if is_crowd && let Some(step) = self.step_for_crowd(list, deadline).await {
                 return Ok(self.page_from(list, step, size).await);
             }
             // The crowd may have waited for a silent leader already (LIST-PARTIAL).
-            let limit = LIST_LIMIT.saturating_sub(start.elapsed().min(ASK_LIMIT));
+            let limit = if is_crowd { LIST_LIMIT.saturating_sub(start.elapsed()).max(ASK_LIMIT) } else { LIST_LIMIT };
             let mut page =
                 self.list_within::<WorkListItem>(limit, list.query(size), &Position::default(), size).await?;
             let first = Box::pin(self.choose_first(list, &mut page, is_competing)).await;
@@ -72,15 +72,16 @@ impl Api {
 
     /// The crowd would take further steps before the caller gets to them. But if an agent has passed this step over, others may, too.
     async fn page_from(&self, list: &WorkList, step: OfferedStep, size: PageSize) -> WorkPage {
-        let (mut rows, after) = (vec![(step.key, step.item)], Position::after(step.key));
-        if step.is_repeated
-            && size.items > 1
-            && let Ok((more, next)) = self.work_page(list, &after, size).await
-        {
-            rows.extend(more.into_iter().filter(|(_, row)| !is_deferred(row)));
-            return start_at((rows, next), None, size);
+        let (shard, mut rows) = (step.key.run.0.shard, vec![(step.key, step.item)]);
+        if step.is_repeated && size.items > 1 {
+            let query = list.query(size)(Some(step.key));
+            let more = self.query_groups([GroupId::Shard(shard)].into(), &query, ASK_LIMIT).await.answers;
+            rows.extend(merge::<WorkListItem>(more, size).rows.into_iter().filter(|(_, row)| !is_deferred(row)));
+            (rows, _) = start_at((rows, None), None, size);
         }
-        (rows, Some(after))
+        // Other shards can have older steps that are free.
+        let next = rows.last().map(|(last, _)| Position::in_shard(shard, *last));
+        (rows, next)
     }
 
     /// Adds further pages until there is a step for the caller. Removes the deferred steps if there are others.
