@@ -9,7 +9,7 @@ use quorate_statemachine::store::{Fatal, Read, Row};
 
 /// Each key has one slot, and replaces the row that is there.
 const SLOTS: usize = 512;
-/// Of key and value.
+/// Maximum size of a cached key and its value together.
 const ROW_BYTES_MAX: usize = 1024;
 
 /// A key, and its value or that it has none.

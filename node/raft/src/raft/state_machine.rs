@@ -64,7 +64,7 @@ pub(super) struct GroupShared {
     summary: Mutex<Option<StateSummary>>,
 }
 
-/// What each reader of a state needs to know about it.
+/// Position and clock of a state, kept in memory so that readers need not read them from the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StateSummary {
     pub(super) last_log_id: Option<LogId>,

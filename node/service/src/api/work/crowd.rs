@@ -41,7 +41,7 @@ const QUEUE_LIFE: Duration = Duration::from_secs(10);
 pub(crate) struct Crowds {
     /// The times of the last calls of each organization.
     calls: Mutex<ExpiringMap<String, VecDeque<Instant>>>,
-    /// By the hash of their list, which can be large.
+    /// The key is a hash of caller and filter, because these can be large.
     queues: Mutex<ExpiringMap<[u8; 32], Arc<Queue>>>,
 }
 
@@ -52,7 +52,7 @@ struct Queue {
     known: tokio::sync::Mutex<Known>,
 }
 
-/// What the leaders have last said about a list.
+/// The leaders' last answers about a list.
 #[derive(Default)]
 struct Known {
     /// The oldest free step of each shard that has one.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Beyond that, the oldest entries are forgotten early.
+/// Maximum size of a map. A full map drops its oldest entry.
 const ENTRIES_MAX: usize = 16 << 10;
 
 /// Forgets a key some time after it was last inserted.

@@ -70,7 +70,7 @@ impl Api {
         }
     }
 
-    /// The crowd would take further steps before the caller gets to them. But if an agent has passed this step over, others may, too.
+    /// Builds a page with only the offered step. If an earlier offer of this step went unused, adds more steps of its shard.
     async fn page_from(&self, list: &WorkList, step: OfferedStep, size: PageSize) -> WorkPage {
         let (shard, mut rows) = (step.key.run.0.shard, vec![(step.key, step.item)]);
         if step.is_repeated && size.items > 1 {
