@@ -1,42 +1,70 @@
 //! Free ports for servers that a test starts later.
+//!
+//! The port of a stopped server looks free, although its test may start it again. So each process holds its blocks of ports until it
+//! exits. It does so with a UDP socket on the first port of each block, which leaves the TCP port usable.
 
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
 use crate::Error;
 
 /// Below the ports that Linux gives to outgoing connections. One of those could take a port before its server starts.
-const PORTS: std::ops::Range<u16> = 10_000..32_000;
-/// More than a test needs. Tests in other processes start elsewhere in the range.
-const PORTS_PER_PROCESS: u32 = 64;
+const PORTS: Range<u16> = 10_000..32_000;
+const BLOCK_SIZE: u16 = 50;
 
-/// Where the next search in this process begins.
-static NEXT: Mutex<Option<u16>> = Mutex::new(None);
+static RESERVED: Mutex<ReservedPorts> = Mutex::new(ReservedPorts::new());
 
-/// Free ports of the loopback interface. No port is returned twice, even if its server has not started yet.
+/// Free ports of the loopback interface. No port is returned twice, not even to another process while this one runs.
 pub fn free_ports(count: usize) -> Result<Vec<u16>, Error> {
-    let size = u32::from(PORTS.end - PORTS.start);
-    let mut next = NEXT.lock().unwrap_or_else(PoisonError::into_inner);
-    let first =
-        next.map_or(std::process::id().wrapping_mul(PORTS_PER_PROCESS) % size, |port| u32::from(port - PORTS.start));
-    let ports = PORTS.clone().cycle().skip(first as usize).take(size as usize);
-    let free: Vec<u16> = ports.filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).take(count).collect();
-    if free.len() < count {
-        return Err(format!("fewer than {count} free ports between {} and {}", PORTS.start, PORTS.end).into());
+    let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
+    (0..count).map(|_| reserved.take()).collect()
+}
+
+struct ReservedPorts {
+    blocks: Vec<UdpSocket>,
+    unused: Range<u16>,
+}
+
+impl ReservedPorts {
+    const fn new() -> Self {
+        Self { blocks: Vec::new(), unused: 0..0 }
     }
-    if let Some(last) = free.last() {
-        *next = Some(if PORTS.contains(&(last + 1)) { last + 1 } else { PORTS.start });
+
+    fn take(&mut self) -> Result<u16, Error> {
+        loop {
+            if let Some(port) = self.unused.find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok()) {
+                return Ok(port);
+            }
+            self.reserve_block()?;
+        }
     }
-    Ok(free)
+
+    /// The process id chooses the first block, so the ports of a test that has just ended are rarely used again.
+    fn reserve_block(&mut self) -> Result<(), Error> {
+        let starts = PORTS.step_by(BLOCK_SIZE.into());
+        let count = starts.len();
+        for start in starts.cycle().skip(std::process::id() as usize % count).take(count) {
+            if let Ok(socket) = UdpSocket::bind((Ipv4Addr::LOCALHOST, start)) {
+                self.blocks.push(socket);
+                self.unused = start..start + BLOCK_SIZE;
+                return Ok(());
+            }
+        }
+        Err(format!("cannot reserve a block of UDP and TCP ports between {} and {}", PORTS.start, PORTS.end).into())
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
-    fn no_port_is_returned_twice() {
-        let ports: Vec<u16> = (0..3).flat_map(|_| free_ports(4).expect("free ports")).collect();
-        assert_eq!(ports.iter().collect::<std::collections::BTreeSet<_>>().len(), 12, "{ports:?}");
+    fn processes_that_start_at_the_same_block_share_no_port() {
+        let mut processes = [ReservedPorts::new(), ReservedPorts::new()];
+        let ports: BTreeSet<u16> = (0..300).map(|turn| processes[turn % 2].take().expect("a free port")).collect();
+        assert_eq!(ports.len(), 300);
     }
 }
