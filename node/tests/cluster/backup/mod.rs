@@ -6,7 +6,9 @@ mod stores;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use super::support::binary::{call_tool, run};
+use quorate_load::client::Client;
+
+use super::support::binary::run;
 use super::*;
 
 /// A run that was started, and when the caller knew it.
@@ -89,19 +91,19 @@ async fn time_between_writes() -> String {
 
 /// Starts runs on all nodes until none answers.
 async fn start_runs(client: usize, urls: Vec<String>, token: String) -> Vec<Answered> {
+    let failures_max = 2 * urls.len();
+    let agent = Client::new(quorate_load::client::http(0).unwrap(), urls, 0, token);
     let (mut answered, mut failures) = (Vec::new(), 0);
-    while failures < 2 * urls.len() {
+    while failures < failures_max {
         let request = format!("load-{client}-{}", answered.len());
         let arguments = json!({ "process": "wait", "inputs": { "n": 1 }, "requestId": request });
-        let (url, token) = (urls[(answered.len() + failures) % urls.len()].clone(), token.clone());
-        let call = tokio::spawn(async move { call_tool(&url, &token, "start_run", arguments).await });
-        // The call panics if the node does not answer.
-        match call.await.map(|started| started["data"]["run"]["id"].as_str().map(str::to_owned)) {
-            Ok(Some(run)) => {
+        match agent.starting_at(answered.len() + failures).call("start_run", &arguments).await.data() {
+            Ok(started) => {
+                let run = started["run"]["id"].as_str().unwrap().to_owned();
                 answered.push(Answered { request, run, at: SystemTime::now() });
                 failures = 0;
             }
-            Ok(None) | Err(_) => failures += 1,
+            Err(_) => failures += 1,
         }
     }
     answered
