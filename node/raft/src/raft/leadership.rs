@@ -168,13 +168,15 @@ impl Group {
     /// The other members that answer heartbeats and have almost the whole log. Empty if this replica does not lead.
     pub(super) fn in_sync(&self) -> BTreeSet<u64> {
         let metrics = self.raft().metrics();
-        let answers = |member: &u64| {
+        let follows = |member: &u64| {
             let metrics = metrics.borrow_watched();
             let answered_at = metrics.heartbeat.as_ref().and_then(|times| times.get(member)?.as_ref());
-            answered_at.is_some_and(|at| openraft::Instant::elapsed(&**at) <= SILENCE_MAX)
+            // A short log says nothing about the size of the snapshot that a new member is still receiving.
+            let has_entries = metrics.replication.as_ref().and_then(|matching| *matching.get(member)?).is_some();
+            has_entries && answered_at.is_some_and(|at| openraft::Instant::elapsed(&**at) <= SILENCE_MAX)
         };
         let lag = self.lag().into_iter();
-        lag.filter(|(member, lag)| *lag <= LAG_ENTRIES_MAX && answers(member)).map(|(member, _)| member).collect()
+        lag.filter(|(member, lag)| *lag <= LAG_ENTRIES_MAX && follows(member)).map(|(member, _)| member).collect()
     }
 
     /// How many log entries each other member lacks. Empty if this replica does not lead.

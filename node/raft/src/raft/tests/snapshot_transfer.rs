@@ -7,9 +7,9 @@ use futures_util::future::BoxFuture;
 use quorate_proto::codec;
 use tokio::sync::{Semaphore, watch};
 
-use super::super::PeerCallError;
 use super::super::message::Request;
 use super::super::snapshot::CHUNK_BYTES;
+use super::super::{MemberChange, PeerCallError};
 use super::test_network::{
     TestNetwork, start_node, start_nodes, start_with, stop_node, three_engines, wait_for_leader,
 };
@@ -199,4 +199,30 @@ async fn a_transfer_waits_for_the_link_and_the_disk_and_both_sides_know_its_prog
         assert_eq!((seen.index, seen.snapshot_bytes), (seen.committed, None));
     }
     shut_down(&nodes).await;
+}
+
+/// A restored group has a short log, however large its state is. A voter without that state would stop all writes.
+#[tokio::test(start_paused = true)]
+async fn a_new_member_of_a_short_log_is_in_sync_only_after_its_snapshot() {
+    let network = TestNetwork::default();
+    let engine = Arc::new(Memory::new());
+    let permits = Arc::new(Semaphore::new(0));
+    let (sent, chunks) = watch::channel(0);
+    let transport = Arc::new(SlowTransport { network: network.transport_of(1), permits: Arc::clone(&permits), sent });
+    let leader = network.start(Options { transport, snapshot_entries: 8, ..options(Arc::clone(&engine) as _) }).await;
+    let empty = network.options_of(2, options(Arc::new(Memory::new())));
+    let learner = network.start(Options { default_initial_voters: BTreeSet::new(), ..empty }).await;
+    for index in 0..40 {
+        write(&leader, index).await.unwrap();
+    }
+    wait_for_purge(&engine, 30).await;
+    leader.change_members(SHARD, MemberChange::AddLearner(2)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(*chunks.borrow(), 1);
+    assert_eq!(leader.all_stats()[1].in_sync, BTreeSet::new());
+
+    permits.add_permits(100);
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(leader.all_stats()[1].in_sync, BTreeSet::from([2]));
+    shut_down(&[leader, learner]).await;
 }
