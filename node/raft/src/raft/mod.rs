@@ -22,7 +22,7 @@
 //! | `open`, `groups`, `group` | Start; all groups of a node; one of them |
 //! | `type_config`, `runtime` | openraft's type configuration, and its time-outs |
 //! | `stored` | The stored forms of openraft's types |
-//! | `rounds`, `beat` | When a busy leader passes its proposals on |
+//! | `rounds`, `commit_delay` | When a busy leader passes its proposals on |
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
 //! | `state_machine`, `state_rows`, `row_cache` | `RaftStateMachine` |
 //! | `snapshot`, `snapshot_sender` | Receiving and sending snapshots |
@@ -40,8 +40,8 @@
 //! | `archive`, `restore` | What a backup reads, and how a group is restored from it |
 
 mod archive;
-mod beat;
 mod catch_up;
+mod commit_delay;
 mod confirmations;
 mod consistency_check;
 mod details;

@@ -38,7 +38,7 @@ use super::type_config::{LogId, Snapshot, TypeConfig, Vote};
 pub(super) const PIPELINED_APPENDS_MAX: usize = 4;
 
 /// How long a busy leader keeps back an append without entries.
-const COMMIT_WAIT: Duration = Duration::from_millis(super::beat::INTERVAL_MS_MAX + 4);
+const COMMIT_WAIT: Duration = Duration::from_millis(super::commit_delay::INTERVAL_MS_MAX + 4);
 
 pub(super) type RpcError = RPCError<TypeConfig>;
 type AppendResult = StreamAppendResult<TypeConfig>;

@@ -16,7 +16,7 @@ use quorate_statemachine::catalog::read as catalog;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use super::beat::Beat;
+use super::commit_delay::CommitDelay;
 use super::consistency_check::{REPLACE, StateDigests, corruption};
 use super::disk_space::DiskSpace;
 use super::divergence::divergence;
@@ -159,7 +159,7 @@ impl RaftGroups {
             transport: Arc::clone(&options.transport),
             machine: Machine { levels: options.levels, ..Machine::default() },
             config,
-            beat: Beat::new(Arc::clone(&options.clock)),
+            commit_delay: CommitDelay::new(Arc::clone(&options.clock)),
             purge_policy: options.purge_policy,
         };
         let groups = try_join_all(ids.map(|id| open_group(&context, id, options.electable))).await?;
@@ -341,7 +341,7 @@ pub(super) struct GroupContext {
     pub(super) transport: Arc<dyn Transport>,
     pub(super) machine: Machine,
     pub(super) config: Arc<Config>,
-    pub(super) beat: Arc<Beat>,
+    pub(super) commit_delay: Arc<CommitDelay>,
     pub(super) purge_policy: PurgePolicy,
 }
 
@@ -360,7 +360,7 @@ pub(super) async fn open_replica(
     let raft = Raft::new(context.node, Arc::clone(&context.config), network, log, state_machine.clone()).await;
     let raft = raft.map_err(|e| e.to_string())?;
     drop(metrics.set(raft.metrics()));
-    Ok(Replica { rounds: Rounds::new(raft.clone(), Arc::clone(&context.beat)), raft, state_machine })
+    Ok(Replica { rounds: Rounds::new(raft.clone(), Arc::clone(&context.commit_delay)), raft, state_machine })
 }
 
 async fn open_group(context: &GroupContext, id: GroupId, electable: bool) -> Result<Group, OpenError> {

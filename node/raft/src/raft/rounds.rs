@@ -2,7 +2,7 @@
 //!
 //! Much of the cost of a write is for its batch: messages, flushes, and tasks that wake up. Without rounds, each further shard
 //! makes the batches smaller. A round starts when the one before is applied, so its size follows the load. On a busy node, it
-//! also waits for the [`Beat`].
+//! also waits for the [`CommitDelay`].
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use openraft::raft::WriteResult;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-use super::beat::Beat;
+use super::commit_delay::{CommitDelay, Proposer};
 use super::type_config::{EncodedEntry, Raft, TypeConfig};
 
 /// While fewer proposals are in progress on the node, a new one waits for nothing.
@@ -26,20 +26,20 @@ type Proposal = (EncodedEntry, oneshot::Sender<Written>);
 
 pub(super) struct Rounds {
     raft: Raft,
-    beat: Arc<Beat>,
+    commit_delay: Arc<CommitDelay>,
     /// The proposals of the next round. `None` while no task runs the rounds.
     next: Mutex<Option<Vec<Proposal>>>,
 }
 
 impl Rounds {
-    pub(super) fn new(raft: Raft, beat: Arc<Beat>) -> Arc<Self> {
-        Arc::new(Self { raft, beat, next: Mutex::default() })
+    pub(super) fn new(raft: Raft, commit_delay: Arc<CommitDelay>) -> Arc<Self> {
+        Arc::new(Self { raft, commit_delay, next: Mutex::default() })
     }
 
     /// Commits and applies an entry.
     pub(super) async fn write(self: Arc<Self>, entry: EncodedEntry) -> Written {
-        let (_counted, others) = self.beat.count_proposal();
-        if others >= BUSY_PROPOSALS_MIN || self.beat.interval_ms().is_some() {
+        let in_progress = self.commit_delay.count_proposal(Proposer::of(&entry.entry.command));
+        if in_progress.others >= BUSY_PROPOSALS_MIN || self.commit_delay.interval_ms().is_some() {
             return self.add(entry).await.unwrap_or(Err(Fatal::Stopped));
         }
         match Box::pin(self.raft.client_write(entry)).await {
@@ -61,11 +61,11 @@ impl Rounds {
 
     async fn run(self: Arc<Self>) {
         loop {
-            self.beat.wait().await;
+            self.commit_delay.wait().await;
             let Some(round) = self.take_round() else { return };
             let start = Instant::now();
             drop(timeout(ROUND_MAX, tokio::spawn(write_all(self.raft.clone(), round))).await);
-            self.beat.record_round(start.elapsed());
+            self.commit_delay.record_round(start.elapsed());
         }
     }
 
