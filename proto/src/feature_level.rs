@@ -55,7 +55,7 @@ impl FeatureLevels {
     /// The first level with the bindings of processes, agent keys, and tasks that a member of a group takes.
     pub const BINDINGS: u32 = 3;
     /// Leaders offer free steps to several calls of `get_work` at once.
-    pub const CROWDS: u32 = 3;
+    pub const WORK_BATCHES: u32 = 3;
 
     /// Fails if the level of the cluster is not supported. `node` has this release: `this node` or `node 3`.
     pub fn check(self, level: u32, node: &str) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! Replicas of one agent that ask a node for work at the same time, so that it serves them as a crowd (WORK-SPREAD).
+//! Replicas of one agent that ask a node for work at the same time, so that it batches their calls (WORK-SPREAD).
 
 use std::time::Duration;
 

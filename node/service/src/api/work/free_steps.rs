@@ -1,4 +1,4 @@
-//! How a leader finds and offers *free* steps for a [crowd](super::crowd): ready steps without an offer. It chooses by keys, and builds
+//! How a leader finds and offers *free* steps for a [batch](super::batches): ready steps without an offer. It chooses by keys, and builds
 //! only the items that it offers.
 
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Spreads ready steps over the agents that compete for them.
 
-pub(crate) mod crowd;
+pub(crate) mod batches;
 mod expiring;
 pub(crate) mod free_steps;
 pub(crate) mod offers;

@@ -50,13 +50,13 @@ impl Api {
         let is_competing = self.settings.spread_work && self.offers.is_competing(&list.caller);
         let start = Instant::now();
         let (deadline, mut pause) = (start + OFFER_LIFE, FIRST_PAUSE);
-        let is_crowd = is_competing && self.joins_crowd(&list.caller.org);
+        let is_batched = is_competing && self.should_batch(&list.caller.org);
         loop {
-            if is_crowd && let Some(step) = self.step_for_crowd(list, deadline).await {
+            if is_batched && let Some(step) = self.step_from_batch(list, deadline).await {
                 return Ok(self.page_from(list, step, size).await);
             }
-            // The crowd may have waited for a silent leader already (LIST-PARTIAL).
-            let limit = if is_crowd { LIST_LIMIT.saturating_sub(start.elapsed()).max(ASK_LIMIT) } else { LIST_LIMIT };
+            // The batch may have waited for a silent leader already (LIST-PARTIAL).
+            let limit = if is_batched { LIST_LIMIT.saturating_sub(start.elapsed()).max(ASK_LIMIT) } else { LIST_LIMIT };
             let mut page =
                 self.list_within::<WorkListItem>(limit, list.query(size), &Position::default(), size).await?;
             let first = Box::pin(self.choose_first(list, &mut page, is_competing)).await;

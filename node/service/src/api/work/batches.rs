@@ -1,4 +1,4 @@
-//! Serves a *crowd*: competing agents that ask this node for work many times a second (WORK-SPREAD, `docs/contributors/adr/calls.md`).
+//! Batches the calls of competing agents that ask this node for work many times a second (WORK-SPREAD, `docs/contributors/adr/calls.md`).
 //!
 //! Calls for the same list wait in a queue. The first one asks for all of them, and each gets one step. For example, with five calls:
 //!
@@ -24,21 +24,22 @@ use super::work_list::WorkList;
 use crate::api::Api;
 use crate::api::calls::call::{PeerRequest, PeerResponse};
 
-/// After this many calls of an organization's competing agents within the life of an offer, further ones are a crowd.
+/// After this many calls of an organization's competing agents within the life of an offer, further ones are batched.
 pub(crate) const CALLS_MIN: usize = 5;
 /// How often all leaders are asked, so that no step starves.
 const SURVEY_INTERVAL: Duration = Duration::from_millis(250);
 /// Steps whose leader is this node count as this much older, because their claims and submissions need no forwarding.
 const LOCAL_BONUS_MS: i64 = 500;
-/// For the same reason, a queue waits this long for a local step before it waits for others.
+/// For the same reason, a contended queue waits this long for a local step before it waits for others.
 const LOCAL_WAIT: Duration = Duration::from_millis(5);
+const CONTENDED_FOR: Duration = Duration::from_millis(250);
 /// After a leader has not answered, calls read the ordinary list for this long.
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 /// How many steps one question asks for.
 const STEPS_MAX: u16 = 256;
 const QUEUE_LIFE: Duration = Duration::from_secs(10);
 
-pub(crate) struct Crowds {
+pub(crate) struct WorkBatches {
     /// The times of the last calls of each organization.
     calls: Mutex<ExpiringMap<String, VecDeque<Instant>>>,
     /// The key is a hash of caller and filter, because these can be large.
@@ -52,6 +53,15 @@ struct Queue {
     known: tokio::sync::Mutex<Known>,
 }
 
+impl Queue {
+    /// Also removes the calls that have ended.
+    fn count_waiting(&self) -> usize {
+        let mut calls = lock(&self.calls);
+        calls.retain(|call| !call.is_closed());
+        calls.len()
+    }
+}
+
 /// The leaders' last answers about a list.
 #[derive(Default)]
 struct Known {
@@ -60,31 +70,33 @@ struct Known {
     /// When all leaders have answered, and a step was ready.
     surveyed: Option<Instant>,
     failed: Option<Instant>,
+    /// The last time that several calls were waiting, or another queue took the free steps first.
+    contended: Option<Instant>,
     /// How often in a row other queues have taken the free steps first.
     misses: u32,
 }
 
-impl Default for Crowds {
+impl Default for WorkBatches {
     fn default() -> Self {
         Self { calls: Mutex::new(ExpiringMap::new(OFFER_LIFE)), queues: Mutex::new(ExpiringMap::new(QUEUE_LIFE)) }
     }
 }
 
 impl Api {
-    /// Counts a call of a competing agent, and returns whether it is part of a crowd.
-    pub(super) fn joins_crowd(&self, org: &str) -> bool {
-        let mut calls = lock(&self.crowds.calls);
+    /// Counts a call of a competing agent, and returns whether to batch it.
+    pub(super) fn should_batch(&self, org: &str) -> bool {
+        let mut calls = lock(&self.work_batches.calls);
         let times = calls.insert(org.to_owned());
         times.push_back(Instant::now());
         times.len() > CALLS_MIN
             && times.pop_front().is_some_and(|first| first.elapsed() < OFFER_LIFE)
-            && self.groups.feature_level() >= FeatureLevels::CROWDS
+            && self.groups.feature_level() >= FeatureLevels::WORK_BATCHES
     }
 
     /// `None` if no step is ready, none was free before the deadline, or a leader did not answer.
-    pub(super) async fn step_for_crowd(&self, list: &WorkList, deadline: Instant) -> Option<OfferedStep> {
+    pub(super) async fn step_from_batch(&self, list: &WorkList, deadline: Instant) -> Option<OfferedStep> {
         let hash = Sha256::digest(codec::encode(list)).into();
-        let queue = Arc::clone(lock(&self.crowds.queues).insert(hash));
+        let queue = Arc::clone(lock(&self.work_batches.queues).insert(hash));
         let (sender, mut answer) = oneshot::channel();
         lock(&queue.calls).push_back(sender);
         let mut known = tokio::select! {
@@ -107,6 +119,9 @@ impl Api {
 
     /// Asks one question for all waiting calls. `None` if a leader did not answer.
     async fn serve_queue(&self, list: &WorkList, queue: &Queue, known: &mut Known) -> Option<()> {
+        if queue.count_waiting() > 1 {
+            known.contended = Some(Instant::now());
+        }
         let is_outdated = known.surveyed.is_none_or(|at| at.elapsed() >= SURVEY_INTERVAL);
         if is_outdated || known.oldest.is_empty() {
             self.survey(list, known, if is_outdated { Question::Look } else { Question::Wait }).await?;
@@ -120,13 +135,15 @@ impl Api {
             }
             return Some(());
         };
-        lock(&queue.calls).retain(|call| !call.is_closed());
         // A call that comes later must not get a step of this answer (READ-FRESH).
-        let count = u16::try_from(lock(&queue.calls).len()).unwrap_or(STEPS_MAX).min(STEPS_MAX);
+        let count = u16::try_from(queue.count_waiting()).unwrap_or(STEPS_MAX).min(STEPS_MAX);
         let found = self.ask_for_free_steps(list, vec![first.run.0.shard], Question::Offer(count)).await?;
         known.oldest.retain(|step| *step != first);
         known.oldest.extend(found.oldest);
         known.misses = if found.offered.is_empty() { known.misses.saturating_add(1) } else { 0 };
+        if known.misses > 0 {
+            known.contended = Some(Instant::now());
+        }
         if known.misses > 1 && known.oldest.is_empty() {
             // Agents with many identities have many queues, and each new step wakes them all.
             sleep(LOCAL_WAIT.saturating_mul(2u32.saturating_pow(known.misses - 2)).min(SURVEY_INTERVAL)).await;
@@ -148,7 +165,8 @@ impl Api {
                 Leader::Unknown => return None,
             }
         }
-        let prefers_local = question == Question::Wait && by_leader.contains_key(&None);
+        let is_contended = known.contended.is_some_and(|at| at.elapsed() < CONTENDED_FOR);
+        let prefers_local = question == Question::Wait && is_contended && by_leader.contains_key(&None);
         let answers = by_leader.into_iter().map(async |(node, shards)| {
             if prefers_local && node.is_some() {
                 sleep(LOCAL_WAIT).await;

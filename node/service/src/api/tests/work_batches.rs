@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::fleets::{call, claim, compete, list, runs_of, with_paused_time, with_runs};
 use super::server::{TestServer, at, caller, text, value};
-use crate::api::work::crowd::CALLS_MIN;
+use crate::api::work::batches::CALLS_MIN;
 use crate::api::work::free_steps::WAIT_MAX;
 use crate::api::work::offers::OFFER_LIFE;
 use crate::api::{Api, Settings};
@@ -75,14 +75,14 @@ impl Groups for TwoNodes {
     }
 }
 
-/// Runs a test in which `a2` is a crowd. It gets the runs of the free steps, oldest first and a minute apart.
-fn with_crowd(free: usize, test: impl AsyncFnOnce(&TestServer, &TwoNodes, &[String])) {
+/// Runs a test in which the calls of `a2` are batched. It gets the runs of the free steps, oldest first and a minute apart.
+fn with_batching(free: usize, test: impl AsyncFnOnce(&TestServer, &TwoNodes, &[String])) {
     let (mut server, runs) = with_runs(1 + free);
     let nodes = Arc::new(TwoNodes {
         groups: server.groups.clone(),
         other: server.api.clone(),
         is_other_silent: false.into(),
-        level: FeatureLevels::CROWDS.into(),
+        level: FeatureLevels::WORK_BATCHES.into(),
         reads: 0.into(),
         changed: Notify::new(),
     });
@@ -114,7 +114,7 @@ async fn start(server: &TestServer, shard: u16, name: &str) -> String {
 
 #[test]
 fn concurrent_calls_share_reads_and_get_one_step_each() {
-    with_crowd(200, async |server, nodes, runs| {
+    with_batching(200, async |server, nodes, runs| {
         nodes.reads.store(0, SeqCst);
         let pages = join_all(runs.iter().map(|_| list(server, "a2"))).await.concat();
         assert_eq!((pages.len(), BTreeSet::from_iter(&pages)), (runs.len(), BTreeSet::from_iter(runs)));
@@ -124,7 +124,7 @@ fn concurrent_calls_share_reads_and_get_one_step_each() {
 
 #[test]
 fn old_steps_come_first_on_whichever_node_they_are() {
-    with_crowd(160, async |server, _, runs| {
+    with_batching(160, async |server, _, runs| {
         for run in runs {
             assert_eq!(list(server, "a2").await, [run.as_str()]);
         }
@@ -133,7 +133,7 @@ fn old_steps_come_first_on_whichever_node_they_are() {
 
 #[test]
 fn a_local_step_has_a_head_start_and_the_cursor_brings_the_others() {
-    with_crowd(0, async |server, _, _| {
+    with_batching(0, async |server, _, _| {
         let mut runs = Vec::new();
         for (shard, name) in [(0, "remote"), (1, "local"), (1, "later")] {
             server.clock.advance(Span(100));
@@ -149,7 +149,7 @@ fn a_local_step_has_a_head_start_and_the_cursor_brings_the_others() {
 
 #[test]
 fn a_step_that_was_passed_over_comes_with_more_of_its_shard() {
-    with_crowd(30, async |server, _, runs| {
+    with_batching(30, async |server, _, runs| {
         assert_eq!(list(server, "a2").await, runs[..1]);
         sleep(OFFER_LIFE).await;
         gather(server).await;
@@ -163,7 +163,7 @@ fn a_step_that_was_passed_over_comes_with_more_of_its_shard() {
 
 #[test]
 fn a_new_step_wakes_a_waiting_call() {
-    with_crowd(1, async |server, _, runs| {
+    with_batching(1, async |server, _, runs| {
         assert_eq!(list(server, "a2").await, runs);
         let asked = Instant::now();
         let (listed, started) = join(list(server, "a2"), start(server, 1, "new")).await;
@@ -173,8 +173,19 @@ fn a_new_step_wakes_a_waiting_call() {
 }
 
 #[test]
+fn a_single_agent_does_not_wait_for_a_local_step() {
+    with_batching(1, async |server, _, runs| {
+        assert_eq!(list(server, "a2").await, runs);
+        let remote = start(server, 0, "remote").await;
+        let asked = Instant::now();
+        assert_eq!(list(server, "a2").await, [remote]);
+        assert_eq!(asked.elapsed(), Duration::ZERO);
+    });
+}
+
+#[test]
 fn a_page_is_empty_only_if_no_step_is_ready() {
-    with_crowd(1, async |server, _, runs| {
+    with_batching(1, async |server, _, runs| {
         assert_eq!(join_all((0..9).map(|_| list(server, "a2"))).await, vec![runs; 9]);
         gather(server).await;
         call(server, "a1", "claim", &claim(&runs[0], "last")).await;
@@ -187,7 +198,7 @@ fn a_page_is_empty_only_if_no_step_is_ready() {
 /// READ-FRESH
 #[test]
 fn a_call_gets_no_step_that_was_read_before_it_began() {
-    with_crowd(0, async |server, _, _| {
+    with_batching(0, async |server, _, _| {
         start(server, 1, "first").await;
         server.advance(1);
         let second = start(server, 1, "second").await;
@@ -204,7 +215,7 @@ fn a_call_gets_no_step_that_was_read_before_it_began() {
 /// WORK-MAY
 #[test]
 fn an_identity_with_fewer_rights_shares_no_answer() {
-    with_crowd(9, async |server, _, _| {
+    with_batching(9, async |server, _, _| {
         let mut limited = caller("a2");
         limited.processes = Some(["other".to_owned()].into());
         let others = join_all((0..3).map(|_| list(server, "a2")));
@@ -216,7 +227,7 @@ fn an_identity_with_fewer_rights_shares_no_answer() {
 /// LIST-PARTIAL
 #[test]
 fn a_silent_leader_leaves_the_steps_of_the_others() {
-    with_crowd(40, async |server, nodes, _| {
+    with_batching(40, async |server, nodes, _| {
         nodes.is_other_silent.store(true, SeqCst);
         let asked = Instant::now();
         let pages = join_all((0..9).map(|_| list(server, "a2"))).await;
@@ -226,9 +237,9 @@ fn a_silent_leader_leaves_the_steps_of_the_others() {
 }
 
 #[test]
-fn an_older_feature_level_has_no_crowds() {
-    with_crowd(9, async |server, nodes, runs| {
-        nodes.level.store(FeatureLevels::CROWDS - 1, SeqCst);
+fn an_older_feature_level_batches_no_calls() {
+    with_batching(9, async |server, nodes, runs| {
+        nodes.level.store(FeatureLevels::WORK_BATCHES - 1, SeqCst);
         assert_eq!(list(server, "a2").await, runs);
     });
 }
