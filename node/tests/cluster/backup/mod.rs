@@ -4,9 +4,11 @@ mod mistakes;
 mod stores;
 
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use quorate_load::client::Client;
+use serde_json::Value;
 
 use super::support::binary::run;
 use super::*;
@@ -89,24 +91,15 @@ async fn time_between_writes() -> String {
     agentprocess::time::Timestamp(i64::try_from(since_epoch.as_millis()).unwrap()).to_string()
 }
 
-/// Starts runs on all nodes until none answers.
-async fn start_runs(client: usize, urls: Vec<String>, token: String) -> Vec<Answered> {
-    let failures_max = 2 * urls.len();
-    let agent = Client::new(quorate_load::client::http(0).unwrap(), urls, 0, token);
-    let (mut answered, mut failures) = (Vec::new(), 0);
-    while failures < failures_max {
-        let request = format!("load-{client}-{}", answered.len());
+/// Starts runs on all nodes in turn, until the task is aborted.
+async fn start_runs(name: usize, agent: Client, answered: Arc<Mutex<Vec<Answered>>>) {
+    for number in 0.. {
+        let request = format!("load-{name}-{number}");
         let arguments = json!({ "process": "wait", "inputs": { "n": 1 }, "requestId": request });
-        match agent.starting_at(answered.len() + failures).call("start_run", &arguments).await.data() {
-            Ok(started) => {
-                let run = started["run"]["id"].as_str().unwrap().to_owned();
-                answered.push(Answered { request, run, at: SystemTime::now() });
-                failures = 0;
-            }
-            Err(_) => failures += 1,
-        }
+        let (started, _) = agent.starting_at(number).call_with_retries("start_run", &arguments, || false).await;
+        let run = started.data().unwrap()["run"]["id"].as_str().unwrap().to_owned();
+        answered.lock().unwrap().push(Answered { request, run, at: SystemTime::now() });
     }
-    answered
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -114,19 +107,25 @@ async fn a_cluster_destroyed_under_load_is_restored_with_other_node_counts() {
     let mut cluster = Cluster::with_backup(3, 1);
     cluster.start_first(3).await;
     let urls: Vec<_> = (0..3).map(|index| cluster.mcp_url(index)).collect();
-    let clients: Vec<_> =
-        (0..3).map(|client| tokio::spawn(start_runs(client, urls.clone(), cluster.tokens.agent.clone()))).collect();
+    let agent = Client::new(quorate_load::client::http(0).unwrap(), urls, 0, &cluster.tokens.agent);
+    let answered = Arc::new(Mutex::new(Vec::new()));
+    let clients = [0, 1, 2].map(|name| tokio::spawn(start_runs(name, agent.clone(), Arc::clone(&answered))));
     cluster.back_up_now(1);
     // Another node continues the backup of the groups that this one leads.
     cluster.stop(0);
     cluster.start(0);
     cluster.wait_until_ready(0).await;
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    let at_restart = answered.lock().unwrap().len();
+    let stored_min = wait_for(async || answered.lock().unwrap().len(), |count| *count > at_restart + 20).await;
+    let at = time_between_writes().await;
+    let is_stored = |status: &Value| status["through"].as_str().is_some_and(|through| *through > *at);
+    wait_for(async || cluster.admin(1, "GET", "/backup", "").await, is_stored).await;
     cluster.destroy();
-    let mut answered = Vec::new();
     for client in clients {
-        answered.extend(client.await.unwrap());
+        client.abort();
+        assert!(client.await.unwrap_err().is_cancelled());
     }
+    let answered = std::mem::take(&mut *answered.lock().unwrap());
 
     let output = cluster.command(&["backup", "drill"], 0).unwrap();
     assert!(output.contains(" runs, 0 files, "), "{output}");
@@ -137,7 +136,7 @@ async fn a_cluster_destroyed_under_load_is_restored_with_other_node_counts() {
     cluster.wait_until_ready(0).await;
     let complete_to = stated_time(&output);
     let expected: Vec<_> = answered.iter().filter(|call| call.at < complete_to).collect();
-    assert!(expected.len() > 20, "{} of {} runs: {output}", expected.len(), answered.len());
+    assert!(expected.len() >= stored_min, "{} of {} runs: {output}", expected.len(), answered.len());
     for call in &expected {
         cluster.assert_has_run(0, &call.run).await;
         assert_eq!(cluster.start_run(0, &call.request).await, call.run, "{} is replayed", call.request);
