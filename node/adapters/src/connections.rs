@@ -3,7 +3,7 @@
 //! An address can have as many connections as are still free. So one address can use half of them, two can use a third
 //! each, and there is always room for another client. A proxy that forwards all clients from one address can use half.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,8 +23,12 @@ pub struct Connections {
 #[derive(Default)]
 struct Table {
     open: usize,
-    by_client: HashMap<IpAddr, Vec<Arc<Activity>>>,
+    last_number: u64,
+    by_client: HashMap<IpAddr, Queue>,
 }
+
+/// The connections of a client by [`Activity::key`]. Requests do not update the order, so they need no lock. [`longest_idle`] does.
+type Queue = BTreeMap<(u64, u64), Arc<Activity>>;
 
 /// What a connection does. It is idle if no request is being processed, and the client takes no data of a response.
 pub struct Activity {
@@ -32,6 +36,9 @@ pub struct Activity {
     running: AtomicUsize,
     /// Time of the last activity, in milliseconds since `start`.
     last_ms: AtomicU64,
+    /// The value of `last_ms` when the connection got its place in the [`Queue`].
+    queued_ms: AtomicU64,
+    number: u64,
     evicted: Notify,
 }
 
@@ -53,17 +60,24 @@ impl Connections {
     pub fn open(self: &Arc<Self>, address: IpAddr) -> Option<Connection> {
         let client = client(address);
         let mut table = self.table();
-        let own = table.by_client.get(&client).map_or(0, Vec::len);
+        let own = table.by_client.get(&client).map_or(0, Queue::len);
         if own >= self.max.saturating_sub(table.open) {
             // A new client can only get here if all connections are in use. Then any of them may be closed.
             self.evictions.inc();
             table.evict((own > 0).then_some(client))?;
         }
-        let (running, last_ms) = (AtomicUsize::new(0), AtomicU64::new(0));
-        let activity = Arc::new(Activity { start: self.start, running, last_ms, evicted: Notify::new() });
+        table.last_number += 1;
+        let activity = Arc::new(Activity {
+            start: self.start,
+            running: AtomicUsize::new(0),
+            last_ms: AtomicU64::new(0),
+            queued_ms: AtomicU64::new(0),
+            number: table.last_number,
+            evicted: Notify::new(),
+        });
         activity.touch();
         table.open += 1;
-        table.by_client.entry(client).or_default().push(Arc::clone(&activity));
+        enqueue(table.by_client.entry(client).or_default(), Arc::clone(&activity));
         drop(table);
         Some(Connection { activity, connections: Arc::clone(self), client })
     }
@@ -82,26 +96,46 @@ impl Connections {
 impl Table {
     /// Closes the connection that has been idle longest, of one client or of all.
     fn evict(&mut self, client: Option<IpAddr>) -> Option<()> {
-        let candidates = self.by_client.iter().filter(|(key, _)| client.is_none_or(|client| client == **key));
-        let idle = candidates.flat_map(|(key, all)| all.iter().map(|activity| (*key, activity)));
-        let idle = idle.filter(|(_, activity)| activity.running.load(Ordering::Relaxed) == 0);
-        let (client, activity) = idle.min_by_key(|(_, activity)| activity.last_ms.load(Ordering::Relaxed))?;
-        let activity = Arc::clone(activity);
+        let (client, activity) = if let Some(client) = client {
+            (client, longest_idle(self.by_client.get_mut(&client)?)?)
+        } else {
+            let idle = self.by_client.iter_mut().filter_map(|(client, queue)| Some((*client, longest_idle(queue)?)));
+            idle.min_by_key(|(_, activity)| activity.key())?
+        };
         activity.evicted.notify_one();
         self.remove(client, &activity);
         Some(())
     }
 
     /// Has no effect if the connection was evicted.
-    fn remove(&mut self, client: IpAddr, activity: &Arc<Activity>) {
+    fn remove(&mut self, client: IpAddr, activity: &Activity) {
         let Some(all) = self.by_client.get_mut(&client) else { return };
-        if let Some(index) = all.iter().position(|other| Arc::ptr_eq(other, activity)) {
-            all.swap_remove(index);
+        if all.remove(&activity.key()).is_some() {
             self.open -= 1;
         }
         if all.is_empty() {
             self.by_client.remove(&client);
         }
+    }
+}
+
+fn enqueue(queue: &mut Queue, activity: Arc<Activity>) {
+    activity.queued_ms.store(activity.last_ms.load(Ordering::Relaxed), Ordering::Relaxed);
+    queue.insert(activity.key(), activity);
+}
+
+/// Searches from the front, and moves connections back that were active after they got their place.
+fn longest_idle(queue: &mut Queue) -> Option<Arc<Activity>> {
+    let mut from = (0, 0);
+    loop {
+        let (key, activity) =
+            queue.range(from..).find(|(_, activity)| activity.running.load(Ordering::Relaxed) == 0)?;
+        if activity.last_ms.load(Ordering::Relaxed) <= activity.queued_ms.load(Ordering::Relaxed) {
+            return Some(Arc::clone(activity));
+        }
+        from = *key;
+        let active = queue.remove(&from)?;
+        enqueue(queue, active);
     }
 }
 
@@ -112,6 +146,10 @@ impl Drop for Connection {
 }
 
 impl Activity {
+    fn key(&self) -> (u64, u64) {
+        (self.queued_ms.load(Ordering::Relaxed), self.number)
+    }
+
     pub fn touch(&self) {
         let elapsed = u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.last_ms.store(elapsed, Ordering::Relaxed);
@@ -186,6 +224,24 @@ mod tests {
         drop((first, second, third));
         let table = connections.table();
         assert_eq!((table.open, table.by_client.len()), (0, 0));
+    }
+
+    #[test]
+    fn connections_are_closed_in_the_order_of_their_last_activity() {
+        let connections = Connections::new(8, Counter::default());
+        let open_active_at = |minute: u64| {
+            let connection = connections.open(address("10.0.0.1")).unwrap();
+            connection.activity.last_ms.store(minute * 60_000, Ordering::Relaxed);
+            connection
+        };
+        let old = [30, 10, 40, 20].map(open_active_at);
+        let new = [1, 3, 0, 2].map(|expected| {
+            let connection = open_active_at(50);
+            assert_eq!(old.iter().position(is_evicted), Some(expected));
+            connection
+        });
+        drop((old, new));
+        assert_eq!(connections.table().open, 0);
     }
 
     #[test]
