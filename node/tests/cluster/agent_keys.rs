@@ -53,6 +53,9 @@ async fn all_clients_accept_an_agent_key_until_it_is_revoked() {
 
     let client = quorate_load::client::http(1).unwrap();
     let mut listener = Listener::open(&client, &cluster.mcp_url(1), &key, &["work://ready"]).await.unwrap();
+    let take = client.post(url(1, "/api/v1/work/take")).bearer_auth(&key).body(r#"{"waitSeconds":20}"#).send();
+    let take = tokio::spawn(take);
+    tokio::time::sleep(Duration::from_millis(500)).await;
     command(&cluster.tokens.operator, &format!("agent-keys revoke {key}"));
     let ended = async { while listener.changed().await.is_ok_and(|changed| changed.is_some()) {} };
     tokio::time::timeout(TIMEOUT, ended).await.expect("the subscription ends");
@@ -60,4 +63,8 @@ async fn all_clients_accept_an_agent_key_until_it_is_revoked() {
         wait_for(async || http("GET", &url(index, "/api/v1/runs"), &key, "").await.0, |status| *status == 401).await;
         assert!(!cluster.log(index).contains(&key));
     }
+    let start = json!({ "process": "ask", "inputs": {}, "requestId": "2" });
+    assert_eq!(call_tool(&cluster.mcp_url(1), &cluster.tokens.operator, "start_run", start).await["ok"], true);
+    let answer = take.await.unwrap().unwrap().text().await.unwrap();
+    assert!(!answer.contains("runId"), "a take that was waiting has got a step: {answer}");
 }

@@ -220,6 +220,7 @@ async fn a_payment_that_the_backup_knows_goes_to_a_person() {
     cluster.decide(&untouched, "approved").await;
     assert_eq!(cluster.worker("get_work", json!({})).await["data"]["items"], json!([]));
     assert!(cluster.claim_payment(&untouched).await.to_string().contains("cluster_held"));
+    assert_eq!(cluster.worker("quorate_take", json!({ "waitSeconds": 1 })).await["data"], json!({ "claim": null }));
     cluster.operate(0, "cluster skip --all").unwrap();
     // Scripts of earlier releases end with this command.
     cluster.operate(0, "retention resume --yes").unwrap();

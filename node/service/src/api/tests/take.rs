@@ -1,6 +1,7 @@
 //! The extension `quorate-take-1` (WORK-TAKE).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::json::Value;
@@ -8,12 +9,13 @@ use quorate_proto::shard::{Action, ShardCommand, Write};
 use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Attempt, Command, GroupId, Reply, RequestIdStatus, RequestReply, RunId};
 use quorate_raft::groups::{Groups as _, new_run_shard};
+use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::Key;
 use tokio::time::{Instant, sleep};
 
 use super::fleets::{with_paused_time, with_runs};
 use super::retention::{cancel, clean, keep_for, on_node, rows};
-use super::server::{TestServer, at, caller, simple, text, value, wait};
+use super::server::{TestServer, at, caller, simple, test_clock, text, value, wait};
 use crate::api::Settings;
 
 const TWO_STEPS: &str = "---\nname: two\ndescription: d\nsteps:\n  - { id: a, agent: Work. }\n  - { id: b, agent: More. }\n  \
@@ -147,6 +149,58 @@ fn filters_find_their_step_behind_many_others() {
     }
     let names = vec![r#""p""#; 65].join(",");
     assert_eq!(text(&take(&server, "x", &format!(r#","steps":[{names}]"#)), "issues.0"), "steps: over 64 items");
+}
+
+#[test]
+fn a_misspelt_process_is_an_error_unless_another_one_exists() {
+    let (server, _) = with_runs(0);
+    let refused = take(&server, "t", r#","processes":["q"]"#);
+    assert!(text(&refused, "code") == "not_found" && text(&refused, "message").contains("processes: q:"));
+    assert!(is_empty(&take(&server, "t", r#","processes":["p","q"]"#)));
+}
+
+/// The agent's request ids all belong to one shard, whose steps never run out.
+#[test]
+fn no_step_of_another_shard_waits_a_second() {
+    let clock = Arc::new(test_clock());
+    let server = TestServer::over(Arc::new(MemoryGroups::new(9, Arc::clone(&clock))), clock);
+    server.publish(&simple("p"));
+    let busy = start(&server, "p", "busy", "live");
+    let mut shards = BTreeSet::new();
+    with_paused_time(async {
+        let call = async |who, tool, arguments: String| {
+            at(&super::fleets::call(&server, who, tool, &arguments).await, "data").unwrap().clone()
+        };
+        let start = async |id: &str| {
+            text(
+                &call("mira", "start_run", format!(r#"{{"process":"p","inputs":{{}},"requestId":"{id}"}}"#)).await,
+                "run.id",
+            )
+        };
+        for n in 0..40 {
+            let (run, started) = (start(&format!("s{n}")).await, Instant::now());
+            shards.insert(run.parse::<RunId>().unwrap().0.shard);
+            for round in 0.. {
+                start(&format!("{busy}:s{n}-{round}")).await;
+                let taken = call("a1", "quorate_take", format!(r#"{{"requestId":"{busy}:t{n}-{round}"}}"#)).await;
+                if text(&taken, "claim.runId") == run {
+                    break;
+                }
+                assert!(started.elapsed() < Duration::from_secs(1), "{run}");
+                sleep(Duration::from_millis(50)).await;
+                server.clock.advance(agentprocess::time::Span(50));
+            }
+            // Otherwise older steps of the busy shard would go first.
+            let rest =
+                async |round| call("a1", "quorate_take", format!(r#"{{"requestId":"{busy}:r{n}-{round}"}}"#)).await;
+            for round in 0.. {
+                if is_empty(&rest(round).await) {
+                    break;
+                }
+            }
+        }
+    });
+    assert_eq!(shards.len(), 9);
 }
 
 #[test]

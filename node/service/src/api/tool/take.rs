@@ -8,6 +8,8 @@ use agentprocess::time::Span;
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Caller, CallerKind, Code, Grant, GroupId, Refusal, Reply, Taken, WorkKey};
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::rights::Denied;
 use quorate_statemachine::shard::oldest::{self, PAGES_OF_WRITE};
 use quorate_statemachine::shard::read::{self, RequestRow};
@@ -76,9 +78,30 @@ impl Api {
         if call.caller.kind != CallerKind::Agent {
             return Err(Denied::NotAgent.into());
         }
-        let own = call.shard.ok_or_else(|| retry("this node has not opened the added shards yet"))?;
         let filter = filter(call.arguments.fields())?;
-        let backlog = self.backlog(&call.caller, &filter);
+        let result = self.take_oldest(call, &filter).await;
+        // Only now, because the empty take has fenced the request id.
+        if matches!(&result, Err(ToolError::Refused(refusal)) if *refusal == oldest::no_work())
+            && Box::pin(self.are_all_unknown(&call.caller.org, &filter.processes)).await
+        {
+            let names = Vec::from_iter(filter.processes).join(", ");
+            let message = format!("processes: {names}: no such process is published. list_processes has the names.");
+            return Err(Refusal::new(Code::NotFound, message).into());
+        }
+        result
+    }
+
+    /// `false` without a name, or without an answer of the catalog. One known name is enough, so an agent can start before its next process.
+    async fn are_all_unknown(&self, org: &str, processes: &BTreeSet<String>) -> bool {
+        let in_state = |state: &GroupState| processes.iter().all(|name| catalog::head(state, org, name) == Ok(None));
+        !processes.is_empty()
+            && self.groups.local_state(GroupId::Catalog).map_or(true, |state| in_state(&state))
+            && self.groups.state(GroupId::Catalog).await.is_ok_and(|state| in_state(&state))
+    }
+
+    async fn take_oldest(&self, call: &Call, filter: &StepFilter) -> ToolResult {
+        let own = call.shard.ok_or_else(|| retry("this node has not opened the added shards yet"))?;
+        let backlog = self.backlog(&call.caller, filter);
         let state = self.groups.state_with_own_writes(GroupId::Shard(own)).await?;
         let row = read::request(&state, &call.caller.org, &call.arguments.required_string("requestId")?);
         if let Some(RequestRow::Recorded { fingerprint, reply }) = row.map_err(|e| storage_error(&e))?
@@ -86,9 +109,9 @@ impl Api {
         {
             return self.answer_take(call, own, reply).await;
         }
-        let here = oldest::find(&state, &self.definitions, (&call.caller, &filter), backlog.after(own), PAGES_OF_WRITE);
+        let here = oldest::find(&state, &self.definitions, (&call.caller, filter), backlog.after(own), PAGES_OF_WRITE);
         drop(state);
-        self.note_agent(&call.caller, &filter);
+        self.note_agent(&call.caller, filter);
         let mut found = if here.map_err(|e| storage_error(&e))?.step.is_some() {
             backlog.starving_shard(own).await.or(Some(own))
         } else {
@@ -98,7 +121,7 @@ impl Api {
         for round in 1..=ROUNDS_MAX {
             // Even without a step in sight, the log must decide: an earlier try may have taken one, or may still do so.
             let shard = found.unwrap_or(own);
-            let action = Action::TakeStep(self.new_take(&filter, backlog.after(shard)).await?);
+            let action = Action::TakeStep(self.new_take(filter, backlog.after(shard)).await?);
             match self.coordinate(with_first_lease(self.new_write(call, action)?, call.arguments.fields()), shard).await
             {
                 Ok(reply) => return self.answer_take(call, own, reply).await,
