@@ -2,8 +2,9 @@
 //!
 //! Only the state machine writes the state of its group, and it reports each write here. So a cached row is never outdated.
 //!
-//! It also remembers where the rows of a queue begin. The engine would otherwise pass over all deleted rows before them in each scan.
+//! It also keeps the first rows of queues. The engine would otherwise pass over deleted rows in each scan.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -13,31 +14,58 @@ use quorate_statemachine::store::{Fatal, Read, Row};
 const SLOTS: usize = 512;
 /// Maximum size of a cached key and its value together.
 const ROW_BYTES_MAX: usize = 1024;
-/// Each write is compared with all gaps. A new one replaces the one that was used least recently.
-const GAPS_MAX: usize = 8;
+/// Each write is compared with all fronts. A new one replaces the one that was used least recently.
+const FRONTS_MAX: usize = 8;
+/// Maximum number of rows in a front. A scan reads this many from the engine when the front runs out.
+const FRONT_ROWS: usize = 32;
 
 /// A key, and its value or that it has none.
 type Slot = Option<(Vec<u8>, Option<Vec<u8>>)>;
 
+/// The start of a range that was scanned. `keys` are all rows in `range`. None has a value, as in an index.
+struct Front {
+    range: Range<Vec<u8>>,
+    keys: BTreeSet<Vec<u8>>,
+}
+
+impl Front {
+    /// Forgets the rows from `end` on.
+    fn cut(&mut self, end: Vec<u8>) {
+        self.keys.split_off(&end);
+        self.range.end = end;
+    }
+
+    fn update(&mut self, key: &[u8], value: Option<&Vec<u8>>) {
+        if key < &*self.range.start || &*self.range.end <= key {
+            return;
+        }
+        match value {
+            None => drop(self.keys.remove(key)),
+            Some(value) if value.is_empty() => drop(self.keys.insert(key.to_vec())),
+            Some(_) => self.cut(key.to_vec()),
+        }
+        if let Some(last) = self.keys.last().filter(|_| self.keys.len() > FRONT_ROWS) {
+            self.cut(last.clone());
+        }
+    }
+}
+
 pub(super) struct RowCache {
     slots: Mutex<Vec<Slot>>,
-    /// Ranges without a row, each from the start of an earlier scan.
-    gaps: Mutex<Vec<Range<Vec<u8>>>>,
+    fronts: Mutex<Vec<Front>>,
 }
 
 impl Default for RowCache {
     fn default() -> Self {
-        Self { slots: Mutex::new(vec![None; SLOTS]), gaps: Mutex::default() }
+        Self { slots: Mutex::new(vec![None; SLOTS]), fronts: Mutex::default() }
     }
 }
 
 impl RowCache {
     /// `None` deletes the row.
     pub(super) fn update(&self, key: &[u8], value: Option<&Vec<u8>>) {
-        if value.is_some() {
-            for gap in lock(&self.gaps).iter_mut().filter(|gap| &*gap.start <= key && key < &*gap.end) {
-                gap.end = key.to_vec();
-            }
+        for front in lock(&self.fronts).iter_mut() {
+            front.update(key, value);
         }
         let slot = &mut lock(&self.slots)[slot_of(key)];
         if let Some((key, _)) = slot.take_if(|(cached, _)| cached == key) {
@@ -80,18 +108,28 @@ impl Read for CachedRows<'_> {
         if reverse || limit == 0 {
             return self.rows.scan(range, reverse, limit);
         }
-        let mut gaps = lock(&self.cache.gaps);
-        let known = gaps.iter().position(|gap| gap.start == range.start).map(|position| gaps.remove(position));
-        let mut gap = known.unwrap_or_else(|| range.start.clone()..range.start);
-        let mut rows = Vec::new();
-        if gap.end < range.end {
-            rows = self.rows.scan(gap.end..range.end.clone(), false, limit)?;
-            gap.end = rows.first().map_or(range.end, |(first, _)| first.clone());
+        let mut fronts = lock(&self.cache.fronts);
+        let known = fronts.iter().position(|front| front.range.start == range.start).map(|at| fronts.remove(at));
+        let mut front =
+            known.unwrap_or_else(|| Front { range: range.start.clone()..range.start, keys: BTreeSet::new() });
+        let keys = front.keys.iter().take_while(|key| **key < range.end).take(limit);
+        let mut rows: Vec<Row> = keys.map(|key| (key.clone(), Vec::new())).collect();
+        if rows.len() < limit && front.range.end < range.end {
+            // Rows with values can be large, so only an index is read ahead.
+            let wanted = (limit - rows.len()).max(if rows.is_empty() { 0 } else { FRONT_ROWS - rows.len() });
+            let found = self.rows.scan(front.range.end.clone()..range.end.clone(), false, wanted)?;
+            let last = found.last().filter(|_| found.len() == wanted);
+            front.range.end = last.map_or(range.end, |(key, _)| [key.as_slice(), &[0]].concat());
+            for (key, value) in &found {
+                front.update(key, Some(value));
+            }
+            rows.extend(found);
+            rows.truncate(limit);
         }
-        if gaps.len() == GAPS_MAX {
-            gaps.remove(0);
+        if fronts.len() == FRONTS_MAX {
+            fronts.remove(0);
         }
-        gaps.push(gap);
+        fronts.push(front);
         Ok(rows)
     }
 }
@@ -128,15 +166,17 @@ mod tests {
             state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
             state.to_be_bytes()[0] % bound
         };
-        for _ in 0..5000 {
-            let (key, value) = (vec![next(40)], (next(4) == 0).then(Vec::new));
+        for round in 0..20_000 {
+            // From a few rows to more than a front holds, with and without values.
+            let is_put = next(8) <= [0, 6, 2, 7][round / 5000];
+            let (key, value) = (vec![next(120)], is_put.then(|| vec![1; usize::from(next(60) == 0)]));
             cache.update(&key, value.as_ref());
             match value {
                 Some(value) => rows.put(key, value),
                 None => rows.delete(key),
             }
             let start = 3 * next(10);
-            let (range, limit) = (vec![start]..vec![start + 1 + next(20)], next(3).into());
+            let (range, limit) = (vec![start]..vec![start + 1 + next(100)], [0, 1, 2, 2, 2, 50][usize::from(next(6))]);
             let cached = CachedRows { rows: &rows, cache: &cache }.scan(range.clone(), false, limit);
             assert_eq!(cached, rows.scan(range, false, limit));
         }
