@@ -24,7 +24,13 @@ pub fn weaker_rules(old: &BindingsFile, new: &BindingsFile) -> Vec<String> {
                 new.condition.0.iter().all(|part| need.condition.0.contains(part))
                     && new.formerly.iter().all(|id| need.formerly.contains(id))
             });
-            add(!is_kept, format!("gates.{step}: the need for {} is removed, or has another condition", need.approval));
+            add(
+                !is_kept,
+                format!(
+                    "gates.{step}: the need for {} is removed, has another condition, or also accepts a former approval",
+                    need.approval
+                ),
+            );
         }
     }
     for (step, rule) in &before.four_eyes {

@@ -52,6 +52,8 @@ pub enum Content {
 pub fn verify(mut file: impl BufRead, trusted: Option<&BTreeSet<String>>) -> Result<Report, Fault> {
     let (mut chain, mut number, mut facts) = (Chain::default(), 0, Facts::default());
     let mut signed: Option<(String, String)> = None;
+    // Reported only once a signature covers it. Otherwise an edited file would look like a rule that the server has broken.
+    let mut wrong_content = None;
     loop {
         let mut line = Vec::new();
         let read = file.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
@@ -79,9 +81,10 @@ pub fn verify(mut file: impl BufRead, trusted: Option<&BTreeSet<String>>) -> Res
         signed = None;
         if string(&fields, "type") == "signature" {
             check_signature(text, &fields, trusted).map_err(fault)?;
+            wrong_content.take().map_or(Ok(()), Err)?;
             signed = Some((string(&fields, "at").to_owned(), string(&fields, "key").to_owned()));
-        } else {
-            facts.add(&fields).map_err(fault)?;
+        } else if wrong_content.is_none() {
+            wrong_content = facts.add(&fields).map_err(fault).err();
         }
     }
     let fault = |why: String| Fault { line: number, why };

@@ -98,6 +98,8 @@ fn every_change_of_a_record_is_found() {
             assert!(verify(&changed[..], None).is_err(), "change {number} of kind {kind} at byte {at}, line {line}");
         }
     }
+    let edited = String::from_utf8(file).unwrap().replacen(r#""type":"change""#, r#""type":"other""#, 1);
+    assert!(verify(edited.as_bytes(), None).unwrap_err().why.contains("was changed"), "the edit, not its content");
 }
 
 /// A record needs little memory: its lines are made while they are read.
