@@ -86,7 +86,7 @@ faults-proof: setup ## Check that the fault tests detect the bugs in tests/fault
 upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
 	@tests/faults/upgrade-proof
 
-failover: setup ## Measure how long writes stop when a leader is killed, and compare with etcd
+failover: setup ## Measure how long writes stop when a leader is killed or frozen, and compare with etcd
 	@$(call harness,faults) --failover 10
 
 replace-proof: setup ## Replace all machines of a loaded cluster by the guide, singly and at once, and check all writes (MIB=500)

@@ -12,6 +12,7 @@ use crate::Error;
 use crate::client::{Client, Outcome};
 use crate::cluster::Cluster;
 use crate::history::longest_gap_ms;
+use crate::server_process::Signal;
 use crate::stats::median;
 use crate::test_process::NAME;
 
@@ -62,13 +63,15 @@ impl Writer for RunStarter {
 pub enum Loss {
     /// With SIGKILL: running calls get no answer.
     Killed(usize),
+    /// With SIGSTOP, and SIGKILL later. As with a lost machine, connections stay open and nothing answers.
+    Frozen(usize),
     /// With SIGTERM: it finishes the calls that it has accepted.
     Stopped(usize),
 }
 
 impl Loss {
     pub fn node(self) -> usize {
-        let (Self::Killed(node) | Self::Stopped(node)) = self;
+        let (Self::Killed(node) | Self::Frozen(node) | Self::Stopped(node)) = self;
         node
     }
 }
@@ -86,7 +89,8 @@ impl Attempt {
     fn failure(&self, loss: Option<Loss>) -> Option<String> {
         let loss = loss.filter(|loss| loss.node() == self.node);
         match (self.error.as_ref()?, loss) {
-            (WriteError::NotAccepted(_), Some(_)) | (WriteError::Connection(_), Some(Loss::Killed(_))) => None,
+            (WriteError::NotAccepted(_), Some(_))
+            | (WriteError::Connection(_), Some(Loss::Killed(_) | Loss::Frozen(_))) => None,
             (WriteError::NotAccepted(why) | WriteError::Connection(why) | WriteError::Response(why), _) => {
                 Some(format!("node {}: {why}", self.node))
             }
@@ -124,8 +128,15 @@ pub struct FailoverReport {
     pub baseline_gap_ms: u32,
     /// SIGKILL of the busiest leader.
     pub kills: Vec<Outage>,
+    pub freezes: Vec<Outage>,
     /// SIGTERM of each node in turn. Empty if not requested.
     pub rolling_restart: Vec<Outage>,
+}
+
+impl FailoverReport {
+    pub fn outages(&self) -> impl Iterator<Item = &Outage> {
+        self.kills.iter().chain(&self.freezes).chain(&self.rolling_restart)
+    }
 }
 
 /// Clients that write one value after another.
@@ -197,6 +208,7 @@ pub async fn measure(
         writes_per_s: load.writes() as u64 / BASELINE.as_secs(),
         baseline_gap_ms: load.evaluate(None, start, start).return_gap_ms,
         kills: Vec::new(),
+        freezes: Vec::new(),
         rolling_restart: Vec::new(),
     };
     for _ in 0..kills {
@@ -205,6 +217,14 @@ pub async fn measure(
         cluster.process(node).kill().await?;
         tokio::time::sleep(DOWN).await;
         report.kills.push(load.restart(cluster, Loss::Killed(node), lost_at).await?);
+    }
+    for _ in 0..kills {
+        let node = cluster.busiest_leader().await?;
+        let lost_at = Instant::now();
+        cluster.process(node).signal(Signal::STOP)?;
+        tokio::time::sleep(DOWN).await;
+        cluster.process(node).kill().await?;
+        report.freezes.push(load.restart(cluster, Loss::Frozen(node), lost_at).await?);
     }
     for node in (0..nodes).filter(|_| rolling_restart) {
         let lost_at = Instant::now();

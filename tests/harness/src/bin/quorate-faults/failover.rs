@@ -35,11 +35,12 @@ pub(super) async fn run(options: &Options, kills: usize, data: &Path) -> Result<
     let ratio = |own: Option<f64>, key: &str| own.zip(etcd["kills"][key].as_f64()).map(|(own, etcd)| own / etcd);
     let targets_met =
         median <= Some(MEDIAN_TARGET_MS) && summary_of_kills["worst_ms"].as_u64() <= Some(WORST_TARGET_MS);
-    let errors: usize = quorate.kills.iter().chain(&quorate.rolling_restart).map(|outage| outage.errors.len()).sum();
+    let errors: usize = quorate.outages().map(|outage| outage.errors.len()).sum();
     println!(
         "{}",
-        json!({"faults": kills + nodes, "violations": errors, "clients": options.agents,
+        json!({"faults": 2 * kills + nodes, "violations": errors, "clients": options.agents,
                "writes_per_s": quorate.writes_per_s, "calm_gap_ms": quorate.baseline_gap_ms, "kills": summary_of_kills,
+               "freezes": summary(&quorate.freezes),
                "rolling": summary(&quorate.rolling_restart), "targets_met": targets_met, "etcd": etcd,
                "ratio_to_etcd": {"median": ratio(median, "median_ms"), "worst": ratio(worst, "worst_ms")}})
     );
@@ -59,7 +60,7 @@ async fn measure_etcd(options: &Options, nodes: usize, kills: usize, data: &Path
     let report = measure(&mut etcd, EtcdWriter(clients), options.agents, kills, false).await?;
     print("etcd", &report);
     Ok(json!({"version": version, "writes_per_s": report.writes_per_s, "calm_gap_ms": report.baseline_gap_ms,
-              "kills": summary(&report.kills)}))
+              "kills": summary(&report.kills), "freezes": summary(&report.freezes)}))
 }
 
 fn print(server: &str, report: &FailoverReport) {
@@ -67,7 +68,7 @@ fn print(server: &str, report: &FailoverReport) {
         "{server} before the first kill: {} writes/s, longest gap {} ms",
         report.writes_per_s, report.baseline_gap_ms
     );
-    for outage in report.kills.iter().chain(&report.rolling_restart) {
+    for outage in report.outages() {
         let Outage { loss, gap_ms, return_gap_ms, longest_call_ms, errors } = outage;
         let errors = match errors.first() {
             Some(first) => format!("{} errors, the first: {first}", errors.len()),
@@ -75,6 +76,7 @@ fn print(server: &str, report: &FailoverReport) {
         };
         let loss = match loss {
             Some(Loss::Killed(node)) => format!("SIGKILL of node {node}"),
+            Some(Loss::Frozen(node)) => format!("SIGSTOP of node {node}"),
             Some(Loss::Stopped(node)) => format!("SIGTERM of node {node}"),
             None => "no loss".to_owned(),
         };
