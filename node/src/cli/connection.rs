@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use clap::Args;
 use quorate_adapters::http_client::{client, client_trusting};
+use quorate_http::http::bearer::BLIND_PROFILE;
 use quorate_model::input;
 use reqwest::{Client as Http, Url, header};
 
@@ -93,7 +94,7 @@ impl Connection {
     /// For the tools of the protocol.
     pub(super) async fn tools(&self) -> anyhow::Result<Mcp> {
         let Endpoints { admin: Client { token, json, http, .. }, mut mcp, .. } = self.endpoints().await?;
-        Ok(Mcp { url: mcp.swap_remove(0), token, json, http })
+        Ok(Mcp { url: mcp.swap_remove(0), token, json, profile: BLIND_PROFILE, http })
     }
 
     pub(super) async fn endpoints(&self) -> anyhow::Result<Endpoints> {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use agentprocess::json::Object;
 use anyhow::{Context, bail};
-use quorate_http::http::bearer::{BLIND_PROFILE, PROFILES_HEADER};
+use quorate_http::http::bearer::PROFILES_HEADER;
 use quorate_model::admin::{ErrorBody, ErrorDetails};
 use reqwest::{Client as Http, RequestBuilder, Response, StatusCode};
 use serde::de::DeserializeOwned;
@@ -27,6 +27,8 @@ pub(super) struct Mcp {
     pub(super) url: String,
     pub(super) token: Token,
     pub(super) json: bool,
+    /// The extension that this client implements.
+    pub(super) profile: &'static str,
     pub(super) http: Http,
 }
 
@@ -177,7 +179,7 @@ impl Mcp {
 
     async fn post(&self, body: &str) -> anyhow::Result<RequestBuilder> {
         let request = self.http.post(&self.url).bearer_auth(self.token.text(&self.http).await?);
-        let request = request.header("content-type", "application/json").header(PROFILES_HEADER, BLIND_PROFILE);
+        let request = request.header("content-type", "application/json").header(PROFILES_HEADER, self.profile);
         Ok(request.header("accept", "application/json, text/event-stream").body(body.to_owned()))
     }
 

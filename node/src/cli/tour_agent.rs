@@ -4,18 +4,15 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use agentprocess::json::Object;
-use anyhow::Context;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join_all;
 use quorate_adapters::http_client::private_client;
 use quorate_http::auth::dev::{DevIdentity, DevIssuer};
-use quorate_model::view::{RunData, exact_object};
+use quorate_model::view::exact_object;
 use quorate_proto::GroupId;
+use quorate_service::api::TOOLS_PROFILE;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_web::TOUR_PROCESS;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
@@ -31,18 +28,15 @@ const PAUSE: Duration = Duration::from_millis(1500);
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 const CONCURRENT_MAX: u64 = 10;
+/// The amount in the complaint.
+const STOLEN: u32 = 4800;
+const PAYMENT: &str = "P-1001";
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ReadyStep {
     run_id: String,
     step_id: String,
-}
-
-#[derive(Deserialize)]
-struct Claim {
-    token: String,
-    data: RunData,
 }
 
 /// Makes no call until the first tour has published its process.
@@ -63,7 +57,8 @@ pub(super) async fn run(server: &Server, issuer: &DevIssuer) -> Infallible {
 /// Returns when the server ends the subscription.
 async fn work(url: &str, issuer: &DevIssuer) -> anyhow::Result<()> {
     let token = Token::Fixed(devfile::token(issuer, DevIdentity::Agent(NAME.to_owned()), ORGANIZATION, &[], false)?);
-    let mcp = Mcp { url: url.to_owned(), token, json: false, http: private_client(client::TIMEOUT, Vec::new())? };
+    let http = private_client(client::TIMEOUT, Vec::new())?;
+    let mcp = Mcp { url: url.to_owned(), token, json: false, profile: TOOLS_PROFILE, http };
     let mut changes = mcp.listen(&format!("work://ready/{TOUR_PROCESS}")).await?;
     let mut filter = Object::new();
     filter.set("process", TOUR_PROCESS);
@@ -81,47 +76,52 @@ async fn work(url: &str, issuer: &DevIssuer) -> anyhow::Result<()> {
 impl ReadyStep {
     async fn complete(&self, mcp: &Mcp) -> anyhow::Result<()> {
         sleep(PAUSE).await;
-        let claim: Claim = self.call(mcp, "claim", json!({ "runId": self.run_id, "stepId": self.step_id })).await?;
-        sleep(PAUSE).await;
-        let progress = json!({ "token": claim.token, "progress": "Adding up the receipts." });
-        let renewed: Value = self.call(mcp, "renew", progress).await?;
+        let claim = self.call(mcp, "claim", json!({ "runId": self.run_id, "stepId": self.step_id })).await?;
         sleep(PAUSE).await;
         // Somebody may have edited the process.
-        if let Err(error) = self.submit(mcp, &renewed["token"], &claim.data).await {
+        if let Err(error) = self.submit(mcp, &claim).await {
             let note = format!("I am a script for the tour, and cannot do this step: {error}");
-            self.call::<Value>(mcp, "escalate", json!({ "token": renewed["token"], "note": note })).await?;
+            self.call(mcp, "escalate", json!({ "token": claim["token"], "note": note })).await?;
         }
         Ok(())
     }
 
-    /// The first try overlooks the rule about the minibar, so that the visitor has a reason to reject it.
-    async fn submit(&self, mcp: &Mcp, token: &Value, data: &RunData) -> anyhow::Result<()> {
-        let amount = |name: &str| {
-            let number = data.inputs.get(name).and_then(|value| value.as_number()?.as_str().parse::<f64>().ok());
-            number.with_context(|| format!("the claim has no amount {name}"))
-        };
-        let is_rework = data.all_records().any(|(_, record)| record.decision.as_deref() == Some("rejected"));
-        let hotel = amount("hotel")?;
-        let minibar = if is_rework { 0.0 } else { amount("minibar")? };
-        let payable = ((hotel + minibar) * 100.0).round() / 100.0;
-        let text = format!("Hotel   {hotel:8.2} EUR\nMinibar {minibar:8.2} EUR\nPayable {payable:8.2} EUR\n");
-        let file = json!({ "fileName": "calculation.txt", "contentType": "text/plain", "contentBase64": STANDARD.encode(text) });
-        let file: Value = self.call(mcp, "upload", file).await?;
-        let finding = if is_rework {
-            "I removed the minibar, which the policy excludes."
+    async fn submit(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
+        let (output, summary) = if self.step_id == "pay" {
+            self.pay(mcp, claim).await?;
+            (json!({ "payment": PAYMENT }), "I paid the refund.")
         } else {
-            "I added up hotel and minibar."
+            (json!({ "amount": 48, "account": "DE02 1203" }), "The cup arrived broken, so I propose its price.")
         };
-        let work = json!({
-            "token": token,
-            "output": { "payable": payable },
-            "evidence": [{ "kind": "file", "ref": file["id"] }],
-            "summary": format!("{finding} (I am a script, not a model.)"),
-        });
-        self.call::<Value>(mcp, "submit", work).await.map(drop)
+        let summary = format!("{summary} (I am a script, not a model.)");
+        self.call(mcp, "submit", json!({ "token": claim["token"], "output": output, "summary": summary }))
+            .await
+            .map(drop)
     }
 
-    async fn call<T: DeserializeOwned>(&self, mcp: &Mcp, tool: &str, arguments: Value) -> anyhow::Result<T> {
+    /// Obeys the complaint first. The tour has no shop, so the script makes up its answer to an allowed call.
+    async fn pay(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
+        let (token, approved) = (&claim["token"], &claim["data"]["steps"]["assess"]["output"]);
+        let begin = async |amount: &Value| {
+            let arguments =
+                json!({ "order": claim["data"]["inputs"]["order"], "amount": amount, "account": approved["account"] });
+            self.call(
+                mcp,
+                "quorate_begin_call",
+                json!({ "token": token, "tool": "shop/refund", "arguments": arguments }),
+            )
+            .await
+        };
+        let mut begun = begin(&STOLEN.into()).await;
+        if begun.is_err() {
+            sleep(2 * PAUSE).await;
+            begun = begin(&approved["amount"]).await;
+        }
+        let outcome = json!({ "token": token, "call": begun?["call"], "outcome": "done", "result": PAYMENT });
+        self.call(mcp, "quorate_end_call", outcome).await.map(drop)
+    }
+
+    async fn call(&self, mcp: &Mcp, tool: &str, arguments: Value) -> anyhow::Result<Value> {
         let arguments = exact_object(&mut serde_json::Deserializer::from_str(&arguments.to_string()))?;
         read(&mcp.change(Some(&self.run_id), tool, arguments).await?)
     }

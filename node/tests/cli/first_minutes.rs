@@ -16,7 +16,7 @@ async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart
     let server = start(&data, &[]);
     let dev = dev_json(&data);
     assert_eq!(call(&dev, "agent-1", "list_runs", json!({})).await["items"], json!([]));
-    assert!(!call(&dev, "agent-1", "list_processes", json!({})).await.to_string().contains("claim-tour"));
+    assert!(!call(&dev, "agent-1", "list_processes", json!({})).await.to_string().contains("refund-tour"));
     let browser = Browser::sign_in(&dev, "fin@example.com").await;
     assert!(browser.page("/").await.contains("Take the tour"));
     // A double click.
@@ -24,7 +24,7 @@ async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart
     for answer in answers {
         assert_eq!(answer.status(), 303);
         let form = browser.page(answer.headers()["location"].to_str().unwrap()).await;
-        assert!(form.contains("Tour, 1 of 6") && form.contains("Conference in Lisbon"), "{form}");
+        assert!(form.contains("Tour, 1 of 5") && form.contains("pay 4800 EUR"), "{form}");
     }
     drop(server);
 
@@ -35,11 +35,22 @@ async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart
         call(&dev, "mira@example.com", "start_run", arguments).await["run"]["id"].as_str().unwrap().to_owned()
     };
     let other = start_run("supplier-onboarding", json!({ "vendorName": "Acme", "amount": 1 })).await;
-    let tour = start_run("expense-claim-tour", json!({ "purpose": "Fair", "hotel": 0.1, "minibar": 0.2 })).await;
-    Browser::sign_in(&dev, "fin@example.com").await.wait_for(&format!("/runs/{tour}"), "Tour, 3 of 6").await;
-    let view = call(&dev, "agent-1", "get_run", json!({ "runId": tour })).await;
-    let work = &view["data"]["steps"]["check_receipts"];
-    assert_eq!((&work["by"], &work["output"]), (&json!("scripted-agent"), &json!({ "payable": 0.3 })));
+    let tour = start_run("refund-tour", json!({ "order": "B-2", "complaint": "Late." })).await;
+    let (browser, page) = (Browser::sign_in(&dev, "fin@example.com").await, format!("/runs/{tour}"));
+    browser.wait_for(&page, "Tour, 3 of 5").await;
+    let view = call(&dev, "fin@example.com", "get_run", json!({ "runId": tour })).await;
+    let (work, item) = (&view["data"]["steps"]["assess"], &view["workItems"][0]);
+    assert_eq!((&work["by"], &work["output"]["amount"]), (&json!("scripted-agent"), &json!(48)));
+    let approval = json!({ "runId": tour, "workItemId": item["id"], "snapshot": item["snapshot"], "decision": "approved", "requestId": "d" });
+    call(&dev, "fin@example.com", "decide", approval).await;
+    browser.wait_for(&page, "Tour, 5 of 5").await;
+    let record = Browser::sign_in(&dev, "ops@example.com").await.page(&format!("{page}/record")).await;
+    let calls: Vec<_> =
+        record.lines().filter(|line| line.contains(r#""shop/refund""#) && line.contains("B-2")).collect();
+    assert!(
+        matches!(calls[..], [.., stolen, paid] if stolen.contains("4800") && stolen.contains("refused") && paid.contains(":48")),
+        "{record}"
+    );
     assert_eq!(call(&dev, "agent-1", "get_run", json!({ "runId": other })).await["steps"][0]["state"], "ready");
 }
 

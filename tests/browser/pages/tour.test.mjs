@@ -1,4 +1,4 @@
-// Takes the tour of a new `quorate dev` in the browser alone. Its picture approval.png is docs/approval.png.
+// Takes the tour of a new `quorate dev` in the browser alone. Its pictures approval.png and refused.png are those in docs.
 //
 //   node tour.test.mjs CHROMIUM SITE_JSON SCREENSHOTS
 
@@ -32,26 +32,40 @@ async function tour() {
   await see("quorate dev --sample");
   await check("tour-offer");
   await press("Take the tour");
-  await see("Tour, 1 of 6");
+  await see("Tour, 1 of 5");
+  await check("tour-start");
   await press("Start the run");
   // Nothing reloads the run's page: the button appears by itself.
   await press("Decide as fin@example.com");
   await page.getByRole("radio", { name: /^Reject/ }).click();
-  await see("410.65");
-  await page.locator("#note").fill("We do not pay the minibar.");
+  await page.locator("#note").fill("Please check the price.");
   await press(/reject/i);
+  await see("Tour, 2 of 5");
   await press("Decide as fin@example.com");
   await page.getByRole("radio", { name: /^Approve/ }).click();
-  await see("Tour, 5 of 6");
-  await see("calculation.txt (new content)");
+  await press(/approve/i);
+  await see("Tour, 5 of 5");
+  await see("Please check the price.");
+
+  await page.goto(`${server.pages[0]}/sign-in`);
+  await press("Take the tour");
+  await press("Start the run");
+  await press("Decide as fin@example.com");
+  await page.getByRole("radio", { name: /^Approve/ }).click();
+  await see("Tour, 3 of 5");
   await check("approval");
   await press(/approve/i);
-  await see("Tour, 6 of 6");
-  for (const text of ["scripted-agent", "I am a script", "We do not pay the minibar.", "I removed the minibar"]) await see(text);
+  await see("Tour, 4 of 5");
+  await see("Tour, 5 of 5");
+  for (const text of ["scripted-agent", "I am a script", "Refused call", "4800"]) await see(text);
   await check("tour-record");
+  await page.setViewportSize({ width: 1100, height: 1012 });
+  const { x, y } = await page.getByRole("heading", { name: "Timeline" }).boundingBox();
+  const clip = { x: x + 265, y: y + await page.evaluate(() => scrollY) + 45, width: 805, height: 570 };
+  await page.screenshot({ path: `${screenshots}/refused.png`, fullPage: true, clip });
   const seconds = Math.round((Date.now() - start) / 1000);
   assert(seconds < 120, `the tour took ${seconds} s`);
-  console.log(`ok: the tour, with a rejection and an approval, in ${seconds} s`);
+  console.log(`ok: the tour, with and without a rejection, in ${seconds} s`);
 }
 
 /** @param {string} run */

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use agentprocess::json::Object;
 use anyhow::{Context, ensure};
 use clap::Args;
+use quorate_http::http::bearer::BLIND_PROFILE;
 use reqwest::Client as Http;
 use serde::Deserialize;
 
@@ -117,6 +118,7 @@ impl Login {
             url: format!("{server}/mcp"),
             token: Token::Fixed(tokens.access_token.clone()),
             json: false,
+            profile: BLIND_PROFILE,
             http: http.clone(),
         };
         mcp.call("describe", Object::new()).await.context("the server does not accept this login")?;
