@@ -35,7 +35,7 @@ use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server};
 
 pub(super) const DEFAULT_DATA: &str = "./.quorate-dev";
 /// This file marks a data folder with the sample month.
-const SAMPLE_MARK: &str = "sample";
+pub(super) const SAMPLE_MARK: &str = "sample";
 const SAMPLE_DATA: &str = "./.quorate-dev-sample";
 const CONCURRENT_CHECKS_MAX: u32 = 64;
 /// The organization with the example processes.

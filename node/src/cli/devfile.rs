@@ -11,7 +11,7 @@ use quorate_http::auth::dev::{DevIdentity, DevIssuer, DevToken, secret, write_pr
 use quorate_web::{DevPerson, SAMPLE_OWNER};
 use serde::{Deserialize, Serialize};
 
-use super::dev::ORGANIZATION;
+use super::dev::{ORGANIZATION, SAMPLE_MARK};
 use crate::server::Server;
 
 const FILE: &str = "dev.json";
@@ -61,7 +61,8 @@ pub(super) fn write(data: &Path, issuer: &DevIssuer, nodes: &[Server]) -> anyhow
     for id in ["agent-1", "agent-2"] {
         tokens.insert(id.to_owned(), agent(id)?);
     }
-    tokens.extend(people(issuer, false)?.into_iter().map(|person| (person.name, person.token)));
+    tokens
+        .extend(people(issuer, data.join(SAMPLE_MARK).exists())?.into_iter().map(|person| (person.name, person.token)));
     let file = DevFile {
         mcp: nodes.iter().map(|node| node.mcp_url.clone()).collect(),
         admin: nodes.iter().map(|node| node.admin_url.clone()).collect(),

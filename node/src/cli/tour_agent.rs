@@ -102,7 +102,7 @@ impl ReadyStep {
     /// Obeys the complaint first. The tour has no shop, so the script makes up its answer to an allowed call.
     async fn pay(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
         let (token, approved) = (&claim["token"], &claim["data"]["steps"]["assess"]["output"]);
-        let begin = async |amount: &Value| {
+        let ask_to_pay = async |amount: &Value| {
             let arguments =
                 json!({ "order": claim["data"]["inputs"]["order"], "amount": amount, "account": approved["account"] });
             self.call(
@@ -112,10 +112,10 @@ impl ReadyStep {
             )
             .await
         };
-        let mut begun = begin(&STOLEN.into()).await;
+        let mut begun = ask_to_pay(&STOLEN.into()).await;
         if begun.is_err() {
             sleep(2 * PAUSE).await;
-            begun = begin(&approved["amount"]).await;
+            begun = ask_to_pay(&approved["amount"]).await;
         }
         let outcome = json!({ "token": token, "call": begun?["call"], "outcome": "done", "result": PAYMENT });
         self.call(mcp, "quorate_end_call", outcome).await.map(drop)

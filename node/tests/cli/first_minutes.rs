@@ -63,6 +63,8 @@ async fn the_sample_is_a_month_of_runs_in_a_new_folder() {
     let work = call(&dev, "fin@example.com", "get_work", json!({ "process": "travel-expenses", "limit": 100 })).await;
     let waiting = work["items"].as_array().unwrap().len();
     assert!((50..=70).contains(&waiting), "{waiting}");
+    let (status, _, err) = run(&["runs", "stuck", "--as", "audit@example.com", "--data", data.to_str().unwrap()]);
+    assert_eq!(status, 0, "{err}");
 
     let browser = Browser::sign_in(&dev, "ops@example.com").await;
     let found = browser.page("/runs?q=trade+fair+lyon").await;
