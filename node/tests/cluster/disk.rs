@@ -159,8 +159,8 @@ async fn an_erasure_on_a_mostly_full_disk_stops_no_writes() {
     assert!(!is_gone(runs[1].1) && cluster.status(0).await["problems"].to_string().contains("deleted data are still"));
 
     disk.fill(SIZE_MIB / 5 * MIB);
-    write_until(&cluster, &|readiness| readiness == "ready\n").await;
-    assert_eq!(files_with(&disk, runs[1].1), "");
+    // An erasure takes several log entries. A scrub that began before the last of them ends the warning too, and another one follows.
+    write_until(&cluster, &|readiness| readiness == "ready\n" && is_gone(runs[1].1)).await;
 
     // A crash during a compaction leaves a file that takes the rest of the disk.
     cluster.kill(0);
