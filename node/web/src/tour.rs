@@ -10,6 +10,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::post;
 use quorate_model::admin::ApplyRequest;
+use quorate_model::story::Story;
 use quorate_model::view::RunView;
 use quorate_proto::Refusal;
 use quorate_service::operations::Operator;
@@ -80,15 +81,17 @@ pub(super) struct Guide {
     pub(super) stage: Stage,
     /// The address of the open approval, unless the visitor is there and can decide.
     pub(super) approval: Option<String>,
+    /// False at the end if the visitor has changed the bindings, so that the wrong payment was allowed.
+    pub(super) shows_refusal: bool,
 }
 
 impl Guide {
     pub(super) fn for_start(visitor: &Visitor, process: &str) -> Option<Self> {
-        is_tour(visitor, process).then_some(Self { stage: Stage::Start, approval: None })
+        is_tour(visitor, process).then_some(Self { stage: Stage::Start, approval: None, shows_refusal: false })
     }
 
     /// `None` also if the run has left the path of the tour.
-    pub(super) fn for_run(visitor: &Visitor, view: &RunView) -> Option<Self> {
+    pub(super) fn for_run(visitor: &Visitor, view: &RunView, story: &Story) -> Option<Self> {
         let item = view.work_items.first();
         if !is_tour(visitor, &view.run.process) || item.is_some_and(|item| item.kind != "approve") {
             return None;
@@ -101,12 +104,13 @@ impl Guide {
             None if is_paying => Stage::Pay,
             None => Stage::Propose,
         };
-        Some(Self { stage, approval: item.map(|item| format!("/runs/{}/items/{}", view.run.id, item.id)) })
+        let approval = item.map(|item| format!("/runs/{}/items/{}", view.run.id, item.id));
+        Some(Self { stage, approval, shows_refusal: story.has_refused_call() })
     }
 
-    pub(super) fn for_decision(visitor: &Visitor, view: &RunView) -> Option<Self> {
-        let Self { stage, approval } = Self::for_run(visitor, view)?;
-        Some(Self { stage, approval: approval.filter(|_| !visitor.caller.groups.contains(FINANCE)) })
+    pub(super) fn for_decision(visitor: &Visitor, view: &RunView, story: &Story) -> Option<Self> {
+        let guide = Self::for_run(visitor, view, story)?;
+        Some(Self { approval: guide.approval.filter(|_| !visitor.caller.groups.contains(FINANCE)), ..guide })
     }
 
     pub(super) fn position(&self) -> String {

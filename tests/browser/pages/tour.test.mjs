@@ -57,7 +57,7 @@ async function tour() {
   await press(/approve/i);
   await see("Tour, 4 of 5");
   await see("Tour, 5 of 5");
-  for (const text of ["scripted-agent", "I am a script", "Refused call", "4800"]) await see(text);
+  for (const text of ["scripted-agent", "I am a script", "Refused call", "4800", "Quorate refused the call"]) await see(text);
   await check("tour-record");
   await page.setViewportSize({ width: 1100, height: 1012 });
   const { x, y } = await page.getByRole("heading", { name: "Timeline" }).boundingBox();
@@ -66,6 +66,20 @@ async function tour() {
   const seconds = Math.round((Date.now() - start) / 1000);
   assert(seconds < 120, `the tour took ${seconds} s`);
   console.log(`ok: the tour, with and without a rejection, in ${seconds} s`);
+}
+
+async function tourWithoutTheRule() {
+  await page.goto(`${server.pages[0]}/sign-in?to=/processes/refund-tour/bindings`);
+  await press("ops@example.com");
+  await page.getByLabel("Text of bindings.yaml").fill("roles: { finance-approver: g_finance }");
+  await press("Save");
+  await see("The bindings are saved");
+  await page.goto(`${server.pages[0]}/sign-in`);
+  for (const button of ["Take the tour", "Start the run", "Decide as fin@example.com"]) await press(button);
+  await page.getByRole("radio", { name: /^Approve/ }).click();
+  await press(/approve/i);
+  await see("shows no refused call");
+  console.log("ok: the tour claims no refusal that did not happen");
 }
 
 /** @param {string} run */
@@ -88,6 +102,7 @@ try {
   const other = await server.call("mira@example.com", "start_run", { process: "supplier-onboarding", inputs: { vendorName: "Acme", amount: 1 } });
   await tour();
   await updatesKeepWhatWasTyped(other.run.id);
+  await tourWithoutTheRule();
 } finally {
   await browser.close();
 }

@@ -46,10 +46,14 @@ impl Story {
         briefing
     }
 
+    pub fn has_refused_call(&self) -> bool {
+        let mut facts = self.entries.iter().flat_map(|entry| &entry.facts);
+        facts.any(|fact| matches!(fact, Fact::Warning { label: REFUSED_CALL, .. }))
+    }
+
     /// Why the approval of this step needs its own page, and must not be one of several.
     pub fn needs_own_page(&self, step: &str) -> Option<&'static str> {
-        let facts = || self.entries.iter().flat_map(|entry| &entry.facts);
-        if facts().any(|fact| matches!(fact, Fact::Warning { label: REFUSED_CALL, .. })) {
+        if self.has_refused_call() {
             Some("A tool call was refused.")
         } else if !self.briefing(step).warnings().is_empty() {
             Some("A check has not passed, or a step was possibly done twice.")

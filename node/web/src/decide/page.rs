@@ -166,7 +166,7 @@ impl Page {
         let limit = if step.work().is_some() { Some(Limit::read(web, visitor).await?) } else { None };
         let work = limit.map(|limit| Work::new((run, item), limit, fields, &posted, &files));
         let mut page = Self {
-            guide: Guide::for_decision(visitor, &run.view),
+            guide: Guide::for_decision(visitor, &run.view, &story),
             frame: visitor.frame(&format!("{}: {}", run.name(), run.titles.step(&step.id)), Section::Inbox),
             run: run.view.run.id.clone(),
             item: item.view.id.clone(),

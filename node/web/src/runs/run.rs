@@ -157,7 +157,7 @@ async fn show(
     let name = name(&found, titles);
     let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(html(&RunPage {
-        guide: Guide::for_run(&visitor, &view).filter(|_| choice.print.is_none()),
+        guide: Guide::for_run(&visitor, &view, &story).filter(|_| choice.print.is_none()),
         live: Live::new(&web, &visitor, &found, revision).filter(|_| choice.print.is_none() && choice.before.is_none()),
         frame: visitor.frame(&name, Section::Runs),
         name,
