@@ -12,9 +12,9 @@ LIMIT_S ?= 60
 RUNS ?= 3
 
 LIST_TARGETS = awk -F ':.*\#\# ' '/^\#\#@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z0-9-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
-# Builds a release, and runs a program of tests/harness against it: $(call harness,bench) runs quorate-bench.
-harness = . scripts/env && cargo build --locked --release -p quorate -p quorate-load && \
-  "$$CARGO_TARGET_DIR/release/quorate-$(1)" --binary "$$CARGO_TARGET_DIR/release/quorate"
+# Builds a release, and runs a program of tests/harness against it: $(call harness,bench) runs quorate-bench. BINARY= names another server.
+harness = . scripts/env && cargo build --locked --release $(if $(BINARY),,-p quorate) -p quorate-load && \
+  "$$CARGO_TARGET_DIR/release/quorate-$(1)" --binary "$(or $(BINARY),$$CARGO_TARGET_DIR/release/quorate)"
 
 ##@ Everyday
 
@@ -43,7 +43,7 @@ faults: setup ## Inject faults into a loaded server and a cluster, and check all
 bench: setup ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
 	@$(call harness,bench) --seconds $(LIMIT_S) --runs $(RUNS)
 
-package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=, ARCH=)
+package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=, ARCH=, PGO=no)
 	@$(if $(BINARY),,scripts/setup --package)
 	@VERSION="$(VERSION)" OUT="$(OUT)" BINARY="$(BINARY)" IMAGE="$(IMAGE)" ARCH="$(ARCH)" deploy/package/build
 

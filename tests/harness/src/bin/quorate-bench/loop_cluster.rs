@@ -67,8 +67,16 @@ impl LoopCluster {
         Ok(total)
     }
 
+    /// With SIGTERM, since an instrumented program writes its counts when it exits.
+    pub(super) async fn stop(mut self) -> Result<(), Error> {
+        for node in &mut self.cluster.nodes {
+            node.process.terminate().await?;
+        }
+        Ok(())
+    }
+
     /// Fails unless the servers have completed as many runs as the clients have counted.
-    pub(super) async fn check(self) -> Result<(), Error> {
+    pub(super) async fn check(&self) -> Result<(), Error> {
         let expected = usize::try_from(self.ended_runs)?;
         let mut listed = 0;
         let mut cursor = json!("");

@@ -24,6 +24,7 @@ mod scale;
 mod schedules;
 mod series;
 mod single_node;
+mod train;
 mod uploads;
 
 use std::path::{Path, PathBuf};
@@ -136,6 +137,8 @@ enum Command {
         #[arg(long, value_delimiter = ',', value_parser = isolation::names())]
         only: Vec<String>,
     },
+    /// Measure nothing, but give an instrumented build a typical load
+    Train,
     /// Measure only uploads, and the catch-up of a node that has missed them
     Uploads {
         /// Size of all files, in MiB
@@ -233,6 +236,10 @@ async fn measure(options: &Options, data: &Path) -> Result<Figures, Error> {
         }
         Some(Command::Uploads { mib }) => {
             uploads::measure(&options.binary, data, *mib, &mut figures).await?;
+            return Ok(figures);
+        }
+        Some(Command::Train) => {
+            train::run(&options.binary, data).await?;
             return Ok(figures);
         }
         None => {}
