@@ -66,17 +66,3 @@ pub enum GroupId {
 
 /// The result of a command, the same on every replica.
 pub type Outcome = Result<Reply, Refusal>;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_entry_of_a_newer_release_names_its_level() {
-        let entry = |level| codec::encode(&(level, Timestamp(5), 1_u64, 99_u8));
-        let error = |level| Entry::decode(&entry(level)).err().map(|error| error.0).unwrap_or_default();
-        let newer = FeatureLevels::SUPPORTED.newest + 1;
-        assert!(error(newer).contains(&format!("the cluster uses feature level {newer}")), "{}", error(newer));
-        assert!(!error(newer - 1).contains("feature level"), "{}", error(newer - 1));
-    }
-}

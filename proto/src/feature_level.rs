@@ -106,21 +106,3 @@ pub struct Release {
     /// Since when the node has had a release with these levels.
     pub since: Timestamp,
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_unsupported_level_names_the_release_to_install() {
-        let levels = FeatureLevels { oldest: 2, newest: 3 };
-        assert_eq!((levels.check(2, "node 4"), levels.check(3, "node 4")), (Ok(()), Ok(())));
-        let error = |level| levels.check(level, "node 4").err().unwrap_or_default();
-        assert_eq!(
-            error(4),
-            "the cluster uses feature level 4, but the release on node 4 supports only levels 2 to 3; install a newer release on \
-             node 4"
-        );
-        assert!(error(1).ends_with("install an older release on node 4"), "{}", error(1));
-    }
-}

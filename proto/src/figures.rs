@@ -299,19 +299,3 @@ pub struct FigureFilter {
     /// Whether the counter must be that of an open step that is overdue, or of its run.
     pub is_overdue: bool,
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_bucket_is_within_a_32nd_of_each_of_its_times() {
-        let edges = (5..64).flat_map(|bits| [(1u64 << bits) - 1, 1 << bits, (1 << bits) + 1]);
-        for ms in (0..100_000).chain(edges).chain([u64::MAX]) {
-            let middle = bucket_ms(bucket(ms));
-            assert!(middle.abs_diff(ms) <= ms / 32, "{ms} is shown as {middle}");
-            assert_eq!(bucket(middle), bucket(ms));
-            assert!(bucket(ms) <= bucket(ms.saturating_add(1)));
-        }
-    }
-}

@@ -103,30 +103,3 @@ impl FromStr for WorkItemId {
         if id.to_string() == text { Ok(id) } else { Err(InvalidId) }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ids_round_trip_and_have_one_spelling() {
-        let run = RunId(ShardedId { shard: 513, random: [255, 0, 1, 2, 3, 4, 5, 6, 7, 254] });
-        assert_eq!(run.to_string().parse(), Ok(run));
-        let item = WorkItemId { run, number: 31 };
-        assert_eq!(item.to_string().parse(), Ok(item));
-        for bad in [
-            "",
-            "r_",
-            "r_8f2",
-            &run.to_string().to_uppercase(),
-            &format!("{run}0"),
-            &item.to_string().replace("_31", "_031"),
-        ] {
-            assert_eq!(
-                bad.parse::<RunId>().map(|_| ()).and(bad.parse::<WorkItemId>().map(|_| ())),
-                Err(InvalidId),
-                "{bad}"
-            );
-        }
-    }
-}

@@ -1,0 +1,136 @@
+//! Tests of small types. They are not in the library, which would be compiled once more for them.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use agentprocess::json::Value;
+use agentprocess::time::Timestamp;
+use quorate_proto::condition::{Comparison, Condition};
+use quorate_proto::figures::{bucket, bucket_ms};
+use quorate_proto::{
+    Caller, CallerKind, ClientInfo, Entry, FeatureLevels, Grant, InvalidId, RunId, ShardedId, WorkItemId, codec,
+};
+
+fn json(text: &str) -> Value {
+    agentprocess::json::parse(text.as_bytes(), 9).unwrap()
+}
+
+fn comparison(test: &str) -> Comparison {
+    let condition = json(&format!(r#"{{"inputs.netAmount":{{{test}}}}}"#));
+    Condition::from_json(condition.as_object().unwrap()).unwrap().0.remove(0)
+}
+
+#[test]
+fn numbers_are_exact_and_another_type_decides_nothing() {
+    for (test, value, expected) in [
+        (r#""above":100"#, "100.000000000000000000001", Some(true)),
+        (r#""above":100"#, "1e2", Some(false)),
+        (r#""at_least":100"#, "100.0", Some(true)),
+        (r#""below":-1"#, "-2", Some(true)),
+        (r#""at_most":0"#, "1e-400", Some(false)),
+        (r#""above":100"#, r#""50""#, None),
+        (r#""above":100"#, "null", None),
+        (r#""equals":1"#, "1.0", Some(true)),
+        (r#""equals":true"#, r#""true""#, None),
+        (r#""not_equals":"a""#, r#""A""#, Some(true)),
+        (r#""one_of":["a","b"]"#, r#""b""#, Some(true)),
+        (r#""one_of":["a","b"]"#, r#""c""#, Some(false)),
+        (r#""one_of":["a","b"]"#, r#"["a"]"#, None),
+    ] {
+        assert_eq!(comparison(test).holds(Some(&json(value))), expected, "{value} {test}");
+    }
+}
+
+#[test]
+fn people_are_told_the_value_and_the_limit() {
+    let above = comparison(r#""above":100"#);
+    assert_eq!(above.explain(Some(&json("80000.1234"))), "Net amount is 80,000.1234, above 100.");
+    assert_eq!(above.explain(None), "Net amount is not known.");
+    assert_eq!(comparison(r#""below":0"#).explain(Some(&json("-123"))), "Net amount is -123, below 0.");
+}
+
+#[test]
+fn grants_and_groups_stay_apart() {
+    let groups = ["", " a", "auditor:"];
+    for grant in [
+        Grant::Auditor,
+        Grant::Publishes("leave"),
+        Grant::ClusterStatus,
+        Grant::Backup,
+        Grant::Step { process: "leave", step: "check" },
+        Grant::ActsFor("idp:7f/3a"),
+        Grant::CreatedBy("idp:7f/3a"),
+        Grant::Trigger,
+        Grant::Key,
+        Grant::Journal,
+        Grant::Held,
+        Grant::Blind,
+    ] {
+        let mut caller = Caller {
+            org: "demo".to_owned(),
+            kind: CallerKind::Agent,
+            id: "a".to_owned(),
+            person: None,
+            groups: groups.map(str::to_owned).into(),
+            operator: false,
+            processes: None,
+            client: ClientInfo::default(),
+        };
+        caller.grant(grant);
+        assert_eq!(caller.grants().collect::<Vec<_>>(), [grant]);
+        assert!(caller.user_groups().eq(groups));
+    }
+}
+
+#[test]
+fn an_entry_of_a_newer_release_names_its_level() {
+    let entry = |level| codec::encode(&(level, Timestamp(5), 1_u64, 99_u8));
+    let error = |level| Entry::decode(&entry(level)).err().map(|error| error.0).unwrap_or_default();
+    let newer = FeatureLevels::SUPPORTED.newest + 1;
+    assert!(error(newer).contains(&format!("the cluster uses feature level {newer}")), "{}", error(newer));
+    assert!(!error(newer - 1).contains("feature level"), "{}", error(newer - 1));
+}
+
+#[test]
+fn ids_round_trip_and_have_one_spelling() {
+    let run = RunId(ShardedId { shard: 513, random: [255, 0, 1, 2, 3, 4, 5, 6, 7, 254] });
+    assert_eq!(run.to_string().parse(), Ok(run));
+    let item = WorkItemId { run, number: 31 };
+    assert_eq!(item.to_string().parse(), Ok(item));
+    for bad in [
+        "",
+        "r_",
+        "r_8f2",
+        &run.to_string().to_uppercase(),
+        &format!("{run}0"),
+        &item.to_string().replace("_31", "_031"),
+    ] {
+        assert_eq!(
+            bad.parse::<RunId>().map(|_| ()).and(bad.parse::<WorkItemId>().map(|_| ())),
+            Err(InvalidId),
+            "{bad}"
+        );
+    }
+}
+
+#[test]
+fn a_bucket_is_within_a_32nd_of_each_of_its_times() {
+    let edges = (5..64).flat_map(|bits| [(1u64 << bits) - 1, 1 << bits, (1 << bits) + 1]);
+    for ms in (0..100_000).chain(edges).chain([u64::MAX]) {
+        let middle = bucket_ms(bucket(ms));
+        assert!(middle.abs_diff(ms) <= ms / 32, "{ms} is shown as {middle}");
+        assert_eq!(bucket(middle), bucket(ms));
+        assert!(bucket(ms) <= bucket(ms.saturating_add(1)));
+    }
+}
+
+#[test]
+fn an_unsupported_level_names_the_release_to_install() {
+    let levels = FeatureLevels { oldest: 2, newest: 3 };
+    assert_eq!((levels.check(2, "node 4"), levels.check(3, "node 4")), (Ok(()), Ok(())));
+    let error = |level| levels.check(level, "node 4").err().unwrap_or_default();
+    assert_eq!(
+        error(4),
+        "the cluster uses feature level 4, but the release on node 4 supports only levels 2 to 3; install a newer release on \
+         node 4"
+    );
+    assert!(error(1).ends_with("install an older release on node 4"), "{}", error(1));
+}
