@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
+use quorate::auth::dev::{DevIdentity, DevIssuer, DevToken};
 use serde_json::{Value, json};
 
 use crate::eventually;
 use crate::sample::{Sample, list, text};
-use crate::support::binary::run;
 use crate::support::cluster::TIMEOUT;
 
 /// The callers of one organization.
@@ -25,13 +26,9 @@ pub struct Client {
 impl Client {
     /// `issuer` is the folder with the key that signs access tokens.
     pub fn new(sample: &Sample, issuer: &Path, org: &str, mcp_url: &str, admin_url: &str) -> Self {
-        let token = |(caller, who): (&String, &Value)| {
-            let mut arguments = vec!["token", "--data", issuer.to_str().unwrap(), "--org", org];
-            arguments.extend(list(who).iter().map(text));
-            let (status, token, error) = run(&arguments);
-            assert_eq!(status, 0, "{error}");
-            (caller.clone(), token.trim().to_owned())
-        };
+        let issuer = DevIssuer::open(issuer).unwrap();
+        let token =
+            |(caller, options): (&String, &Value)| (caller.clone(), issuer.token(&token(org, options)).unwrap());
         Self {
             org: org.to_owned(),
             recorded: sample.recording["organizations"][org].clone(),
@@ -107,5 +104,18 @@ pub fn name(call: &Value) -> String {
     match call["tool"].as_str() {
         Some(tool) => format!("{tool} {:.300}", call["arguments"].to_string()),
         None => text(&call["path"]).to_owned(),
+    }
+}
+
+/// A caller is recorded as the options of `quorate token`.
+fn token(org: &str, options: &Value) -> DevToken {
+    let options: Vec<_> = list(options).iter().map(text).collect();
+    let value = |name| options.windows(2).find(|pair| pair[0] == name).map(|pair| pair[1].to_owned());
+    DevToken {
+        who: value("--agent").map(DevIdentity::Agent).or(value("--human").map(DevIdentity::Human)).unwrap(),
+        organization: org.to_owned(),
+        groups: value("--groups").iter().flat_map(|groups| groups.split(',')).map(str::to_owned).collect(),
+        operator: options.contains(&"--operator"),
+        ttl: Duration::from_hours(12),
     }
 }
