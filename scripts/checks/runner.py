@@ -3,8 +3,8 @@
 A check counts as one test, unless it prints its own counts: "word: 3 passed, 0 failed", or those of `cargo test`.
 A line "skipped: REASON" turns a pass into a skip. A check that fails or exceeds its time limit always adds a failure.
 
-A line such as "[quick]" starts a group. The quick checks run first. Then the slow ones run one after another,
-while those of "[background]" use the CPU time that they leave.
+A line such as "[quick]" starts a group. Checks start in the order of the table. The next one does not wait for those of
+"[background]", which use the CPU time that the others leave.
 """
 
 import argparse
@@ -29,7 +29,9 @@ CARGO_COUNTS = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+
 STOP_LIMIT_S = 20
 POLL_S = 0.05
 GROUPS = ("quick", "slow", "background")
-# Set when the runner exits, so that the background check stops, too.
+# One build alone often keeps only one core busy.
+BACKGROUND_CHECKS_MAX = 2
+# Set when the runner exits, so that the background checks stop, too.
 EXITING = threading.Event()
 
 
@@ -139,14 +141,16 @@ def run_check(check: Check, *, is_background: bool = False) -> Result:
 
 
 def run(checks: list[Check]) -> list[Result]:
-    quick, slow, background = ([check for check in checks if check.group == group] for group in GROUPS)
-    results = [run_check(check) for check in quick]
-    if not slow:
-        return results + [run_check(check) for check in background]
-    with ThreadPoolExecutor(max_workers=1) as pool:
-        pending = [pool.submit(run_check, check, is_background=True) for check in background]
+    if not any(check.group == "slow" for check in checks):
+        return [run_check(check) for check in checks]
+    results, pending = [], []
+    with ThreadPoolExecutor(max_workers=BACKGROUND_CHECKS_MAX) as pool:
         try:
-            results += [run_check(check) for check in slow]
+            for check in checks:
+                if check.group == "background":
+                    pending.append(pool.submit(run_check, check, is_background=True))
+                else:
+                    results.append(run_check(check))
             return results + [future.result() for future in pending]
         finally:
             EXITING.set()

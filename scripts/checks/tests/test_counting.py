@@ -76,16 +76,26 @@ class Counting(unittest.TestCase):
     def test_background_checks_run_beside_the_slow_ones_and_can_fail(self):
         with tempfile.TemporaryDirectory() as folder:
             meet = "cd {}; touch {}; until [ -e {} ]; do sleep 0.05; done".format
-            table = f"[slow]\na 20 {meet(folder, 'a', 'b')}\n"
-            table += f"[background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false"
+            table = f"[background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false\n"
+            table += f"[slow]\na 20 {meet(folder, 'a', 'b')}"
             self.assertIn("\n19\n", self.expect(table, (2, 1, 0)))
+
+    def test_a_background_check_waits_for_earlier_slow_ones_but_not_for_another_background_check(self):
+        with tempfile.TemporaryDirectory() as folder:
+            table = f"""[background]
+                a 20 until [ -e {folder}/c ]; do sleep 0.05; done
+                \n[slow]
+                b 20 sleep 0.3; touch {folder}/b
+                \n[background]
+                c 20 mv {folder}/b {folder}/c"""
+            self.expect(table, (3, 0, 0))
 
     def test_stopping_the_runner_ends_the_background_check(self):
         with tempfile.TemporaryDirectory() as folder:
-            table = f"""[slow]
-                a 60 until [ -s {folder}/id ]; do sleep 0.05; done; cat {folder}/id; exec sleep 200
-                \n[background]
-                b 600 echo $$ >{folder}/id; exec sleep 200"""
+            table = f"""[background]
+                b 600 echo $$ >{folder}/id; exec sleep 200
+                \n[slow]
+                a 60 until [ -s {folder}/id ]; do sleep 0.05; done; cat {folder}/id; exec sleep 200"""
             self.expect_that_stopping_ends_the_printed_process(table)
 
     def test_a_time_out_fails_even_if_the_check_then_exits_with_0(self):
