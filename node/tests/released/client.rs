@@ -26,6 +26,7 @@ pub struct Client {
 impl Client {
     /// `issuer` is the folder with the key that signs access tokens.
     pub fn new(sample: &Sample, issuer: &Path, org: &str, mcp_url: &str, admin_url: &str) -> Self {
+        assert!(DevIssuer::exists(issuer).unwrap(), "{} has no signing key", issuer.display());
         let issuer = DevIssuer::open(issuer).unwrap();
         let token =
             |(caller, options): (&String, &Value)| (caller.clone(), issuer.token(&token(org, options)).unwrap());
