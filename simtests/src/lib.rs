@@ -7,6 +7,7 @@ mod clients;
 mod coverage;
 mod dice;
 mod faults;
+mod hang;
 mod invariants;
 mod large;
 mod machine;

@@ -1,7 +1,5 @@
 //! One seed: clients work while faults happen. Then the faults end, the cluster must serve again, and the invariants are checked.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use madsim::runtime::Runtime;
 use tokio::task::spawn_local;
@@ -12,10 +10,8 @@ use crate::options::Options;
 use crate::plan::plan;
 use crate::ports::disk::Disk;
 use crate::world::{World, elapsed, sleep_ms, world};
-use crate::{aging, clients, invariants, large, report};
+use crate::{aging, clients, hang, invariants, large, report};
 
-/// Real time. A seed needs about a second, unless a task never yields or never sleeps.
-const HANG_LIMIT: Duration = Duration::from_mins(2);
 const STACK_BYTES: usize = 64 << 20;
 
 /// Prints the report of the first seed, and ends the process.
@@ -23,7 +19,7 @@ pub fn simulate(options: &Options) -> ! {
     let (seed, (setup, faults)) = (options.first, plan(options.first));
     let faults =
         (1..).zip(faults).filter(|(number, _)| !options.without.contains(number)).map(|(_, fault)| fault).collect();
-    let (is_large, limit) = (options.large, if options.large { options.limit } else { HANG_LIMIT });
+    let is_large = options.large;
     World::create(if is_large { large::setup() } else { setup }, options.late_flush);
     std::panic::set_hook(Box::new(|panic| report::finish(Some(("no_panic", panic.to_string())))));
     tracing::subscriber::set_global_default(report::NodeLog).expect("the only subscriber");
@@ -33,8 +29,13 @@ pub fn simulate(options: &Options) -> ! {
         if is_large { runtime.block_on(large::scenario()) } else { runtime.block_on(scenario(faults)) }
     };
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(simulation).expect("a thread");
-    std::thread::sleep(limit);
-    report::finish(Some(("no_hang", format!("the seed did not end within {limit:?} of real time"))))
+    let why = if is_large {
+        std::thread::sleep(options.limit);
+        format!("the seed did not end within {:?} of real time", options.limit)
+    } else {
+        hang::wait()
+    };
+    report::finish(Some(("no_hang", why)))
 }
 
 async fn scenario(mut faults: Vec<Fault>) {
