@@ -28,6 +28,8 @@ CARGO_COUNTS = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+
 # After SIGTERM, the fault tests remove their networks and disks.
 STOP_LIMIT_S = 20
 POLL_S = 0.05
+# A CI service may keep only the end of the log, so the summary repeats this many lines of each failed check.
+FAILURE_LINES = 80
 GROUPS = ("quick", "slow", "background")
 # One build alone often keeps only one core busy.
 BACKGROUND_CHECKS_MAX = 2
@@ -62,6 +64,7 @@ class Result:
     counts: Counts
     skip_reasons: list[str]
     seconds: float
+    last_lines: list[str]
 
 
 def read_table(text: str) -> list[Check]:
@@ -132,8 +135,10 @@ def run_check(check: Check, *, is_background: bool = False) -> Result:
         print(heading, end="", flush=True)
     start = time.monotonic()
     output, status = execute(check, is_background=is_background)
-    result = Result(check.name, count(output, status == 0), skip_reasons(output), time.monotonic() - start)
+    seconds = time.monotonic() - start
     timeout = f", stopped at its limit of {check.limit_s} s" if status is None else ""
+    last_lines = [f"== {check.name} failed{timeout}. Its last lines:", *output.splitlines()[-FAILURE_LINES:]]
+    result = Result(check.name, count(output, status == 0), skip_reasons(output), seconds, last_lines)
     if not EXITING.is_set():
         shown = f"\n{heading}{output}" if is_background else ""
         print(f"{shown}\n== {check.name} took {result.seconds:.1f} s{timeout} ({result.counts})", flush=True)
@@ -159,6 +164,9 @@ def run(checks: list[Check]) -> list[Result]:
 
 def report(results: list[Result]) -> Counts:
     if len(results) > 1:
+        for result in results:
+            if result.counts.failed:
+                print("", *result.last_lines, sep="\n")
         slowest = sorted(results, key=lambda result: -result.seconds)[:8]
         print("slowest:", ", ".join(f"{result.name} {result.seconds:.0f} s" for result in slowest))
     for result in results:

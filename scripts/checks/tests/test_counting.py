@@ -61,6 +61,13 @@ class Counting(unittest.TestCase):
         self.assertRegex(output, r"== b took \d+\.\d s")
         self.assertIn("skipped in c: no root\nTo repeat the failed checks: scripts/test a\n", output)
 
+    def test_the_summary_repeats_the_end_of_each_failed_check(self):
+        output = self.expect("[background]\na 60 seq 1000; false\n[slow]\nb 60 echo fine", (1, 1, 0))
+        summary = output.partition("== a failed. Its last lines:\n")[2]
+        self.assertTrue(summary.startswith("921\n922\n"), summary)
+        self.assertIn("\n1000\nslowest:", summary)
+        self.assertNotIn("b failed", output)
+
     def test_only_named_checks_run(self):
         self.expect("a 60 true\nb 60 false\nc 60 true", (2, 0, 0), "a", "c")
         unknown = run("a 60 true", "a", "b")
