@@ -14,7 +14,7 @@ use quorate_service::audit::{Content, Report, pem, read_public_keys, verify};
 use quorate_service::operations::{Operations, who};
 use sha2::{Digest, Sha256};
 
-use super::client::{Client, Connection};
+use super::client::{Client, Connection, Invalid};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -89,13 +89,14 @@ impl Audit {
                 let range = [("since", since), ("until", until)];
                 let range = range.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?)));
                 client.download("/audit", &range.collect::<Vec<_>>(), &mut out).await?;
-                if follow { print_new_entries(&client, out).await } else { Ok(()) }
+                // An error as JSON would become a line of the log.
+                if follow { print_new_entries(&Client { json: false, ..client }, out).await } else { Ok(()) }
             }
         }
     }
 }
 
-/// Continues the log for ever. Entries are printed once they have arrived completely, so that the chain stays intact.
+/// Continues the log. Entries are printed once they have arrived completely, so that the chain stays intact.
 async fn print_new_entries(client: &Client, mut out: LastLine<impl Write>) -> anyhow::Result<()> {
     loop {
         tokio::time::sleep(FOLLOW_INTERVAL).await;
@@ -104,6 +105,8 @@ async fn print_new_entries(client: &Client, mut out: LastLine<impl Write>) -> an
         let (hash, mut entries) = (hex(&Sha256::digest(&out.line)), Vec::new());
         match client.download("/audit", &[("after", next), ("prev", &hash)], &mut entries).await {
             Ok(()) => out.write_all(&entries).and_then(|()| out.flush())?,
+            // The clock was set back. Once it reaches the position again, a retry would succeed, but skip the entries before it.
+            Err(error) if error.is::<Invalid>() => return Err(error),
             Err(error) => eprintln!("quorate: {error:#}; trying again"),
         }
     }

@@ -28,6 +28,16 @@ pub(super) struct Client {
     pub(super) http: reqwest::Client,
 }
 
+/// The server has refused the request as `invalid`.
+#[derive(Debug)]
+pub(super) struct Invalid(anyhow::Error);
+
+impl std::fmt::Display for Invalid {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(out)
+    }
+}
+
 impl Client {
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         self.send(Method::GET, path, "").await
@@ -128,7 +138,8 @@ impl Client {
     /// Prints the issues of an error response, or its JSON body with `--json`.
     fn error(&self, url: &str, status: StatusCode, text: &str) -> anyhow::Error {
         match serde_json::from_str::<ErrorBody>(text) {
-            Ok(error) => print_error_body(&error, self.json),
+            Ok(body) if body.error.code == "invalid" => anyhow::Error::msg(Invalid(print_error_body(&body, self.json))),
+            Ok(body) => print_error_body(&body, self.json),
             Err(_) => anyhow::anyhow!("{url} returned {status}{}", other_error(status, text)),
         }
     }

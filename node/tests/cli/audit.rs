@@ -1,9 +1,14 @@
 //! `quorate audit` with a real server.
 
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
 use serde_json::json;
 
-use super::binary::{Folder, Server, dev_json, run, tool};
-use super::token;
+use super::binary::{Folder, Server, dev_json, quorate, run, tool};
+use super::robust::first_of_two_free_ports;
+use super::{advance, token};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_and_audit_logs_are_exported_and_checked() {
@@ -47,4 +52,51 @@ async fn records_and_audit_logs_are_exported_and_checked() {
     }
     let report = ok(&["audit", "verify", log.to_str().unwrap(), "--key", key]);
     assert!(report.starts_with("This is an audit log"), "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_followed_log_stays_valid_and_ends_before_it_would_miss_entries() {
+    let folder = Folder::new();
+    let [data, earlier] = ["data", "earlier"].map(|name| folder.0.join(name));
+    let listen = format!("127.0.0.1:{}", first_of_two_free_ports());
+    let serve = |data: &Path| {
+        let command = quorate(&["dev", "--data", data.to_str().unwrap(), "--listen", &listen, "--test-clock"]);
+        Server::new(data, &command).start_dev(data)
+    };
+    drop(serve(&data));
+    assert!(Command::new("cp").arg("-Rp").args([&data, &earlier]).status().unwrap().success());
+    let server = serve(&data);
+    let mut follower =
+        Server::start(&folder.0, &["audit", "log", "--follow", "--json", "--data", data.to_str().unwrap()]);
+    let printed = async |text: &str| {
+        let start = Instant::now();
+        while !follower.log().contains(text) {
+            assert!(start.elapsed() < Duration::from_mins(1), "{text} is not in\n{}", follower.log());
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let start_run = async |request_id: &str| {
+        let (dev, inputs) = (dev_json(&data), json!({ "vendorName": "Example Ltd", "amount": 5 }));
+        let start = json!({ "process": "supplier-onboarding", "inputs": inputs, "requestId": request_id });
+        let started = tool(&dev, token(&dev, "ops@example.com"), "start_run", start).await;
+        printed(started["data"]["run"]["id"].as_str().unwrap()).await;
+    };
+    printed(r#""signature""#).await;
+    start_run("one").await;
+    drop(server);
+    printed("trying again").await;
+
+    let server = serve(&data);
+    advance(&dev_json(&data), "10d").await;
+    start_run("two").await;
+    drop(server);
+
+    // The entries of the next ten days would come before the follower's position.
+    let _server = serve(&earlier);
+    assert_eq!(follower.wait_for_exit(), Some(1));
+    let output = follower.log();
+    assert!(output.contains("the clock was set back; start a new export with since"), "{output}");
+    let lines: String = output.split_inclusive('\n').filter(|line| line.starts_with('{')).collect();
+    let (status, _, err) = run(&["audit", "verify", folder.file("log.jsonl", &lines).to_str().unwrap()]);
+    assert_eq!(status, 0, "{err}");
 }

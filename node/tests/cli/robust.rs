@@ -107,7 +107,7 @@ fn dev_is_ready_only_with_its_file_and_its_examples() {
 }
 
 /// `quorate dev` uses the next port, too.
-fn first_of_two_free_ports() -> u16 {
+pub(super) fn first_of_two_free_ports() -> u16 {
     let mut pairs = std::iter::repeat_with(|| quorate_load::ports::free_ports(2).unwrap());
     pairs.find(|ports| ports[1] == ports[0] + 1).unwrap()[0]
 }
