@@ -36,7 +36,7 @@ pub(super) struct Login {
     /// Public URL of the server (default: that of your latest login)
     #[arg(value_name = "URL")]
     server: Option<String>,
-    /// Administration URL, for operators
+    /// Administration URL, for operators, owners and auditors
     #[arg(long, value_name = "URL")]
     admin: Option<String>,
     /// Use the access token in this file, or - to read it from standard input
