@@ -1,4 +1,4 @@
-//! Tells a seed that hangs from one that waits for a busy CPU. The time on the wall cannot tell them apart.
+//! A watchdog for a seed. It measures CPU time, because on a busy machine a healthy seed can take minutes of wall-clock time.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use rustix::time::{ClockId, clock_gettime};
 /// A seed needs a few seconds, unless a task never yields or never sleeps.
 const CPU_TIME_MAX: Duration = Duration::from_secs(100);
 const INTERVAL: Duration = Duration::from_mins(1);
-/// Even at the lowest priority on a busy machine, a thread gets far more in an interval.
+/// With less CPU time in an interval, the seed is blocked. Even a thread at the lowest priority gets far more.
 const PROGRESS_MIN: Duration = Duration::from_millis(2);
 
-/// Returns the reason once the other threads of this process hang.
+/// Blocks until the seed hangs, and returns the error message.
 pub fn wait() -> String {
     loop {
         let before = cpu_time();

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agentprocess::hex;
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, bail};
 use clap::{Args, Subcommand};
 use quorate_model::admin::AuditKeys;
 use quorate_service::audit::{Content, Report, pem, read_public_keys, verify};
@@ -61,7 +61,7 @@ enum AuditCommand {
         /// End at this time
         #[arg(long, value_name = "TIME", conflicts_with = "follow")]
         until: Option<String>,
-        /// Wait for new entries, and print them, too
+        /// Wait for new entries, and print them, too. Exits with 1 if the clock was set back before the last entry
         #[arg(long)]
         follow: bool,
     },
@@ -89,7 +89,7 @@ impl Audit {
                 let range = [("since", since), ("until", until)];
                 let range = range.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?)));
                 client.download("/audit", &range.collect::<Vec<_>>(), &mut out).await?;
-                // An error as JSON would become a line of the log.
+                // With `--json`, errors go to standard output, where they would corrupt the log.
                 if follow { print_new_entries(&Client { json: false, ..client }, out).await } else { Ok(()) }
             }
         }
@@ -105,8 +105,10 @@ async fn print_new_entries(client: &Client, mut out: LastLine<impl Write>) -> an
         let (hash, mut entries) = (hex(&Sha256::digest(&out.line)), Vec::new());
         match client.download("/audit", &[("after", next), ("prev", &hash)], &mut entries).await {
             Ok(()) => out.write_all(&entries).and_then(|()| out.flush())?,
-            // The clock was set back. Once it reaches the position again, a retry would succeed, but skip the entries before it.
-            Err(error) if error.is::<Invalid>() => return Err(error),
+            // The server refuses a cursor in the future. A later retry would succeed, but skip all entries before the cursor.
+            Err(error) if error.is::<Invalid>() => {
+                bail!("cannot continue the log; run the command again with --since, and write to a new file")
+            }
             Err(error) => eprintln!("quorate: {error:#}; trying again"),
         }
     }
