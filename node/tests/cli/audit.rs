@@ -57,14 +57,16 @@ async fn records_and_audit_logs_are_exported_and_checked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_followed_log_stays_valid_and_ends_before_it_would_miss_entries() {
     let folder = Folder::new();
-    let [data, earlier] = ["data", "earlier"].map(|name| folder.0.join(name));
+    let [data, restored, earlier] = ["data", "restored", "earlier"].map(|name| folder.0.join(name));
     let listen = format!("127.0.0.1:{}", first_of_two_free_ports());
     let serve = |data: &Path| {
         let command = quorate(&["dev", "--data", data.to_str().unwrap(), "--listen", &listen, "--test-clock"]);
         Server::new(data, &command).start_dev(data)
     };
     drop(serve(&data));
-    assert!(Command::new("cp").arg("-Rp").args([&data, &earlier]).status().unwrap().success());
+    for copy in [&restored, &earlier] {
+        assert!(Command::new("cp").arg("-Rp").args([&data, copy]).status().unwrap().success());
+    }
     let server = serve(&data);
     let mut follower =
         Server::start(&folder.0, &["audit", "log", "--follow", "--json", "--data", data.to_str().unwrap()]);
@@ -83,11 +85,19 @@ async fn a_followed_log_stays_valid_and_ends_before_it_would_miss_entries() {
     };
     printed(r#""signature""#).await;
     start_run("one").await;
+    let pause = async |data: &Path, reason: &str| {
+        assert_eq!(run(&["retention", "pause", "--reason", reason, "--data", data.to_str().unwrap()]).0, 0);
+        printed(reason).await;
+    };
+    pause(&data, "Lost in the restore").await;
     drop(server);
     printed("trying again").await;
 
-    let server = serve(&data);
-    advance(&dev_json(&data), "10d").await;
+    // Older data give the next entry the sequence number of the lost one.
+    let server = serve(&restored);
+    advance(&dev_json(&restored), "1m").await;
+    pause(&restored, "After the restore").await;
+    advance(&dev_json(&restored), "10d").await;
     start_run("two").await;
     drop(server);
 

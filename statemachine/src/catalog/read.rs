@@ -220,7 +220,13 @@ pub fn audit_rows_after(
     after: AuditKey,
     limit: usize,
 ) -> Result<Vec<(AuditKey, AuditRow)>, Fatal> {
-    let (mut found, mut next) = (Vec::new(), after.number + 1);
+    let (mut found, mut next) = (Vec::new(), after.number.saturating_add(1));
+    // After a restore, new rows reuse the numbers of lost ones. Only their time shows that they come after `after`.
+    while let Some((number, row)) = audit_rows(store, org, Some(next), 1)?.pop()
+        && row.at > after.at
+    {
+        next = number;
+    }
     while found.len() < limit {
         let rows = store.scan(keys::audit_rows_from(org, next), false, limit)?;
         let Some((last, _)) = rows.last() else { break };
