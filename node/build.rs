@@ -1,7 +1,7 @@
 //! Tells the compiler which commit it builds, in the variable `BUILD_COMMIT`.
 //!
 //! The variable `SOURCE_COMMIT` names the commit. Without it, git does. Without git or a repository, the commit is `unknown`.
-//! Only this package depends on the commit, so a new commit rebuilds no other one.
+//! A development build does not ask git, and says `dev`. Otherwise each commit would rebuild this package and its tests.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +12,12 @@ const DIGITS: usize = 7;
 fn main() {
     println!("cargo::rerun-if-env-changed=SOURCE_COMMIT");
     let named = std::env::var("SOURCE_COMMIT").ok().filter(|commit| !commit.is_empty());
-    let commit: String = named.or_else(checked_out_commit).unwrap_or_else(|| "unknown".to_owned());
+    let is_development = std::env::var("PROFILE").is_ok_and(|profile| profile == "debug");
+    let commit = match named {
+        Some(commit) => commit,
+        None if is_development => "dev".to_owned(),
+        None => checked_out_commit().unwrap_or_else(|| "unknown".to_owned()),
+    };
     println!("cargo::rustc-env=BUILD_COMMIT={}", commit.chars().take(DIGITS).collect::<String>());
 }
 

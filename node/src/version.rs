@@ -1,6 +1,6 @@
 //! The version of this program, and the commit that it was built from (`build.rs`).
 
-/// Such as `9cc8877`, or `unknown`.
+/// Such as `9cc8877`, `unknown`, or `dev` in a development build.
 pub const COMMIT: &str = env!("BUILD_COMMIT");
 
 /// Such as `0.2.0 (9cc8877)`.

@@ -56,6 +56,8 @@ fn the_build_script_finds_the_commit_and_watches_its_branch() {
     let head = |tree: &str| git(&root.join(tree), "rev-parse HEAD")[..7].to_owned();
     let in_git = |paths: [&str; 2]| paths.map(|path| clone.join(".git").join(path)).to_vec();
     assert_eq!(build(&script, &package, &[]), (head("clone"), in_git(["HEAD", "refs/heads/main"])));
+    assert_eq!(build(&script, &package, &[("PROFILE", "release")]).0, head("clone"));
+    assert_eq!(build(&script, &package, &[("PROFILE", "debug")]), ("dev".to_owned(), vec![]));
     let in_worktree = build(&script, &root.join("other/node"), &[]);
     assert_eq!(in_worktree, (head("other"), in_git(["worktrees/other/HEAD", "refs/heads/other"])));
     git(&clone, "pack-refs --all");

@@ -15,9 +15,13 @@ fn texts_in_backticks(text: &str) -> impl Iterator<Item = String> {
     text.split('`').skip(1).step_by(2).map(str::to_owned)
 }
 
+fn manual_page(name: &str) -> String {
+    std::fs::read_to_string(format!("{}/../docs/operators/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
 /// The rows of the tables in `docs/operators/metrics.md`: name, type, labels, meaning.
 fn documented() -> Metrics {
-    let page = include_str!("../../../docs/operators/metrics.md");
+    let page = manual_page("metrics.md");
     let rows = page.lines().filter(|line| line.starts_with("| `quorate_") || line.starts_with("| `process_"));
     rows.map(|row| {
         let cells: Vec<_> = row.split('|').map(str::trim).collect();
@@ -106,7 +110,7 @@ async fn the_documentation_describes_all_metrics() {
     for (file, text) in [
         ("alerts.yaml", include_str!("../../../deploy/monitoring/alerts.yaml")),
         ("dashboard.json", include_str!("../../../deploy/monitoring/dashboard.json")),
-        ("runbooks.md", include_str!("../../../docs/operators/runbooks.md")),
+        ("runbooks.md", manual_page("runbooks.md").as_str()),
     ] {
         let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
         let mut used = text.split(|c| !is_name(c)).filter(|word| word.starts_with("quorate_")).peekable();

@@ -6,13 +6,14 @@ use serde_json::{Value, json};
 use super::{jwk, now, sign};
 use crate::auth::{AuthError, Authenticator};
 
-const PAGE: &str = include_str!("../../../../../docs/operators/identity-providers.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operators/identity-providers.md");
 const TENANT: &str = "72f9b1c4-0000-4000-8000-000000000001";
 const OPERATORS: &str = "0b9f6a11-0000-4000-8000-000000000004";
 
 /// The settings below a heading, with a test key instead of the provider's.
 fn server(heading: &str) -> Authenticator {
-    let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let page = std::fs::read_to_string(PAGE).unwrap();
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let yaml = section.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap();
     let mut settings: Value = serde_saphyr::from_str(yaml).unwrap();
     let issuer = &mut settings["auth"]["issuers"][0];
