@@ -12,9 +12,11 @@ LIMIT_S ?= 60
 RUNS ?= 3
 
 LIST_TARGETS = awk -F ':.*\#\# ' '/^\#\#@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z0-9-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
-# Builds a release, and runs a program of tests/harness against it: $(call harness,bench) runs quorate-bench. BINARY= names another server.
-harness = . scripts/env && cargo build --locked --release $(if $(BINARY),,-p quorate) -p quorate-load && \
-  "$$CARGO_TARGET_DIR/release/quorate-$(1)" --binary "$(or $(BINARY),$$CARGO_TARGET_DIR/release/quorate)"
+# Builds the server and one program of tests/harness with a profile, and runs it against the server. BINARY= names another server.
+# For example, $(call harness,bench,release) runs quorate-bench.
+harness = scripts/setup --archive && . scripts/env && \
+  cargo build --locked --profile $(2) $(if $(BINARY),,-p quorate --bin quorate) -p quorate-load --bin quorate-$(1) && \
+  "$$CARGO_TARGET_DIR/$(2)/quorate-$(1)" --binary "$(or $(BINARY),$$CARGO_TARGET_DIR/$(2)/quorate)"
 
 ##@ Everyday
 
@@ -30,6 +32,10 @@ test-all: ## Run those, the linters, the simulation and the slow end-to-end chec
 	@scripts/setup --all
 	@scripts/test
 
+test-release: ## Run all checks and proofs, for hours. Continues after an interruption (PARTS="cluster worker")
+	@scripts/setup --all
+	@. scripts/env && scripts/test --release --progress "$$CARGO_TARGET_DIR/test-release" $(addprefix --part ,$(PARTS))
+
 lint: ## Run the quick checks: format, forbidden code, linters, clippy
 	@. scripts/env && cargo fmt --all --check && scripts/purity && scripts/lint && \
 	  cargo clippy --workspace --all-targets --locked -- -D warnings
@@ -37,11 +43,11 @@ lint: ## Run the quick checks: format, forbidden code, linters, clippy
 sim: setup ## Simulate clusters under faults, one seed after another (LIMIT_S=60, SEEDS=100, or SEED=7 to replay one)
 	@LIMIT_S=$(LIMIT_S) SEEDS=$(SEEDS) SEED=$(SEED) WITHOUT=$(WITHOUT) simtests/run $(ARGS)
 
-faults: setup ## Inject faults into a loaded server and a cluster, and check all writes (LIMIT_S=60)
-	@$(call harness,faults) --nodes 1,3 --seconds $(LIMIT_S) --agents 32
+faults: ## Inject faults into a loaded server and a cluster, and check all writes (LIMIT_S=60)
+	@$(call harness,faults,faults) --nodes 1,3 --seconds $(LIMIT_S) --agents 32
 
-bench: setup ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
-	@$(call harness,bench) --seconds $(LIMIT_S) --runs $(RUNS)
+bench: ## Measure a release build and compare it with etcd (LIMIT_S=60 RUNS=3)
+	@$(call harness,bench,release) --seconds $(LIMIT_S) --runs $(RUNS)
 
 package: ## Build the packages of a release: .tar.gz, .deb and container image (VERSION=, OUT=dist, BINARY=, IMAGE=, ARCH=, PGO=no)
 	@$(if $(BINARY),,scripts/setup --package)
@@ -77,8 +83,8 @@ sim-mutants: setup ## Count how many of 40 random mutants the simulation finds (
 
 ##@ Faults and upgrades of real servers
 
-faults-long: setup ## Inject faults into a loaded cluster for half an hour
-	@$(call harness,faults) --nodes 3 --seconds 1800 --agents 12 --pause-ms 100
+faults-long: ## Inject faults into a loaded cluster for half an hour
+	@$(call harness,faults,faults) --nodes 3 --seconds 1800 --agents 12 --pause-ms 100
 
 faults-proof: setup ## Check that the fault tests detect the bugs in tests/faults/bugs
 	@tests/faults/faults-proof
@@ -86,14 +92,14 @@ faults-proof: setup ## Check that the fault tests detect the bugs in tests/fault
 upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
 	@tests/faults/upgrade-proof
 
-failover: setup ## Measure how long writes stop when a leader is killed or frozen, and compare with etcd
-	@$(call harness,faults) --failover 10
+failover: ## Measure how long writes stop when a leader is killed or frozen, and compare with etcd
+	@$(call harness,faults,faults) --failover 10
 
-replace-proof: setup ## Replace all machines of a loaded cluster by the guide, singly and at once, and check all writes (MIB=500)
-	@$(call harness,faults) --replace-machines $(or $(MIB),500) --agents 8 --pause-ms 100
+replace-proof: ## Replace all machines of a loaded cluster by the guide, singly and at once, and check all writes (MIB=500)
+	@$(call harness,faults,faults) --replace-machines $(or $(MIB),500) --agents 8 --pause-ms 100
 
-week: setup ## Operate a loaded cluster through a busy week, and check all writes (LIMIT_S=600)
-	@$(call harness,week) --seconds $(WEEK_S) $(ARGS)
+week: ## Operate a loaded cluster through a busy week, and check all writes (LIMIT_S=600)
+	@$(call harness,week,faults) --seconds $(WEEK_S) $(ARGS)
 
 worker-faults: setup ## Let eight workers do 2,000 steps while workers and nodes are killed
 	@tests/services/worker-proof faults
@@ -119,14 +125,14 @@ bench-restart: ## Measure the restart of a node with many runs (ARGS="--open 100
 bench-scale: ## Measure the busiest node's CPU time for a write with 3, 6 and 9 nodes (ARGS="--grown-from OLD_BINARY")
 bench-schedules: ## Measure idle schedules, and many that are due at once (ARGS="--idle 10000 --due 1000 --seconds 60")
 bench-uploads: ## Measure uploads, and the catch-up of a node that has missed them (ARGS="--mib 1024")
-$(addprefix bench-,access figures fleet get-work idle isolation listeners pages refusals restart scale schedules uploads): bench-%: setup
-	@$(call harness,bench) $* $(ARGS)
+$(addprefix bench-,access figures fleet get-work idle isolation listeners pages refusals restart scale schedules uploads): bench-%:
+	@$(call harness,bench,release) $* $(ARGS)
 
-bench-crowd: setup ## Measure 5,000 waiting and 200 working agents, then an overload (LIMIT_S=60)
-	@$(call harness,bench) crowd --seconds $(LIMIT_S) $(ARGS)
+bench-crowd: ## Measure 5,000 waiting and 200 working agents, then an overload (LIMIT_S=60)
+	@$(call harness,bench,release) crowd --seconds $(LIMIT_S) $(ARGS)
 
 bench-peers: setup ## Compare the loop of agents with Restate (ARGS="--runs 5 --seconds 8 --limits 1,20")
-	@restate=$$(tests/harness/restate/setup) && $(call harness,bench) peers --restate "$$restate" $(ARGS)
+	@restate=$$(tests/harness/restate/setup) && $(call harness,bench,release) peers --restate "$$restate" $(ARGS)
 
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
 	@tests/services/worker-proof bench
@@ -137,8 +143,8 @@ bench-journal: setup ## Measure the time and the log entries that the journal ad
 bench-backtest: setup ## Measure the time and the memory of a backtest with 1,000 cases
 	@tests/services/worker-proof backtest
 
-bench-restore: setup ## Measure the loss and the duration of a restore (ARGS="--gib 10")
-	@. scripts/env && cargo build --locked --release -p quorate && \
+bench-restore: ## Measure the loss and the duration of a restore (ARGS="--gib 10")
+	@scripts/setup --archive && . scripts/env && cargo build --locked --release -p quorate && \
 	  PYTHONPATH=tests/services/monitoring timeout 3600 python3 tests/services/bench_restore.py "$$CARGO_TARGET_DIR/release/quorate" $(ARGS)
 
 ##@ Browsers
@@ -196,7 +202,8 @@ arm64-proof: ## Build the packages for arm64, and run their program under QEMU (
 	@$(if $(BINARY),,scripts/setup --package)
 	@BINARY="$(BINARY)" tests/packages/test-arm64
 
-test-kubernetes: setup ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
+test-kubernetes: ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
+	@scripts/setup --archive
 	@LIMIT_S=$(KUBERNETES_S) tests/kubernetes/test $(ARGS)
 
 ##@ Other checks

@@ -23,11 +23,38 @@ jobs:
       - run: micromamba create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge "$(grep ^cargo-deny= scripts/checks/tools.txt)"
       - run: '"$RUNNER_TEMP/tools/bin/cargo-deny" --locked --workspace check advisories'
 
-  simulation:
+  parts:
     runs-on: ubuntu-24.04
-    # `make sim-long` stops after four hours, and the build comes first.
-    timeout-minutes: 300
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
     steps:
       - uses: actions/checkout@v4
+      - id: list
+        run: |
+          parts=$(scripts/test --list-parts)
+          echo "names=$(jq --raw-input --null-input --compact-output '[inputs]' <<<"$parts")" >>"$GITHUB_OUTPUT"
+
+  release-checks:
+    needs: parts
+    runs-on: ubuntu-24.04
+    # Each check has its own limit in scripts/test.
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade builds the last release from the history.
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      - run: make sim-long
+      - if: matrix.part == 'protocol'
+        run: rustup toolchain install nightly --profile minimal && cargo install cargo-fuzz --locked
+      - if: matrix.part == 'platforms'
+        run: rustup target add aarch64-unknown-linux-gnu
+      - run: sudo apt-get update && sudo apt-get install --yes nginx tinyproxy-bin qemu-user libc6-arm64-cross
+      # Network faults, full disks and Kubernetes need root.
+      - run: sudo --preserve-env env "PATH=$PATH" make test-release PARTS=${{ matrix.part }}

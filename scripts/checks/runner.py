@@ -3,8 +3,7 @@
 A check counts as one test, unless it prints its own counts: "word: 3 passed, 0 failed", or those of `cargo test`.
 A line "skipped: REASON" turns a pass into a skip. A check that fails or exceeds its time limit always adds a failure.
 
-A line such as "[quick]" starts a group. Checks start in the order of the table. The next one does not wait for those of
-"[background]", which use the CPU time that the others leave.
+Checks start in the order of the table. The CPU time of a check includes all processes that their parents waited for.
 """
 
 import argparse
@@ -17,9 +16,12 @@ import sys
 import tempfile
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from dataclasses import asdict, dataclass
 from pathlib import Path
+
+from progress import Progress
+from table import Check, read_table
 
 SKIPPED = re.compile(r"^skipped: (.+)$", re.MULTILINE)
 # Lower case only: the "Total:" of the MCP suite includes scenarios that do not apply. Its exit status judges the rest.
@@ -30,7 +32,6 @@ STOP_LIMIT_S = 20
 POLL_S = 0.05
 # A CI service may keep only the end of the log, so the summary repeats this many lines of each failed check.
 FAILURE_LINES = 80
-GROUPS = ("quick", "slow", "background")
 # One build alone often keeps only one core busy.
 BACKGROUND_CHECKS_MAX = 2
 # Set when the runner exits, so that the background checks stop, too.
@@ -38,11 +39,9 @@ EXITING = threading.Event()
 
 
 @dataclass(frozen=True)
-class Check:
-    name: str
-    limit_s: int
-    command: str
-    group: str
+class Exit:
+    status: int
+    cpu_s: float
 
 
 @dataclass(frozen=True)
@@ -64,20 +63,8 @@ class Result:
     counts: Counts
     skip_reasons: list[str]
     seconds: float
+    cpu_s: float
     last_lines: list[str]
-
-
-def read_table(text: str) -> list[Check]:
-    checks, group = [], GROUPS[0]
-    for line in text.splitlines():
-        if line.startswith("["):
-            group = line.strip("[]")
-            if group not in GROUPS:
-                sys.exit(f"unknown group {line}; choose from {', '.join(GROUPS)}")
-        elif line.strip() and not line.startswith("#"):
-            name, limit_s, command = line.split(None, 2)
-            checks.append(Check(name, int(limit_s), command, group))
-    return checks
 
 
 def skip_reasons(output: str) -> list[str]:
@@ -96,66 +83,88 @@ def count(output: str, succeeded: bool) -> Counts:
     return counts + Counts(passed=-uncounted_skips, skipped=uncounted_skips)
 
 
-def stop(process: subprocess.Popen[bytes]) -> None:
+def poll(process: subprocess.Popen[bytes], options: int = os.WNOHANG) -> Exit | None:
+    """Like `Popen.poll`, which does not tell the CPU time."""
+    pid, status, usage = os.wait4(process.pid, options)
+    if not pid:
+        return None
+    process.returncode = os.waitstatus_to_exitcode(status)
+    return Exit(process.returncode, usage.ru_utime + usage.ru_stime)
+
+
+def stop(process: subprocess.Popen[bytes], ended: Exit | None) -> Exit:
     """Ends all processes in the check's group, also those that it left behind."""
     deadline = time.monotonic() + STOP_LIMIT_S
     # macOS refuses signals to a group of zombies.
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGTERM)
         while time.monotonic() < deadline:
-            process.poll()
+            ended = ended or poll(process)
             os.killpg(process.pid, 0)
             time.sleep(POLL_S)
         os.killpg(process.pid, signal.SIGKILL)
-    process.wait()
+    ended = ended or poll(process, options=0)
+    assert ended
+    return ended
 
 
-def execute(check: Check, *, is_background: bool) -> tuple[str, int | None]:
-    """Returns the output, and the exit status or `None` after a time-out. A foreground check shows its output."""
+def execute(check: Check, *, is_background: bool) -> tuple[str, int | None, float]:
+    """Returns the output, the exit status or `None` after a time-out, and the CPU time."""
     deadline = time.monotonic() + check.limit_s
     # A file, since a process that is left behind would keep a pipe open.
     with tempfile.NamedTemporaryFile("ab", prefix="quorate-test.") as log, open(log.name, errors="replace") as reader:
         command = ["nice", "-n", "19" if is_background else "0", "bash", "-euo", "pipefail", "-c", check.command]
         # Not a session of its own: Linux shares the CPU equally between sessions, whatever their priority.
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
+        ended = None
         try:
-            while (status := process.poll()) is None and time.monotonic() < deadline and not EXITING.wait(POLL_S):
+            while (ended := poll(process)) is None and time.monotonic() < deadline and not EXITING.wait(POLL_S):
                 if not is_background:
                     print(reader.read(), end="", flush=True)
         finally:
-            stop(process)
+            cpu_s = stop(process, ended).cpu_s
         if not is_background:
             print(reader.read(), end="")
-        return Path(log.name).read_text(errors="replace"), status
+        return Path(log.name).read_text(errors="replace"), ended.status if ended else None, cpu_s
 
 
-def run_check(check: Check, *, is_background: bool = False) -> Result:
+def run_check(check: Check, progress: Progress | None, *, is_background: bool = False) -> Result:
+    if progress and (saved := progress.load(check.name)):
+        print(f"== {check.name} has already passed with these sources", flush=True)
+        return Result(**saved | {"counts": Counts(**saved["counts"])})
     heading = f"== {check.name}: {check.command}\n"
     if not is_background:
         print(heading, end="", flush=True)
     start = time.monotonic()
-    output, status = execute(check, is_background=is_background)
+    output, status, cpu_s = execute(check, is_background=is_background)
     seconds = time.monotonic() - start
     timeout = f", stopped at its limit of {check.limit_s} s" if status is None else ""
     last_lines = [f"== {check.name} failed{timeout}. Its last lines:", *output.splitlines()[-FAILURE_LINES:]]
-    result = Result(check.name, count(output, status == 0), skip_reasons(output), seconds, last_lines)
+    result = Result(check.name, count(output, status == 0), skip_reasons(output), seconds, cpu_s, last_lines)
     if not EXITING.is_set():
         shown = f"\n{heading}{output}" if is_background else ""
-        print(f"{shown}\n== {check.name} took {result.seconds:.1f} s{timeout} ({result.counts})", flush=True)
+        times = f"{seconds:.1f} s, and {cpu_s:.1f} s of CPU time"
+        print(f"{shown}\n== {check.name} took {times}{timeout} ({result.counts})", flush=True)
+    if progress and result.counts.passed and not result.counts.failed:
+        progress.save(check.name, asdict(result) | {"last_lines": []})
     return result
 
 
-def run(checks: list[Check]) -> list[Result]:
-    if not any(check.group == "slow" for check in checks):
-        return [run_check(check) for check in checks]
-    results, pending = [], []
+def run(checks: list[Check], progress: Progress | None) -> list[Result]:
+    if all(check.heading.is_background for check in checks):
+        return [run_check(check, progress) for check in checks]
+    results = []
+    pending: list[Future[Result]] = []
     with ThreadPoolExecutor(max_workers=BACKGROUND_CHECKS_MAX) as pool:
         try:
             for check in checks:
-                if check.group == "background":
-                    pending.append(pool.submit(run_check, check, is_background=True))
-                else:
-                    results.append(run_check(check))
+                if check.heading.is_background:
+                    pending.append(pool.submit(run_check, check, progress, is_background=True))
+                    continue
+                # The later levels measure times, and build in the folders that the background checks lock.
+                if not check.heading.is_within("ci"):
+                    wait(pending)
+                results.append(run_check(check, progress))
             return results + [future.result() for future in pending]
         finally:
             EXITING.set()
@@ -167,8 +176,10 @@ def report(results: list[Result]) -> Counts:
         for result in results:
             if result.counts.failed:
                 print("", *result.last_lines, sep="\n")
-        slowest = sorted(results, key=lambda result: -result.seconds)[:8]
-        print("slowest:", ", ".join(f"{result.name} {result.seconds:.0f} s" for result in slowest))
+        print(f"\n{'check':<24}{'seconds':>8}{'CPU':>8}")
+        for result in results:
+            print(f"{result.name:<24}{result.seconds:>8.0f}{result.cpu_s:>8.0f}  {result.counts}")
+        print(f"CPU time of all checks: {sum(result.cpu_s for result in results):.0f} s")
     for result in results:
         for reason in result.skip_reasons:
             print(f"skipped in {result.name}: {reason}")
@@ -179,28 +190,52 @@ def report(results: list[Result]) -> Counts:
     return total
 
 
-def main() -> int:
+def parse_options(checks: list[Check]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test", description="Runs checks, and continues after a failure.")
-    parser.add_argument("names", nargs="*", metavar="NAME", help="the checks to run (default: all)")
-    parser.add_argument("--list", action="store_true", help="print the names of all checks")
-    tier = parser.add_mutually_exclusive_group()
-    tier.add_argument("--quick", action="store_true", help="only the checks of make test")
-    tier.add_argument("--rest", action="store_true", help="only the checks that make test leaves out")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="the checks to run (default: those of make test-all)")
+    levels = parser.add_mutually_exclusive_group()
+    for level, command in {"quick": "make test", "ci": ".ci/run", "release": "make test-release"}.items():
+        levels.add_argument(f"--{level}", dest="level", action="store_const", const=level, help=f"those of {command}")
+    parts = dict.fromkeys(check.heading.part for check in checks)
+    parser.add_argument("--part", action="append", choices=parts, help="only this part of make test-release")
+    parser.add_argument("--rest", action="store_true", help="leave out the checks of make test")
+    parser.add_argument("--progress", type=Path, metavar="FOLDER", help="keep passes there, and do not repeat them")
+    parser.add_argument("--list", action="store_true", help="print the names of the checks")
+    parser.add_argument("--list-parts", action="store_true", help="print the names of the parts")
     options = parser.parse_args()
-    checks = read_table(sys.stdin.read())
-    if options.quick or options.rest:
-        checks = [check for check in checks if (check.group == "quick") == options.quick]
-    names = [check.name for check in checks]
+    options.level = options.level or ("release" if options.names or options.part or options.list_parts else "all")
+    names = [check.name for check in checks if is_in_scope(check, options)]
+    if not names:
+        parser.error("these options together leave no check; remove one of them")
     if unknown := [name for name in options.names if name not in names]:
         parser.error(f"unknown check {unknown[0]}; choose from {', '.join(names)}")
-    if options.list:
-        print("\n".join(names))
+    options.names = options.names or names
+    return options
+
+
+def is_in_scope(check: Check, options: argparse.Namespace) -> bool:
+    if options.rest and check.heading.is_within("quick"):
+        return False
+    if options.part and check.heading.part not in options.part:
+        return False
+    return check.heading.is_within(options.level)
+
+
+def main() -> int:
+    table = read_table(sys.stdin.read())
+    options = parse_options(table)
+    checks = [check for check in table if check.name in options.names]
+    if options.list or options.list_parts:
+        print(*dict.fromkeys(check.heading.part if options.list_parts else check.name for check in checks), sep="\n")
         return 0
+    progress = Progress(options.progress) if options.progress else None
+    if progress:
+        print(f"Checking {progress.sources}. To repeat the checks that have passed, delete {progress.folder}")
     # The check has its own process group and does not get these signals. Exiting stops it.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, lambda received, _: sys.exit(128 + received))
-    return 1 if report(run([check for check in checks if check.name in (options.names or names)])).failed else 0
+    return 1 if report(run(checks, progress)).failed else 0
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Runs small tables of real commands through the runner of scripts/test."""
 
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -62,10 +63,10 @@ class Counting(unittest.TestCase):
         self.assertIn("skipped in c: no root\nTo repeat the failed checks: scripts/test a\n", output)
 
     def test_the_summary_repeats_the_end_of_each_failed_check(self):
-        output = self.expect("[background]\na 60 seq 1000; false\n[slow]\nb 60 echo fine", (1, 1, 0))
+        output = self.expect("[ci background]\na 60 seq 1000; false\n[ci]\nb 60 echo fine", (1, 1, 0))
         summary = output.partition("== a failed. Its last lines:\n")[2]
         self.assertTrue(summary.startswith("921\n922\n"), summary)
-        self.assertIn("\n1000\nslowest:", summary)
+        self.assertIn("\n1000\n\ncheck ", summary)
         self.assertNotIn("b failed", output)
 
     def test_only_named_checks_run(self):
@@ -74,34 +75,54 @@ class Counting(unittest.TestCase):
         self.assertEqual((unknown.returncode, unknown.stdout), (2, ""))
         self.assertIn("unknown check b; choose from a", unknown.stderr)
 
-    def test_each_check_is_in_one_tier(self):
-        table = "[quick]\na 60 true\n[slow]\nb 60 false\n[background]\nc 60 echo skipped: no root"
-        self.expect(table, (1, 0, 0), "--quick")
-        self.expect(table, (0, 1, 1), "--rest")
-        self.expect(table, (1, 1, 1))
+    def test_each_level_includes_the_ones_before_it(self):
+        table = "[quick]\na 9 true\n[ci]\nb 9 true\n[all x]\nc 9 true\n[release x]\nd 9 true\n[release y]\ne 9 true"
+        for options, names in {
+            "--quick": "a",
+            "--ci": "ab",
+            "--ci --rest": "b",
+            "": "abc",
+            "--rest": "bc",
+            "--release": "abcde",
+            "--part x": "cd",
+            "--part ci --part y": "abe",
+            "e a": "ae",
+        }.items():
+            with self.subTest(options):
+                output = self.expect(table, (len(names), 0, 0), *options.split())
+                self.assertEqual(re.findall(r"== (\w) took", output), list(names))
+        for options in ("--part z", "--quick --rest", "--ci --part x", "--quick e"):
+            self.assertEqual(run(table, *options.split()).returncode, 2, options)
+
+    def test_cpu_time_belongs_to_the_check_whose_processes_used_it(self):
+        spin = shlex.join([sys.executable, "-c", "import time; any(time.process_time() > 0.5 for _ in iter(int, 1))"])
+        output = self.expect(f"[ci]\na 60 {spin}; {spin}; true\nb 60 sleep 1", (2, 0, 0))
+        busy, idle = map(float, re.findall(r"([\d.]+) s of CPU time", output))
+        self.assertGreaterEqual(busy, 1)
+        self.assertLess(idle, 0.5)
 
     def test_background_checks_run_beside_the_slow_ones_and_can_fail(self):
         with tempfile.TemporaryDirectory() as folder:
             meet = "cd {}; touch {}; until [ -e {} ]; do sleep 0.05; done".format
-            table = f"[background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false\n"
-            table += f"[slow]\na 20 {meet(folder, 'a', 'b')}"
+            table = f"[ci background]\nb 20 {meet(folder, 'b', 'a')}; nice\nc 20 false\n"
+            table += f"[ci]\na 20 {meet(folder, 'a', 'b')}"
             self.assertIn("\n19\n", self.expect(table, (2, 1, 0)))
 
     def test_a_background_check_waits_for_earlier_slow_ones_but_not_for_another_background_check(self):
         with tempfile.TemporaryDirectory() as folder:
-            table = f"""[background]
+            table = f"""[ci background]
                 a 20 until [ -e {folder}/c ]; do sleep 0.05; done
-                \n[slow]
+                \n[ci]
                 b 20 sleep 0.3; touch {folder}/b
-                \n[background]
+                \n[ci background]
                 c 20 mv {folder}/b {folder}/c"""
             self.expect(table, (3, 0, 0))
 
     def test_stopping_the_runner_ends_the_background_check(self):
         with tempfile.TemporaryDirectory() as folder:
-            table = f"""[background]
+            table = f"""[ci background]
                 b 600 echo $$ >{folder}/id; exec sleep 200
-                \n[slow]
+                \n[ci]
                 a 60 until [ -s {folder}/id ]; do sleep 0.05; done; cat {folder}/id; exec sleep 200"""
             self.expect_that_stopping_ends_the_printed_process(table)
 

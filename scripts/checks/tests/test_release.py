@@ -1,0 +1,65 @@
+"""`make test-release` leaves nothing out, and continues after an interruption."""
+
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+# Targets that check nothing, or whose checks scripts/test runs without make.
+OTHER_TARGETS = r"bench.*|help.*|dev|setup|agentd|package|test|test-all|test-release|lint|sim|scenario-gaps"
+
+
+class Completeness(unittest.TestCase):
+    def test_each_proof_target_is_a_check(self):
+        targets = re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
+        called = re.findall(r"^[a-z].* make ([a-z0-9-]+)", (ROOT / "scripts/test").read_text(), re.MULTILINE)
+        self.assertEqual({target for target in targets if not re.fullmatch(OTHER_TARGETS, target)}, set(called))
+
+    def test_the_readme_describes_each_part(self):
+        parts = subprocess.check_output([ROOT / "scripts/test", "--list-parts"], text=True, timeout=60).split()
+        section = (ROOT / "tests/README.md").read_text().partition("## Which part to run")[2].partition("\n## ")[0]
+        self.assertEqual(re.findall(r"^\| `([a-z-]+)` \|", section, re.MULTILINE), parts)
+
+
+class Continuing(unittest.TestCase):
+    def setUp(self):
+        self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()), "tree")
+        self.tree.mkdir()
+        self.shell("git init; git config user.name t; git config user.email t@example.com")
+        self.shell("touch old; git add old; git commit -m one")
+
+    def shell(self, command):
+        subprocess.run(["sh", "-ec", command], cwd=self.tree, capture_output=True, timeout=60, check=True)
+
+    def started(self, table):
+        command = [sys.executable, ROOT / "scripts/checks/runner.py", "--progress", "../progress"]
+        self.result = subprocess.run(
+            command, cwd=self.tree, input=table, capture_output=True, text=True, timeout=120, check=False
+        )
+        return "".join(re.findall(r"^== (\w):", self.result.stdout, re.MULTILINE))
+
+    def test_only_checks_that_passed_are_left_out(self):
+        table = """a 60 echo tests: 5 passed, 0 failed
+            b 60 false
+            c 60 echo skipped: no root
+            d 60 [ -e ../stopped ] || { touch ../stopped; kill $PPID; exec sleep 50; }
+            e 60 true"""
+        self.assertEqual(self.started(table), "abcd")
+        self.assertEqual(self.started(table), "bcde")
+        self.assertEqual(self.started(table), "bc")
+        self.assertEqual(self.result.stdout.splitlines()[-1], "7 passed, 1 failed, 1 skipped")
+        self.assertEqual(self.result.returncode, 1)
+
+    def test_other_sources_start_again(self):
+        for change in ("true", "echo 1 >old", "touch 'new ä'", "echo 1 >'new ä'", "git commit --allow-empty -m two"):
+            self.shell(change)
+            self.assertEqual(self.started("a 60 true"), "a", change)
+            self.assertEqual(self.started("a 60 true"), "", change)
+
+    def test_a_pass_is_not_kept_if_the_sources_changed_meanwhile(self):
+        self.started("a 60 echo 1 >old")
+        self.shell("git checkout old")
+        self.assertEqual(self.started("a 60 true"), "a")
