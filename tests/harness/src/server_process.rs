@@ -179,6 +179,15 @@ impl ServerProcess {
         Some((ticks()? + ticks()?) * 1000 / rustix::param::clock_ticks_per_second())
     }
 
+    /// How often its present threads have gone to sleep.
+    pub fn wake_ups(&self) -> Option<u64> {
+        let of_thread = |thread: std::fs::DirEntry| {
+            let status = std::fs::read_to_string(thread.path().join("status")).ok()?;
+            status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse::<u64>().ok()
+        };
+        Some(std::fs::read_dir(format!("/proc/{}/task", self.pid()?)).ok()?.flatten().filter_map(of_thread).sum())
+    }
+
     /// The resident memory.
     pub fn memory_mib(&self) -> Option<u32> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()?)).ok()?;

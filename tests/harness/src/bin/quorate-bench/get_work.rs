@@ -11,6 +11,7 @@ use serde_json::json;
 use super::Figures;
 use super::agent_loop::{STEPS, Source, work};
 use super::loop_cluster::LoopCluster;
+use super::phase::Pace;
 use super::series::{Row, Series, meets};
 
 const TARGET_MET: &str = "get_work_target_met";
@@ -59,7 +60,7 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
             filled = ready;
             for &agents in &options.agents {
                 let case = format!("{nodes}_nodes_{ready}_ready_{agents}_agents");
-                cluster.run(Source::GetWork { limit: options.limit }, agents.into(), WARM_UP).await?;
+                cluster.run(Source::GetWork { limit: options.limit }, Pace::Clients(agents.into()), WARM_UP).await?;
                 for _ in 0..options.runs {
                     series.record(case.clone(), compare(&mut cluster, agents.into(), options).await?);
                 }
@@ -86,9 +87,9 @@ async fn fill(cluster: &LoopCluster, runs: Range<usize>) -> Result<(), Error> {
 
 async fn compare(cluster: &mut LoopCluster, agents: usize, options: &Options) -> Result<Row, Error> {
     let duration = Duration::from_secs(options.seconds);
-    let without = cluster.run(Source::OwnRun, agents, duration).await?;
-    let with = cluster.run(Source::GetWork { limit: options.limit }, agents, duration).await?;
-    let take = cluster.run(Source::Take, agents, duration).await?;
+    let without = cluster.run(Source::OwnRun, Pace::Clients(agents), duration).await?;
+    let with = cluster.run(Source::GetWork { limit: options.limit }, Pace::Clients(agents), duration).await?;
+    let take = cluster.run(Source::Take, Pace::Clients(agents), duration).await?;
     Ok(vec![
         ("cpu_take_ms", take.cpu_ms),
         ("takes_per_step", take.per_step(take.counts.lists)),

@@ -13,7 +13,7 @@ use quorate_load::testbed::Testbed;
 use serde_json::json;
 
 use super::agent_loop::{STEPS, Source, THREE_STEPS, call, work};
-use super::phase::Phase;
+use super::phase::{Pace, Phase};
 
 const IDLE_CONNECTIONS_MAX: usize = 1000;
 
@@ -47,11 +47,11 @@ impl LoopCluster {
         self.cluster.nodes.iter().map(|node| &node.process).collect()
     }
 
-    pub(super) async fn run(&mut self, source: Source, clients: usize, duration: Duration) -> Result<Phase, Error> {
+    pub(super) async fn run(&mut self, source: Source, pace: Pace, duration: Duration) -> Result<Phase, Error> {
         let flushes_before = self.flushes().await?;
         let agent = self.agent.clone();
         let one_loop = move |client| work(agent.starting_at(client), source, STEPS.len());
-        let mut phase = Phase::measure(&self.servers(), clients, duration, one_loop).await?;
+        let mut phase = Phase::measure(&self.servers(), pace, duration, one_loop).await?;
         phase.flushes = self.flushes().await? - flushes_before;
         self.ended_runs += phase.counts.ended_runs;
         Ok(phase)

@@ -24,6 +24,7 @@ mod scale;
 mod schedules;
 mod series;
 mod single_node;
+mod steady;
 mod train;
 mod uploads;
 

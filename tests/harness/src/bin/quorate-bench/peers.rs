@@ -14,9 +14,10 @@ use serde_json::json;
 use super::Figures;
 use super::agent_loop::Source;
 use super::loop_cluster::LoopCluster;
-use super::phase::Phase;
+use super::phase::{Pace, Phase};
 use super::restate::{Restate, RestateCluster};
 use super::series::{Series, meets};
+use super::steady::{FixedRate, Measured};
 
 const TARGET_MET: &str = "peers_target_met";
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -28,6 +29,8 @@ const GOALS: [(Shape, &str, f64); 4] = [
     (Shape::Single, "take", 0.9),
     (Shape::Sharded, "take", 0.7),
 ];
+/// The figures of three nodes at a fixed rate.
+const STEADY_GOALS: [(&str, f64); 2] = [("cpu_to_restate", 0.6), ("p99_to_restate", 1.0)];
 
 #[derive(clap::Args)]
 pub(super) struct Options {
@@ -52,6 +55,8 @@ pub(super) struct Options {
     /// Do not measure how long one run takes alone
     #[arg(long)]
     skip_alone: bool,
+    #[command(flatten)]
+    steady: FixedRate,
 }
 
 /// Restate comes before the shapes that are compared with it.
@@ -92,20 +97,37 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
     for run in 1..=options.runs {
         println!("run {run} of {}", options.runs);
         let mut restate_by_size = BTreeMap::new();
+        let mut steady_restate_by_size = BTreeMap::new();
         for shape in Shape::value_variants().iter().copied().filter(is_chosen) {
             let folder = data.join(shape.name());
             let size = shape.nodes();
+            let steady_case = format!("{}_steady", shape.name());
             if matches!(shape, Shape::RestateSingle | Shape::RestateCluster) {
                 let Some(restate) = &restate else {
                     println!("{}: skipped without --restate", shape.name());
                     continue;
                 };
-                let cluster = restate.start_cluster(&folder, size, options.clients.into()).await?;
-                restate_by_size.insert(size, measure_restate(cluster, shape, options, &mut series).await?);
+                let mut cluster = restate.start_cluster(&folder, size, options.clients.into()).await?;
+                if !options.steady.only_steady {
+                    restate_by_size.insert(size, measure_restate(&mut cluster, shape, options, &mut series).await?);
+                }
+                let Measured { phase, row } = options.steady.measure_restate(&mut cluster).await?;
+                series.record(steady_case, row);
+                steady_restate_by_size.insert(size, phase);
+                cluster.check().await?;
             } else {
-                let cluster =
+                let mut cluster =
                     LoopCluster::start(binary, &folder, size, (shape == Shape::OneShard).then_some(1)).await?;
-                measure_quorate(cluster, shape, restate_by_size.get(&size), options, &mut series).await?;
+                if !options.steady.only_steady {
+                    measure_quorate(&mut cluster, shape, restate_by_size.get(&size), options, &mut series).await?;
+                }
+                let Measured { phase, mut row } = options.steady.measure_quorate(&mut cluster).await?;
+                if let Some(restate) = steady_restate_by_size.get(&size) {
+                    row.push(("cpu_to_restate", phase.cpu_ms / restate.cpu_ms));
+                    row.push(("p99_to_restate", phase.p99_ms / restate.p99_ms));
+                }
+                series.record(steady_case, row);
+                cluster.check().await?;
             }
             std::fs::remove_dir_all(folder)?;
         }
@@ -114,17 +136,20 @@ pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figur
     let verdicts = GOALS
         .map(|(shape, source, goal)| meets(figures, &format!("peers_{}_{source}_cpu_to_restate", shape.name()), goal));
     figures.insert(TARGET_MET.to_owned(), json!(verdicts.into_iter().flatten().reduce(|a, b| a && b)));
+    let verdicts = STEADY_GOALS
+        .map(|(name, goal)| meets(figures, &format!("peers_{}_steady_{name}", Shape::Sharded.name()), goal));
+    figures.insert("peers_steady_target_met".to_owned(), json!(verdicts.into_iter().flatten().reduce(|a, b| a && b)));
     Ok(())
 }
 
 async fn measure_restate(
-    mut cluster: RestateCluster<'_>,
+    cluster: &mut RestateCluster<'_>,
     shape: Shape,
     options: &Options,
     series: &mut Series,
 ) -> Result<Phase, Error> {
-    cluster.run(options.clients.into(), WARM_UP).await?;
-    let phase = cluster.run(options.clients.into(), Duration::from_secs(options.seconds)).await?;
+    cluster.run(Pace::Clients(options.clients.into()), WARM_UP).await?;
+    let phase = cluster.run(Pace::Clients(options.clients.into()), Duration::from_secs(options.seconds)).await?;
     let mut row = vec![
         ("runs_per_s", phase.loops_per_s),
         ("cpu_ms", phase.cpu_ms),
@@ -132,15 +157,14 @@ async fn measure_restate(
         ("cpu_with_service_ms", phase.cpu_ms + phase.service_cpu_ms),
     ];
     if !options.skip_alone {
-        row.push(("alone_ms", cluster.run(1, ALONE_TIME).await?.p50_ms));
+        row.push(("alone_ms", cluster.run(Pace::Clients(1), ALONE_TIME).await?.p50_ms));
     }
     series.record(shape.name().to_owned(), row);
-    cluster.check().await?;
     Ok(phase)
 }
 
 async fn measure_quorate(
-    mut cluster: LoopCluster,
+    cluster: &mut LoopCluster,
     shape: Shape,
     restate: Option<&Phase>,
     options: &Options,
@@ -151,9 +175,10 @@ async fn measure_quorate(
     for (n, (name, source)) in options.limits.iter().map(listed).chain([("take".to_owned(), Source::Take)]).enumerate()
     {
         if n == 0 {
-            cluster.run(source, options.clients.into(), WARM_UP).await?;
+            cluster.run(source, Pace::Clients(options.clients.into()), WARM_UP).await?;
         }
-        let phase = cluster.run(source, options.clients.into(), Duration::from_secs(options.seconds)).await?;
+        let phase =
+            cluster.run(source, Pace::Clients(options.clients.into()), Duration::from_secs(options.seconds)).await?;
         // Each client does as many steps as it starts, so no run stays open.
         if f64::from(phase.counts.ended_runs) < phase.loops {
             return Err(format!("only {} of {} runs have ended", phase.counts.ended_runs, phase.loops).into());
@@ -167,7 +192,7 @@ async fn measure_quorate(
             row.push(("flushes_per_write", phase.flushes_per_write()));
         }
         if !options.skip_alone {
-            row.push(("alone_ms", cluster.run(source, 1, ALONE_TIME).await?.p50_ms));
+            row.push(("alone_ms", cluster.run(source, Pace::Clients(1), ALONE_TIME).await?.p50_ms));
         }
         if let Some(restate) = restate {
             row.push(("cpu_to_restate", phase.cpu_ms / restate.cpu_ms));
@@ -175,5 +200,5 @@ async fn measure_quorate(
         }
         series.record(format!("{}_{name}", shape.name()), row);
     }
-    cluster.check().await
+    Ok(())
 }

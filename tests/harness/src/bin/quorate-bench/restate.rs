@@ -13,7 +13,7 @@ use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 
 use super::agent_loop::{Counts, STEPS};
-use super::phase::{Phase, cpu_ms};
+use super::phase::{Pace, Phase, cpu_ms};
 
 const RETRY_LIMIT: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -74,17 +74,21 @@ impl Restate {
         let mut cluster =
             RestateCluster { service: &self.service, nodes, handler_urls, admin_url, http, ended_runs: 0 };
         // These calls wait until the partitions have leaders.
-        cluster.run(clients, Duration::ZERO).await?;
+        cluster.run(Pace::Clients(clients), Duration::ZERO).await?;
         Ok(cluster)
     }
 }
 
 impl RestateCluster<'_> {
-    pub(super) async fn run(&mut self, clients: usize, duration: Duration) -> Result<Phase, Error> {
+    pub(super) fn servers(&self) -> Vec<&ServerProcess> {
+        self.nodes.iter().collect()
+    }
+
+    pub(super) async fn run(&mut self, pace: Pace, duration: Duration) -> Result<Phase, Error> {
         let service_before = cpu_ms([self.service])?;
         let (http, urls) = (self.http.clone(), self.handler_urls.clone());
         let work = move |client: usize| invoke(http.post(&urls[client % urls.len()]));
-        let mut phase = Phase::measure(&Vec::from_iter(&self.nodes), clients, duration, work).await?;
+        let mut phase = Phase::measure(&self.servers(), pace, duration, work).await?;
         phase.service_cpu_ms = (cpu_ms([self.service])? - service_before) / phase.loops;
         self.ended_runs += phase.counts.ended_runs;
         Ok(phase)

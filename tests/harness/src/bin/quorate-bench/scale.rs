@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 
 use super::Figures;
 use super::agent_loop::{STEPS, Source, THREE_STEPS, work};
-use super::phase::Phase;
+use super::phase::{Pace, Phase};
+use super::steady::FixedRate;
 
 const CLIENTS_FOR_THREE_NODES: usize = 64;
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -45,6 +46,8 @@ pub(super) struct Options {
     /// Number of measurements of each cluster, in turn
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
+    #[command(flatten)]
+    steady: FixedRate,
 }
 
 /// A cluster under measurement. It only runs during its turn.
@@ -63,6 +66,13 @@ struct Cost {
 }
 
 pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figures: &mut Figures) -> Result<(), Error> {
+    if !options.steady.only_steady {
+        measure_saturated(binary, data, options, figures).await?;
+    }
+    options.steady.compare_sizes(binary, data, &options.sizes, options.runs, figures).await
+}
+
+async fn measure_saturated(binary: &Path, data: &Path, options: &Options, figures: &mut Figures) -> Result<(), Error> {
     let mut subjects = vec![Subject::create("3_nodes_1_shard".to_owned(), binary, data, 3, Origin::OneShard).await?];
     for &size in &options.sizes {
         subjects.push(Subject::create(format!("{size}_nodes"), binary, data, size, Origin::Default).await?);
@@ -165,7 +175,7 @@ impl Subject {
         }
         let clients = std::sync::Arc::new(self.clients.clone());
         let one_loop = move |number: usize| work(clients[number].clone(), Source::Take, STEPS.len());
-        Ok(Phase::measure(&[], self.clients.len(), duration, one_loop).await?.loops)
+        Ok(Phase::measure(&[], Pace::Clients(self.clients.len()), duration, one_loop).await?.loops)
     }
 
     /// The CPU time that each node has used so far.

@@ -7,6 +7,7 @@ use quorate_load::Error;
 
 use super::agent_loop::Source;
 use super::loop_cluster::LoopCluster;
+use super::phase::Pace;
 
 const PHASE: Duration = Duration::from_secs(4);
 
@@ -16,7 +17,7 @@ pub(super) async fn run(binary: &Path, data: &Path) -> Result<(), Error> {
         let mut cluster = LoopCluster::start(binary, &data.join(size.to_string()), size, None).await?;
         for source in [Source::GetWork { limit: 1 }, Source::GetWork { limit: 20 }, Source::Take] {
             for clients in [1, 48] {
-                cluster.run(source, clients, PHASE).await?;
+                cluster.run(source, Pace::Clients(clients), PHASE).await?;
             }
         }
         cluster.check().await?;
