@@ -43,7 +43,7 @@ impl RaftGroups {
             let LeaderResponse::ReadIndex(confirmed) = group.read_index(&self.clock).await else {
                 return Err(not_leader().0);
             };
-            group.view_with(self.context.engine.as_ref(), confirmed.log_id).await
+            group.view_with(self.context.engine.as_ref(), confirmed.log_id.into()).await
         };
         self.in_time(id, confirmed).await?;
         let (rows, last) = group.view(self.context.engine.as_ref()).map_err(Unavailable)?;

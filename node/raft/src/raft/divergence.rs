@@ -76,7 +76,7 @@ impl PeerClient {
     pub(super) async fn send_first_entries(&self, vote: Vote, timeout: Duration) -> Result<(), RpcError> {
         let ids = self.shared.first_entries.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let append =
-            |id| AppendEntriesRequest { vote, prev_log_id: Some(id), entries: Vec::new(), leader_commit: None };
+            |id| AppendEntriesRequest { vote, prev_log_id: Some(id), entries: Vec::new(), leader_commit: None }.into();
         let calls =
             ids.into_iter().map(|id| self.call(RPCTypes::AppendEntries, &Request::AppendEntries(append(id)), timeout));
         join_all(calls).await.into_iter().try_for_each(|response| response.map(drop))

@@ -25,7 +25,7 @@ use super::shared_read_index::SharedReadIndex;
 use super::snapshot::IncomingSnapshot;
 use super::state_machine::{GroupShared, StateMachineStore};
 use super::state_rows::StateRows;
-use super::type_config::{EncodedEntry, LogId, Raft, TypeConfig, name};
+use super::type_config::{EncodedEntry, LogId, Raft, TypeConfig, Vote, name};
 use crate::groups::GroupState;
 
 /// How long a replica may take to notice that another node was elected.
@@ -105,7 +105,9 @@ impl Group {
             Ok(Ok(written)) => {
                 self.purge_log_if_due().await;
                 let no_outcome = || LeaderResponse::Unknown(format!("{} returned no outcome", name(self.id)));
-                written.response.map_or_else(no_outcome, |outcome| LeaderResponse::Proposed(outcome, written.log_id))
+                written
+                    .response
+                    .map_or_else(no_outcome, |outcome| LeaderResponse::Proposed(outcome, written.log_id.into()))
             }
             // Not appended.
             Ok(Err(ClientWriteError::ForwardToLeader(to))) => LeaderResponse::NotLeader(to.leader_id),
@@ -140,24 +142,16 @@ impl Group {
 
     /// Confirms with a majority that this replica leads.
     pub(super) async fn read_index(&self, clock: &Clock) -> LeaderResponse {
-        let read = self.shared.confirmations.begin_read();
-        loop {
-            let log_id = match self.raft().get_read_linearizer(ReadPolicy::ReadIndex).await {
-                Ok(linearizer) => *linearizer.read_log_id().log_id(),
-                Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
-                    return LeaderResponse::NotLeader(to.leader_id);
-                }
-                Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
-                    return LeaderResponse::NotLeader(None);
-                }
-                Err(RaftError::Fatal(e)) => return LeaderResponse::Unknown(self.stop_reason(&e)),
-            };
-            // The metrics can lag by one entry that changes the voters. The majorities before and after it overlap.
-            let members = Arc::clone(&self.raft().metrics().borrow_watched().membership_config);
-            // Openraft may have counted an old answer. Then the next attempt waits for further answers.
-            if self.shared.confirmations.is_confirmed(read, log_id.leader_id, members.membership().get_joint_config()) {
-                return LeaderResponse::ReadIndex(ReadIndex { log_id, at: clock.now() });
+        match self.raft().get_read_linearizer(ReadPolicy::ReadIndex).await {
+            Ok(linearizer) => {
+                let log_id = *linearizer.read_log_id().log_id();
+                LeaderResponse::ReadIndex(ReadIndex { log_id: log_id.into(), at: clock.now() })
             }
+            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
+                LeaderResponse::NotLeader(to.leader_id)
+            }
+            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => LeaderResponse::NotLeader(None),
+            Err(RaftError::Fatal(e)) => LeaderResponse::Unknown(self.stop_reason(&e)),
         }
     }
 
@@ -218,6 +212,10 @@ impl Group {
     pub(super) fn applies_migrated_log(&self) -> bool {
         self.migrated_log.is_some()
             && self.raft().metrics().borrow_watched().last_applied.is_some_and(|last| last.leader_id.term == 0)
+    }
+
+    pub(super) fn vote(&self) -> Vote {
+        self.raft().metrics().borrow_watched().vote
     }
 
     /// The leader, if this replica is a member and knows it.
@@ -304,13 +302,15 @@ impl Group {
 
     /// Waits until this replica knows another leader than `node`.
     pub(super) async fn wait_for_other_leader(&self, node: u64) {
-        let mut metrics = self.raft().server_metrics();
-        if metrics.borrow_watched().current_leader.is_some_and(|leader| leader != node) {
+        // Not the metrics: each append changes them, and would wake all forwarded calls.
+        let mut votes = self.raft().watch_vote_progress();
+        let is_other_leader = |vote: Vote| vote.committed && vote.leader_id.node_id != node;
+        if votes.get().is_some_and(is_other_leader) {
             // Another node named `node`. It may have been elected since.
             tokio::time::sleep(ELECTION_NOTICE).await;
         }
-        while metrics.borrow_watched().current_leader.is_none_or(|leader| leader == node) {
-            if metrics.changed().await.is_err() {
+        while !votes.get().is_some_and(is_other_leader) {
+            if votes.changed().await.is_err() {
                 // Raft has stopped. The caller also waits for the response of `node`.
                 std::future::pending::<()>().await;
             }

@@ -344,7 +344,7 @@ impl Groups for RaftGroups {
         let span = tracing::trace_span!("propose", group = %name(id));
         let done = self.call_leader(&group, LeaderRequest::Propose(command)).instrument(span).await?;
         let LeaderResponse::Proposed(outcome, log_id) = done else { return Err(unexpected(id)) };
-        group.record_answered(log_id);
+        group.record_answered(log_id.into());
         Ok(outcome)
     }
 
@@ -361,7 +361,7 @@ impl Groups for RaftGroups {
         let confirmed = async { group.shared_read_index.get(confirm).await.map_err(|e: Unavailable| e.0) };
         let span = tracing::trace_span!("confirm_leader", group = %name(id));
         let ReadIndex { log_id, at } = self.in_time(id, confirmed).instrument(span).await?;
-        let mut state = self.state_with(&group, log_id).await?;
+        let mut state = self.state_with(&group, log_id.into()).await?;
         state.at = state.at.max(at);
         Ok(state)
     }

@@ -161,6 +161,24 @@ impl RaftGroups {
 }
 
 impl Group {
+    /// Sets whether this replica may start elections. It never may in two cases:
+    ///
+    /// - Its log repeats the deleted one. This node may have been the only voter once, and would elect itself when it receives that
+    ///   old entry.
+    /// - It transfers its leadership. If the new leader is slow, openraft would elect this node again, although it may be about to stop.
+    pub(super) fn set_candidate(&self, candidate: bool) {
+        let is_transferring = self.transfer.try_lock().is_err();
+        let candidate = candidate && !is_transferring && !self.repeats_deleted_log();
+        // Each call of `elect` wakes the replica's task, and the control loop comes here ten times a second.
+        if candidate != self.is_candidate() {
+            self.raft().runtime_config().elect(candidate);
+        }
+    }
+
+    fn is_candidate(&self) -> bool {
+        self.raft().runtime_config().is_elect_enabled()
+    }
+
     pub(super) fn is_electable(&self) -> bool {
         !self.shared.unelectable.load(Ordering::Relaxed)
     }
@@ -193,11 +211,13 @@ impl Group {
 /// Asks the new leader again if it does not lead soon. Openraft's new leader gives up if it cannot flush the last entries in time, and
 /// this node accepts no more writes.
 async fn transfer(group: &Group, to: u64) {
-    let _running = group.transfer.lock().await;
+    let running = group.transfer.lock().await;
     if !group.leads() {
         return;
     }
     tracing::info!(group = %name(group.id), to, "transferring leadership");
+    let was_candidate = group.is_candidate();
+    group.set_candidate(false);
     let transferred = async {
         while group.leads() {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -217,4 +237,6 @@ async fn transfer(group: &Group, to: u64) {
         () = ask => {}
         () = tokio::time::sleep(TRANSFER_TIMEOUT) => {}
     }
+    drop(running);
+    group.set_candidate(was_candidate);
 }

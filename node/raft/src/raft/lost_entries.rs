@@ -16,6 +16,7 @@ use super::groups::RaftGroups;
 use super::message::{Request, Response};
 use super::network::{PeerClient, RpcError, network_error};
 use super::type_config::{LogId, TypeConfig, Vote};
+use super::wire::AppendResponse;
 
 /// The metrics of the replica that sends requests. Set once it has started.
 pub(super) type SenderMetrics = Arc<OnceLock<WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>>>;
@@ -30,11 +31,12 @@ impl PeerClient {
         response: &Response,
         timeout: Duration,
     ) -> Result<(), RpcError> {
-        let is_conflict = matches!(response, Response::AppendEntries(response) if response.is_conflict());
+        let is_conflict = matches!(response, Response::AppendEntries(AppendResponse::Conflict));
         let Some(last) = self.acknowledged().filter(|last| is_conflict && previous <= Some(*last)) else {
             return Ok(());
         };
-        drop(self.call(RPCTypes::AppendEntries, &Request::Acknowledged { vote, last }, timeout).await);
+        let request = Request::Acknowledged { vote: vote.into(), last: last.into() };
+        drop(self.call(RPCTypes::AppendEntries, &request, timeout).await);
         Err(network_error("the peer has lost log entries that it had acknowledged"))
     }
 

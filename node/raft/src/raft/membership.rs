@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::group::Group;
 use super::groups::RaftGroups;
 use super::message::{LeaderRequest, LeaderResponse, ReadIndex};
-use super::type_config::{Vote, name};
+use super::stored::Vote;
+use super::type_config::name;
 
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
@@ -108,9 +109,9 @@ impl Group {
         let confirmed = raft.with_raft_state(move |state| {
             let (leader_vote, effective) = (*state.vote_ref(), state.membership_state.effective());
             let leads = leader_vote.committed && leader_vote.leader_id.node_id == node;
-            let committed = *effective.log_id() <= Some(log_id);
+            let committed = *effective.log_id() <= Some(log_id.into());
             let members = effective.nodes().map(|(member, _)| *member).collect();
-            (leads && committed).then_some(ConfirmedMembers { leader_vote, members })
+            (leads && committed).then_some(ConfirmedMembers { leader_vote: leader_vote.into(), members })
         });
         match confirmed.await {
             Ok(Some(confirmed)) => LeaderResponse::Members(confirmed),

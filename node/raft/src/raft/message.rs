@@ -1,10 +1,6 @@
 //! Requests and responses between the replicas of a group. [`Transport`](super::Transport) carries them as bytes.
 
 use agentprocess::time::Timestamp;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
-};
 use quorate_proto::{Command, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -12,13 +8,16 @@ use super::consistency_check::StateDigest;
 use super::details::NodeDetails;
 use super::membership::ConfirmedMembers;
 use super::status::NodeStats;
-use super::type_config::{LogId, SnapshotMeta, TypeConfig, Vote};
+use super::stored::{LogId, Vote};
+use super::wire::{
+    AppendRequest, AppendResponse, SnapshotMeta, TransferError, TransferRequest, VoteRequest, VoteResponse,
+};
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
-    AppendEntries(AppendEntriesRequest<TypeConfig>),
-    Vote(VoteRequest<TypeConfig>),
-    PreVote(VoteRequest<TypeConfig>),
+    AppendEntries(AppendRequest),
+    Vote(VoteRequest),
+    PreVote(VoteRequest),
     SnapshotChunk {
         /// Only with the first chunk.
         first: Option<SnapshotMeta>,
@@ -33,7 +32,7 @@ pub(super) enum Request {
         vote: Vote,
         meta: SnapshotMeta,
     },
-    TransferLeader(TransferLeaderRequest<TypeConfig>),
+    TransferLeader(TransferRequest),
     Leader(LeaderRequest),
     /// Asks whether the replica accepts leadership now.
     AcceptsLeadership,
@@ -57,15 +56,16 @@ pub(super) enum Request {
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Response {
-    AppendEntries(AppendEntriesResponse<TypeConfig>),
+    AppendEntries(AppendResponse),
     /// To `Vote` and `PreVote`.
-    Vote(VoteResponse<TypeConfig>),
+    Vote(VoteResponse),
     /// To `SnapshotChunk`, `Digest`, `Acknowledged` and `BackUp`.
     Done,
     /// Checksum of the last chunk that has arrived.
     SnapshotProgress(Option<[u8; 32]>),
-    SnapshotInstalled(SnapshotResponse<TypeConfig>),
-    TransferLeader(TransferLeaderResponse<TypeConfig>),
+    /// The receiver's vote.
+    SnapshotInstalled(Vote),
+    TransferLeader(Result<(), TransferError>),
     Leader(LeaderResponse),
     AcceptsLeadership(bool),
     Status(NodeStats),

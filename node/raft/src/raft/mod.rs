@@ -13,15 +13,15 @@
 //!    it to openraft.
 //! 4. When a majority has flushed the entry, `state_machine` applies it on each replica.
 //!
-//! A read asks the leader for the read index (`shared_read_index`), which a majority confirms (`confirmations`). It waits
+//! A read asks the leader for the read index (`shared_read_index`), which a majority confirms. It waits
 //! until the local replica has applied this entry, and uses a view of the rows (`state_rows`). Calls read a shard on its
 //! leader, and the catalog on any node.
 //!
 //! | Files | Topic |
 //! |---|---|
 //! | `open`, `groups`, `group` | Start; all groups of a node; one of them |
-//! | `type_config`, `runtime` | openraft's type configuration, and its time-outs |
-//! | `stored` | The stored forms of openraft's types |
+//! | `type_config`, `runtime` | openraft's type configuration, and its timers |
+//! | `stored`, `wire` | Our forms of openraft's types, on disk and between nodes |
 //! | `rounds`, `commit_delay` | When a busy leader passes its proposals on |
 //! | `log_store`, `log_cache` | `RaftLogStorage` |
 //! | `state_machine`, `state_rows`, `row_cache` | `RaftStateMachine` |
@@ -42,7 +42,6 @@
 mod archive;
 mod catch_up;
 mod commit_delay;
-mod confirmations;
 mod consistency_check;
 mod details;
 mod disk_space;
@@ -77,6 +76,7 @@ pub(crate) mod stored;
 mod tests;
 mod transport;
 mod type_config;
+mod wire;
 
 pub use archive::{ArchivedEntry, StateAtEntry};
 pub use catch_up::CatchUpLog;

@@ -14,34 +14,34 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, select};
 use futures_util::stream::{self, BoxStream};
-use futures_util::{Stream, StreamExt};
-use openraft::entry::RaftEntry as _;
+use futures_util::{Stream, StreamExt, TryFutureExt as _};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use quorate_proto::GroupId;
 
 use super::lost_entries::SenderMetrics;
 use super::message::{Request, Response};
-use super::runtime::ANSWER_TIMEOUT_MIN;
 use super::snapshot::SnapshotData;
 use super::state_machine::GroupShared;
 use super::transport::{Transport, call_peer};
-use super::type_config::{LogId, Snapshot, TypeConfig, Vote};
+use super::type_config::{AppendResult, Snapshot, TypeConfig, Vote};
 
 /// Maximum number of appends in flight to one follower. The follower flushes one while others arrive. A higher maximum
 /// would only split the same entries into more appends.
 pub(super) const PIPELINED_APPENDS_MAX: usize = 4;
 
+/// Openraft's time-outs are shorter than an election time-out. But a peer flushes before it answers, and may have to wait for an
+/// earlier flush. So slow disks would elect nobody.
+const ANSWER_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
 /// How long a busy leader keeps back an append without entries.
 const COMMIT_WAIT: Duration = Duration::from_millis(super::commit_delay::INTERVAL_MS_MAX + 4);
 
 pub(super) type RpcError = RPCError<TypeConfig>;
-type AppendResult = StreamAppendResult<TypeConfig>;
 
 /// Creates the clients of one group.
 pub(super) struct NetworkFactory {
@@ -96,7 +96,26 @@ impl PeerClient {
             return Err(Unreachable::from_string("this node does not stand for election now").into());
         }
         let response = self.call(RPCTypes::Vote, request, timeout).await?;
-        if let Response::Vote(response) = response { Ok(response) } else { Err(unexpected_response(response)) }
+        if let Response::Vote(response) = response { Ok(response.into()) } else { Err(unexpected_response(response)) }
+    }
+
+    /// Queues the append before it returns.
+    fn append(
+        &self,
+        append: AppendEntriesRequest<TypeConfig>,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<AppendResult, RpcError>> + Send {
+        let vote = append.vote;
+        let previous = append.prev_log_id;
+        let last = append.last_log_id();
+        let response = self.call(RPCTypes::AppendEntries, &Request::AppendEntries(append.into()), timeout);
+        async move {
+            let response = response.await?;
+            self.check_conflict(vote, previous, &response, timeout).await?;
+            let Response::AppendEntries(response) = response else { return Err(unexpected_response(response)) };
+            let result = response.into_result(previous, last);
+            result.ok_or_else(|| network_error("the peer reported a conflict at the start of the log"))
+        }
     }
 
     /// Sends all appends of `input`, and returns their results in the same order. The stream ends after the first
@@ -111,20 +130,8 @@ impl PeerClient {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + 'static,
     {
         let sent = merge_commits(input).map(move |append| {
-            let (vote, previous) = (append.vote, append.prev_log_id);
-            let last = append.entries.last().map_or(previous, |entry| Some(entry.log_id()));
-            let last_read = self.shared.confirmations.last_read();
-            let request = Request::AppendEntries(append);
-            let response = self.call(RPCTypes::AppendEntries, &request, timeout);
-            async move {
-                let response = response.await?;
-                self.check_conflict(vote, previous, &response, timeout).await?;
-                let result = append_result(response, previous, last)?;
-                if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-                    self.shared.confirmations.record(self.target, vote.leader_id, last_read);
-                }
-                Ok((result, last))
-            }
+            let last = append.last_log_id();
+            self.append(append, timeout).map_ok(move |result| (result, last))
         });
         let results = Box::pin(sent.buffered(PIPELINED_APPENDS_MAX));
         let until_incomplete = stream::unfold(Some(results), |results| async move {
@@ -161,16 +168,6 @@ where
     })
 }
 
-/// The result of appending the entries after `previous` up to `last`.
-fn append_result(response: Response, previous: Option<LogId>, last: Option<LogId>) -> Result<AppendResult, RpcError> {
-    let Response::AppendEntries(response) = response else { return Err(unexpected_response(response)) };
-    if response.is_conflict() && previous.is_none() {
-        // `into_stream_result` would panic.
-        return Err(network_error("the peer reported a conflict at the start of the log"));
-    }
-    Ok(response.into_stream_result(previous, last))
-}
-
 pub(super) fn network_error(why: &str) -> RpcError {
     NetworkError::from_string(why).into()
 }
@@ -190,9 +187,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let response = self.call(RPCTypes::AppendEntries, &Request::AppendEntries(rpc), option.soft_ttl()).await?;
-        if let Response::AppendEntries(response) = response { Ok(response) } else { Err(unexpected_response(response)) }
+    ) -> Result<AppendResult, RpcError> {
+        self.append(rpc, option.soft_ttl()).await
     }
 
     fn stream_append<S>(
@@ -211,7 +207,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(&Request::Vote(rpc), option.soft_ttl()).await
+        self.ask_for_vote(&Request::Vote(rpc.into()), option.soft_ttl()).await
     }
 
     async fn pre_vote(
@@ -219,7 +215,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(&Request::PreVote(rpc), option.soft_ttl()).await
+        self.ask_for_vote(&Request::PreVote(rpc.into()), option.soft_ttl()).await
     }
 
     async fn full_snapshot(
@@ -232,7 +228,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         self.send_first_entries(vote, option.soft_ttl()).await?;
         let sent = pin!(self.send_snapshot(vote, snapshot, option.soft_ttl()));
         match select(sent, pin!(cancel)).await {
-            Either::Left((Ok(Response::SnapshotInstalled(response)), _)) => Ok(response),
+            Either::Left((Ok(Response::SnapshotInstalled(vote)), _)) => Ok(SnapshotResponse::new(vote.into())),
             Either::Left((Ok(other), _)) => Err(unexpected_response(other).into()),
             Either::Left((Err(e), _)) => Err(e.into()),
             Either::Right((closed, _)) => Err(closed.into()),
@@ -244,9 +240,10 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let response = self.call(RPCTypes::TransferLeader, &Request::TransferLeader(req), option.soft_ttl()).await?;
+        let response =
+            self.call(RPCTypes::TransferLeader, &Request::TransferLeader(req.into()), option.soft_ttl()).await?;
         if let Response::TransferLeader(response) = response {
-            Ok(response)
+            Ok(response.map_err(Into::into))
         } else {
             Err(unexpected_response(response))
         }

@@ -326,9 +326,10 @@ fn config(options: &Options) -> Config {
         // Limits the size of an append request: uploads are large entries.
         max_payload_entries: 64,
         enable_pre_vote: Some(true),
-        // A restarted leader must be elected again (ADR 0011). Only its log was flushed, so its state may be older than
-        // its last responses. Reads in the new term wait for the first entry of this term, which comes after all
-        // earlier ones.
+        // `Group::set_candidate` allows elections once the replica is open.
+        enable_elect: false,
+        // Otherwise a restarted leader starts an election at once, even if elections are off. It skips the pre-vote, so it can depose
+        // its successor.
         enable_leader_restore: Some(false),
         ..Config::default()
     }

@@ -15,7 +15,6 @@ use std::sync::{Arc, PoisonError};
 
 use openraft::RaftLogReader as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use openraft::raft::VoteRequest;
 use openraft::storage::RaftLogStorage as _;
 use quorate_env::engine::keys::{self, MetaKey};
 use quorate_env::engine::{Batch, Engine, EngineError, Table, flush};
@@ -30,7 +29,8 @@ use super::open::open_replica;
 use super::scrub::mark_deletion;
 use super::state_rows::AppliedState;
 use super::stored;
-use super::type_config::{LogId, TypeConfig, name};
+use super::type_config::{LogId, Vote, name};
+use super::wire::VoteRequest;
 
 impl RaftGroups {
     /// Deletes the log and the state of a group if this node should have no replica and is not a member.
@@ -76,8 +76,9 @@ impl RaftGroups {
         }
         let engine = &self.context.engine;
         let mut log = LogStore::new(Arc::clone(engine), group.id);
-        let own_vote = log.read_vote().await.map_err(|e| e.to_string())?.filter(|own| *own > confirmed.leader_vote);
-        let vote = own_vote.unwrap_or(confirmed.leader_vote);
+        let leader_vote = Vote::from(confirmed.leader_vote);
+        let own_vote = log.read_vote().await.map_err(|e| e.to_string())?.filter(|own| *own > leader_vote);
+        let vote = own_vote.unwrap_or(leader_vote);
         let applied = AppliedState::read(engine.as_ref(), group.id).map_err(|e| e.to_string())?.last_log_id;
         let last = log.get_log_state().await.map_err(|e| e.to_string())?.last_log_id;
         let deleted_log = last.max(applied).max(group.deleted_log());
@@ -131,20 +132,14 @@ impl Group {
         self.incoming_snapshot.accept();
     }
 
-    /// Sets whether this replica may start elections. It never may while its log repeats the deleted one: this node may
-    /// have been the only voter once, and would elect itself when it receives that old entry.
-    pub(super) fn set_candidate(&self, candidate: bool) {
-        self.raft().runtime_config().elect(candidate && !self.repeats_deleted_log());
-    }
-
     pub(super) fn repeats_deleted_log(&self) -> bool {
         self.raft().metrics().borrow_watched().last_applied < self.deleted_log()
     }
 
     /// Whether a candidate has all entries of the deleted log. Otherwise it gets no vote: this replica may have
     /// acknowledged the missing entries.
-    pub(super) fn covers_deleted_log(&self, candidate: &VoteRequest<TypeConfig>) -> bool {
-        candidate.last_log_id >= self.deleted_log().max(self.migrated_log)
+    pub(super) fn covers_deleted_log(&self, candidate: &VoteRequest) -> bool {
+        candidate.last_log_id.map(LogId::from) >= self.deleted_log().max(self.migrated_log)
     }
 
     fn deleted_log(&self) -> Option<LogId> {

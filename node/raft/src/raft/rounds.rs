@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use openraft::errors::{Fatal, RaftError};
-use openraft::raft::WriteResult;
+use openraft::raft::{WriteOption, WriteResult};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
@@ -84,7 +84,7 @@ impl Rounds {
 /// If Raft stops, the remaining answers are dropped.
 async fn write_all(raft: Raft, round: Vec<Proposal>) {
     let (entries, answers): (Vec<_>, Vec<_>) = round.into_iter().unzip();
-    let Ok(mut results) = raft.client_write_many(entries).await else { return };
+    let Ok(mut results) = raft.client_write_many(entries, WriteOption::default()).await else { return };
     for answer in answers {
         let Some(written) = results.next().await else { return };
         drop(answer.send(written));

@@ -1,7 +1,7 @@
-//! The runtime of openraft, with more time for answers.
+//! The runtime of openraft, with timers that fire together.
 //!
-//! Openraft drops the answer to a heartbeat after the heartbeat interval, and a vote after the shortest election time-out. With slow
-//! disks or long round trips, it would drop them all. Longer intervals would delay each failover instead.
+//! Each group has its own timers for heartbeats and elections. Their deadlines are rounded up to a grid, so that the groups of a node
+//! share wake-ups, and their heartbeats share messages.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -13,11 +13,18 @@ use openraft_rt_tokio::TokioRuntime as Base;
 #[cfg(madsim)]
 use quorate_madsim_runtime::MadsimRuntime as Base;
 
-/// A peer flushes before it answers, and may have to wait for an earlier flush.
-pub(super) const ANSWER_TIMEOUT_MIN: Duration = Duration::from_secs(2);
-/// The groups of a node tick at the same moments, so that they share a wake-up and their heartbeats a message. This is a little less
-/// than the time between two ticks.
-const TICK_GRID: Duration = Duration::from_millis(30);
+const TIMER_GRID: Duration = Duration::from_millis(30);
+
+type Instant = <Base as AsyncRuntime>::Instant;
+
+/// The first deadline of the process is the origin of the grid.
+fn round_up(deadline: Instant) -> Instant {
+    static ORIGIN: OnceLock<Instant> = OnceLock::new();
+    let origin = *ORIGIN.get_or_init(|| deadline);
+    let since_origin = (deadline.max(origin) - origin).as_nanos();
+    let rest = since_origin.next_multiple_of(TIMER_GRID.as_nanos()) - since_origin;
+    deadline + Duration::from_nanos(u64::try_from(rest).unwrap_or(0))
+}
 
 #[derive(Debug)]
 pub(crate) struct Runtime(Base);
@@ -25,7 +32,7 @@ pub(crate) struct Runtime(Base);
 impl AsyncRuntime for Runtime {
     type JoinError = <Base as AsyncRuntime>::JoinError;
     type Sleep = <Base as AsyncRuntime>::Sleep;
-    type Instant = <Base as AsyncRuntime>::Instant;
+    type Instant = Instant;
     type TimeoutError = <Base as AsyncRuntime>::TimeoutError;
     type ThreadLocalRng = <Base as AsyncRuntime>::ThreadLocalRng;
     type Mpsc = <Base as AsyncRuntime>::Mpsc;
@@ -36,11 +43,12 @@ impl AsyncRuntime for Runtime {
     type Mutex<T: OptionalSend + 'static> = <Base as AsyncRuntime>::Mutex<T>;
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        Base::timeout(duration.max(ANSWER_TIMEOUT_MIN), future)
+        Base::timeout(duration, future)
     }
 
+    /// Openraft waits here for the next heartbeat or election.
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {
-        Base::timeout_at(deadline, future)
+        Base::timeout_at(round_up(deadline), future)
     }
 
     fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
@@ -63,16 +71,8 @@ impl AsyncRuntime for Runtime {
         Base::sleep(duration)
     }
 
-    /// Openraft waits here for the next tick of a group. It also waits here for a microsecond after a flush, which must not take longer.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        static FIRST: OnceLock<<Base as AsyncRuntime>::Instant> = OnceLock::new();
-        if deadline < <Self::Instant as openraft::Instant>::now() + Duration::from_millis(1) {
-            return Base::sleep_until(deadline);
-        }
-        let first = *FIRST.get_or_init(|| deadline);
-        let since_first = (deadline.max(first) - first).as_nanos();
-        let rest = since_first.next_multiple_of(TICK_GRID.as_nanos()) - since_first;
-        Base::sleep_until(deadline + Duration::from_nanos(u64::try_from(rest).unwrap_or(0)))
+        Base::sleep_until(deadline)
     }
 
     fn is_panic(error: &Self::JoinError) -> bool {

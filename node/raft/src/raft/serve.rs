@@ -42,6 +42,7 @@ impl RaftGroups {
         let raft = group.raft();
         match request {
             Request::AppendEntries(append) => {
+                let append = append.into();
                 if group.shared.fatal.get().is_none() {
                     self.check_divergence(group, &append).await;
                 }
@@ -51,7 +52,7 @@ impl RaftGroups {
                 }
                 let appended = raft.append_entries(append).await;
                 group.purge_log_if_due().await;
-                appended.map_or_else(|e| Response::Failed(e.to_string()), Response::AppendEntries)
+                appended.map(Into::into).map_or_else(|e| Response::Failed(e.to_string()), Response::AppendEntries)
             }
             Request::InstallSnapshot { .. } if group.shared.fatal.get().is_some() => {
                 Response::Failed(format!("{} has stopped on this node", name(group.id)))
@@ -60,18 +61,24 @@ impl RaftGroups {
                 format!("the replica of {} on this node had more entries before it was deleted", name(group.id)),
             ),
             Request::Vote(vote) => {
-                raft.vote(vote).await.map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
+                let voted = raft.vote(vote.for_voter(group.vote())).await;
+                voted.map(Into::into).map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
             }
             Request::PreVote(vote) => {
-                raft.pre_vote(vote).await.map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
+                let voted = raft.pre_vote(vote.for_voter(group.vote())).await;
+                voted.map(Into::into).map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
             }
             Request::SnapshotChunk { first, bytes } => {
-                self.receive_chunk(group, first, &bytes).await.map_or_else(Response::Failed, |()| Response::Done)
+                let received = self.receive_chunk(group, first.map(Into::into), &bytes).await;
+                received.map_or_else(Response::Failed, |()| Response::Done)
             }
-            Request::SnapshotProgress(meta) => Response::SnapshotProgress(group.incoming_snapshot.last_checksum(&meta)),
-            Request::InstallSnapshot { vote, meta } => match group.incoming_snapshot.finish(&meta) {
+            Request::SnapshotProgress(meta) => {
+                Response::SnapshotProgress(group.incoming_snapshot.last_checksum(&meta.into()))
+            }
+            Request::InstallSnapshot { vote, meta } => match group.incoming_snapshot.finish(&meta.into()) {
                 Ok(snapshot) => {
-                    let installed = raft.install_full_snapshot(vote, snapshot).await;
+                    let installed =
+                        raft.install_full_snapshot(vote.into(), snapshot).await.map(|response| response.vote.into());
                     if installed.is_ok() {
                         tracing::info!(group = %name(group.id), "received a snapshot");
                     }
@@ -80,7 +87,8 @@ impl RaftGroups {
                 Err(e) => Response::Failed(e.to_string()),
             },
             Request::TransferLeader(transfer) => {
-                let transferred = raft.handle_transfer_leader(transfer).await;
+                let transferred =
+                    raft.handle_transfer_leader(transfer.into()).await.map(|result| result.map_err(Into::into));
                 transferred.map_or_else(|e| Response::Failed(group.stop_reason(&e)), Response::TransferLeader)
             }
             Request::Leader(request) => Response::Leader(self.handle_as_leader(group, request).await),
@@ -92,7 +100,7 @@ impl RaftGroups {
                 Response::Done
             }
             Request::Acknowledged { vote, last } => {
-                self.check_acknowledged(group, vote, last).await;
+                self.check_acknowledged(group, vote.into(), last.into()).await;
                 Response::Done
             }
             Request::BackUp => {

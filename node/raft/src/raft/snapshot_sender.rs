@@ -175,7 +175,7 @@ impl PeerClient {
         let resumed = self.resume_position(&meta, timeout).await?;
         // After the first response: an unreachable peer must not keep a snapshot.
         outgoing.start(&meta, &rows);
-        let mut first = resumed.is_none().then(|| meta.clone());
+        let mut first = resumed.is_none().then(|| (&meta).into());
         let started = Instant::now();
         let mut next = read_chunk(&rows, Some(resumed.unwrap_or_default())).await?;
         while let Some(ExportedChunk { start, bytes, end }) = next {
@@ -193,7 +193,7 @@ impl PeerClient {
             }
             next = read?;
         }
-        let install = Request::InstallSnapshot { vote, meta };
+        let install = Request::InstallSnapshot { vote: vote.into(), meta: (&meta).into() };
         let response = self.call(RPCTypes::InstallSnapshot, &install, INSTALL_TIMEOUT).await?;
         outgoing.finish_peer(self.target);
         if matches!(response, Response::SnapshotInstalled(_)) {
@@ -205,7 +205,7 @@ impl PeerClient {
 
     /// Asks the peer how much of the snapshot it has from an interrupted transfer.
     async fn resume_position(&self, meta: &SnapshotMeta, timeout: Duration) -> Result<Option<Position>, RpcError> {
-        let asked = self.call(RPCTypes::InstallSnapshot, &Request::SnapshotProgress(meta.clone()), timeout);
+        let asked = self.call(RPCTypes::InstallSnapshot, &Request::SnapshotProgress(meta.into()), timeout);
         let Response::SnapshotProgress(Some(last_checksum)) = asked.await? else { return Ok(None) };
         let position = self.shared.outgoing_snapshot.resume_position(meta, self.target, &last_checksum);
         if position.is_some() {

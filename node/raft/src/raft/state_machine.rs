@@ -21,7 +21,6 @@ use quorate_statemachine::shard::topics::topics_in;
 use quorate_statemachine::store::{Fatal, Overlay, ShardCache};
 use tokio::sync::Notify;
 
-use super::confirmations::Confirmations;
 use super::recent_changes::RecentChanges;
 use super::row_cache::{CachedRows, RowCache};
 use super::scrub::{deletes_data, mark_deletion};
@@ -59,7 +58,6 @@ pub(super) struct GroupShared {
     pub(super) first_entries: Mutex<Vec<LogId>>,
     pub(super) outgoing_snapshot: OutgoingSnapshot,
     pub(super) recent_changes: RecentChanges,
-    pub(super) confirmations: Confirmations,
     /// `None` while the state is being written, and until a shard's next entry after any other change.
     summary: Mutex<Option<StateSummary>>,
 }

@@ -283,7 +283,7 @@ impl Group {
             leads,
             leader: metrics.current_leader,
             voters: membership.voter_ids().collect(),
-            learners: membership.learner_ids().chain(new_voters).collect(),
+            learners: membership.non_write_voter_ids().chain(new_voters).collect(),
             is_joint: membership.get_joint_config().len() > 1,
             in_sync: if leads { in_sync } else { BTreeSet::new() },
             term: metrics.current_term,

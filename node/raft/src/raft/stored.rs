@@ -19,7 +19,7 @@ pub(crate) struct LogId {
     pub(crate) index: u64,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Vote {
     pub(crate) term: u64,
     pub(crate) leader: u64,
@@ -107,15 +107,13 @@ impl From<Vote> for raft::Vote {
     }
 }
 
-type RaftMembers = openraft::Membership<u64, openraft::impls::EmptyNode>;
-
-impl From<&RaftMembers> for Members {
-    fn from(members: &RaftMembers) -> Self {
+impl From<&raft::Members> for Members {
+    fn from(members: &raft::Members) -> Self {
         Self { voters: members.get_joint_config().clone(), nodes: members.nodes().map(|(node, _)| *node).collect() }
     }
 }
 
-impl From<Members> for RaftMembers {
+impl From<Members> for raft::Members {
     fn from(Members { voters, nodes }: Members) -> Self {
         Self::new_with_defaults(voters, nodes)
     }

@@ -60,10 +60,12 @@ impl fmt::Display for EncodedEntry {
 // Not through the aliases of openraft: a `From` for an associated type conflicts with every generic `From` in other crates.
 pub(super) type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
 pub(super) type LogId = openraft::LogId<LeaderId>;
-pub(super) type LogEntry = openraft::Entry<LeaderId, openraft::EntryPayload<EncodedEntry, u64, openraft::EmptyNode>>;
+pub(super) type Members = openraft::Membership<u64, openraft::EmptyNode>;
+pub(super) type LogEntry = openraft::Entry<LeaderId, openraft::EntryPayload<EncodedEntry, Members>>;
 pub(super) type Vote = openraft::Vote<LeaderId>;
-pub(super) type Membership = openraft::StoredMembership<LeaderId, u64, openraft::EmptyNode>;
-pub(super) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
+pub(super) type Membership = openraft::StoredMembership<LeaderId, Members>;
+pub(super) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, Members>;
+pub(super) type AppendResult = Result<Option<LogId>, openraft::raft::AppendError<TypeConfig>>;
 pub(super) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, super::snapshot::SnapshotData>;
 pub(super) type Raft = openraft::Raft<TypeConfig, super::state_machine::StateMachineStore>;
 

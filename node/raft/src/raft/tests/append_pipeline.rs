@@ -7,16 +7,17 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
 use openraft::entry::RaftEntry as _;
 use openraft::errors::RPCError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError};
 use quorate_proto::codec;
 
 use super::super::PeerCallError;
 use super::super::message::Response;
 use super::super::network::{PIPELINED_APPENDS_MAX, PeerClient, RpcError};
-use super::super::type_config::{LogEntry, LogId, TypeConfig, Vote};
+use super::super::type_config::{AppendResult, LogEntry, LogId, TypeConfig, Vote};
+use super::super::wire::AppendResponse;
 use super::*;
 
-const SUCCESS: Response = Response::AppendEntries(AppendEntriesResponse::Success);
+const SUCCESS: Response = Response::AppendEntries(AppendResponse::Success);
 
 /// Returns prepared responses. Later ones are ready earlier.
 struct PreparedResponses {
@@ -57,9 +58,7 @@ fn client(responses: Vec<Result<Response, PeerCallError>>) -> (PeerClient, Arc<P
 }
 
 /// Sends one append for each response. Returns the results, and the number of calls.
-async fn run(
-    responses: Vec<Result<Response, PeerCallError>>,
-) -> (Vec<Result<StreamAppendResult<TypeConfig>, RpcError>>, usize) {
+async fn run(responses: Vec<Result<Response, PeerCallError>>) -> (Vec<Result<AppendResult, RpcError>>, usize) {
     let appends: Vec<_> = (0..).map(append).take(responses.len()).collect();
     let (client, prepared) = client(responses);
     let results = client.pipeline_appends(stream::iter(appends), Duration::from_millis(10)).collect().await;
@@ -76,21 +75,21 @@ async fn results_have_the_order_of_the_appends() {
 
 #[tokio::test]
 async fn the_stream_ends_after_an_append_without_complete_success() {
-    let conflict = || Ok(Response::AppendEntries(AppendEntriesResponse::Conflict));
+    let conflict = || Ok(Response::AppendEntries(AppendResponse::Conflict));
     let (results, calls) = run(vec![Ok(SUCCESS), conflict(), Ok(SUCCESS), Ok(SUCCESS)]).await;
     assert_eq!(calls, 4, "they were sent together");
-    let [Ok(Ok(first)), Ok(Err(StreamAppendError::Conflict(at)))] = results.as_slice() else {
+    let [Ok(Ok(first)), Ok(Err(AppendError::Conflict { log_id: at, .. }))] = results.as_slice() else {
         panic!("{results:?}");
     };
     assert_eq!((*first, *at), (Some(log_id(1)), log_id(1)));
 
     let higher = Vote::new(7, 3);
-    let rejected = Ok(Response::AppendEntries(AppendEntriesResponse::HigherVote(higher)));
+    let rejected = Ok(Response::AppendEntries(AppendResponse::HigherVote(higher.into())));
     let (results, _) = run(vec![rejected, Ok(SUCCESS)]).await;
-    assert!(matches!(results.as_slice(), [Ok(Err(StreamAppendError::HigherVote(vote)))] if *vote == higher));
+    assert!(matches!(results.as_slice(), [Ok(Err(AppendError::HigherVote(vote)))] if *vote == higher));
 
     let matching = Some(log_id(0));
-    let partial = Ok(Response::AppendEntries(AppendEntriesResponse::PartialSuccess(matching)));
+    let partial = Ok(Response::AppendEntries(AppendResponse::PartialSuccess(matching.map(Into::into))));
     let (results, _) = run(vec![partial, Ok(SUCCESS)]).await;
     assert!(matches!(results.as_slice(), [Ok(Ok(matched))] if *matched == matching), "{results:?}");
 
@@ -104,7 +103,7 @@ async fn the_stream_ends_after_an_append_without_complete_success() {
 
 #[tokio::test]
 async fn invalid_responses_are_errors() {
-    let conflict_at_start = Response::AppendEntries(AppendEntriesResponse::Conflict);
+    let conflict_at_start = Response::AppendEntries(AppendResponse::Conflict);
     for response in [conflict_at_start, Response::Done] {
         let (results, _) = run(vec![Ok(response)]).await;
         assert!(matches!(results.as_slice(), [Err(RPCError::Network(_))]), "{results:?}");

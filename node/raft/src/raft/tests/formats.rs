@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::{EntryPayload, Membership, StoredMembership};
 use quorate_proto::{Code, Entry, Refusal, codec};
 use quorate_testing::samples::{Sample, check_messages};
@@ -15,7 +12,8 @@ use super::super::details::{NodeDetails, SnapshotCopy};
 use super::super::membership::ConfirmedMembers;
 use super::super::message::{LeaderRequest, LeaderResponse, ReadIndex, Request, Response};
 use super::super::status::{NodeStats, Problems, ReplicaStats};
-use super::super::type_config::{EncodedEntry, LogEntry, LogId, SnapshotMeta, Vote};
+use super::super::type_config::{EncodedEntry, LogEntry, LogId, SnapshotMeta, TypeConfig, Vote};
+use super::super::wire::{self, AppendResponse};
 use super::*;
 
 fn vote() -> Vote {
@@ -34,18 +32,17 @@ fn requests() -> Vec<(&'static str, Request)> {
     let entries = entries.into_iter().map(|payload| LogEntry { log_id: log_id(), payload }).collect();
     let append =
         AppendEntriesRequest { vote: vote(), prev_log_id: Some(log_id()), entries, leader_commit: Some(log_id()) };
-    let meta = || SnapshotMeta {
-        last_log_id: Some(log_id()),
-        last_membership: StoredMembership::new(Some(log_id()), members()),
-    };
+    let meta =
+        SnapshotMeta { last_log_id: Some(log_id()), last_membership: StoredMembership::new(Some(log_id()), members()) };
+    let meta = || wire::SnapshotMeta::from(&meta);
     vec![
-        ("AppendEntries", Request::AppendEntries(append)),
-        ("Vote", Request::Vote(VoteRequest::new(vote(), Some(log_id())))),
-        ("PreVote", Request::PreVote(VoteRequest::new(vote(), None))),
+        ("AppendEntries", Request::AppendEntries(append.into())),
+        ("Vote", Request::Vote(VoteRequest::new(vote(), Some(log_id())).into())),
+        ("PreVote", Request::PreVote(VoteRequest::new(vote(), None).into())),
         ("SnapshotChunk", Request::SnapshotChunk { first: Some(meta()), bytes: vec![7] }),
         ("SnapshotProgress", Request::SnapshotProgress(meta())),
-        ("InstallSnapshot", Request::InstallSnapshot { vote: vote(), meta: meta() }),
-        ("TransferLeader", Request::TransferLeader(TransferLeaderRequest::new(vote(), 3, Some(log_id())))),
+        ("InstallSnapshot", Request::InstallSnapshot { vote: vote().into(), meta: meta() }),
+        ("TransferLeader", Request::TransferLeader(TransferLeaderRequest::new(vote(), 3, Some(log_id())).into())),
         ("Propose", Request::Leader(LeaderRequest::Propose(command()))),
         ("ReadIndex", Request::Leader(LeaderRequest::ReadIndex)),
         ("Members", Request::Leader(LeaderRequest::Members)),
@@ -53,7 +50,7 @@ fn requests() -> Vec<(&'static str, Request)> {
         ("Status", Request::Status),
         ("Digest", Request::Digest(StateDigest { node: 1, index: 9, digest: [7; 32] })),
         ("Api", Request::Api(vec![7])),
-        ("Acknowledged", Request::Acknowledged { vote: vote(), last: log_id() }),
+        ("Acknowledged", Request::Acknowledged { vote: vote().into(), last: log_id().into() }),
         ("BackUp", Request::BackUp),
         ("Details", Request::Details),
         ("Scrubs", Request::Scrubs),
@@ -62,7 +59,7 @@ fn requests() -> Vec<(&'static str, Request)> {
 
 fn responses() -> Vec<(&'static str, Response)> {
     let refusal = Refusal::new(Code::Conflict, "why");
-    let members = ConfirmedMembers { leader_vote: vote(), members: [1, 2].into() };
+    let members = ConfirmedMembers { leader_vote: vote().into(), members: [1, 2].into() };
     let status = NodeStats {
         clock: Timestamp(5),
         problems: Problems { blocking: vec!["a".to_owned()], warnings: vec!["b".to_owned()] },
@@ -73,18 +70,18 @@ fn responses() -> Vec<(&'static str, Response)> {
     let copy = SnapshotCopy { group: SHARD, node: 4, copied_bytes: 5, estimated_bytes: 6, seconds: 7 };
     let leader = Response::Leader;
     vec![
-        ("AppendEntries", Response::AppendEntries(AppendEntriesResponse::Success)),
-        ("PartialSuccess", Response::AppendEntries(AppendEntriesResponse::PartialSuccess(Some(log_id())))),
-        ("Conflict", Response::AppendEntries(AppendEntriesResponse::Conflict)),
-        ("HigherVote", Response::AppendEntries(AppendEntriesResponse::HigherVote(vote()))),
-        ("Vote", Response::Vote(VoteResponse::new(vote(), Some(log_id()), true))),
+        ("AppendEntries", Response::AppendEntries(AppendResponse::Success)),
+        ("PartialSuccess", Response::AppendEntries(AppendResponse::PartialSuccess(Some(log_id().into())))),
+        ("Conflict", Response::AppendEntries(AppendResponse::Conflict)),
+        ("HigherVote", Response::AppendEntries(AppendResponse::HigherVote(vote().into()))),
+        ("Vote", Response::Vote(VoteResponse::new(vote(), Some(log_id()), true).into())),
         ("Done", Response::Done),
         ("SnapshotProgress", Response::SnapshotProgress(Some([7; 32]))),
-        ("SnapshotInstalled", Response::SnapshotInstalled(SnapshotResponse::new(vote()))),
+        ("SnapshotInstalled", Response::SnapshotInstalled(vote().into())),
         ("TransferLeader", Response::TransferLeader(Ok(()))),
-        ("Proposed", leader(LeaderResponse::Proposed(Ok(Reply::Done), log_id()))),
-        ("ProposalRefused", leader(LeaderResponse::Proposed(Err(refusal), log_id()))),
-        ("ReadIndex", leader(LeaderResponse::ReadIndex(ReadIndex { log_id: log_id(), at: Timestamp(5) }))),
+        ("Proposed", leader(LeaderResponse::Proposed(Ok(Reply::Done), log_id().into()))),
+        ("ProposalRefused", leader(LeaderResponse::Proposed(Err(refusal), log_id().into()))),
+        ("ReadIndex", leader(LeaderResponse::ReadIndex(ReadIndex { log_id: log_id().into(), at: Timestamp(5) }))),
         ("Members", leader(LeaderResponse::Members(members))),
         ("NotLeader", leader(LeaderResponse::NotLeader(Some(2)))),
         ("Unknown", leader(LeaderResponse::Unknown("why".to_owned()))),
@@ -110,12 +107,26 @@ fn raft_messages_of_each_feature_level_keep_their_form() {
 /// The samples have one value of each message. Some changes of a type keep its bytes: `false` and `None` are both a zero.
 #[test]
 fn the_messages_of_a_leadership_transfer_keep_their_form() {
-    let asked = Request::Vote(VoteRequest { leadership_transfer: true, ..VoteRequest::new(Vote::new(4, 1), None) });
+    let asked = VoteRequest { leadership_transfer_from: Some(vote()), ..VoteRequest::new(Vote::new(4, 1), None) };
+    let asked = Request::Vote(asked.into());
     assert_eq!(codec::encode(&asked), [2, 1, 4, 1, 0, 0, 1]);
 
-    let refusal = |error| codec::encode(&Response::TransferLeader(Err(error)));
+    let refusal = |error: TransferLeaderError<TypeConfig>| codec::encode(&Response::TransferLeader(Err(error.into())));
     let vote_changed = TransferLeaderError::VoteChanged { expected: vote(), actual: Vote::new(4, 1) };
     assert_eq!(refusal(vote_changed), [2, 5, 1, 0, 3, 2, 1, 4, 1, 0]);
     let not_flushed = TransferLeaderError::LogNotFlushed { expected: Some(log_id()), actual: None };
     assert_eq!(refusal(not_flushed), [2, 5, 1, 1, 1, 3, 2, 9, 0]);
+}
+
+/// All log ids in the samples are equal, so they would not show that two fields have changed places.
+#[test]
+fn the_log_ids_of_a_message_keep_their_order() {
+    let at = |index| Some(LogId::new(vote().leader_id, index));
+    let append = AppendEntriesRequest { vote: vote(), prev_log_id: at(9), entries: Vec::new(), leader_commit: at(8) };
+    assert_eq!(codec::encode(&Request::AppendEntries(append.into())), [2, 0, 3, 2, 1, 1, 3, 2, 9, 0, 1, 3, 2, 8]);
+
+    let joint = Membership::new_with_defaults(vec![[5].into(), [4].into()], [6]);
+    let meta = SnapshotMeta { last_log_id: at(9), last_membership: StoredMembership::new(at(8), joint) };
+    let asked = Request::SnapshotProgress((&meta).into());
+    assert_eq!(codec::encode(&asked), [2, 4, 1, 3, 2, 9, 1, 3, 2, 8, 2, 1, 5, 1, 4, 3, 4, 5, 6, 0]);
 }

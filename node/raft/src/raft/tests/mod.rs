@@ -20,6 +20,8 @@ mod snapshots;
 mod storage;
 mod stored_kinds;
 mod test_network;
+mod timers;
+mod transfers;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

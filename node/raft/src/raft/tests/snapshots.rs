@@ -111,11 +111,11 @@ async fn an_incomplete_snapshot_is_not_installed() {
         codec::decode::<Response>(&bytes).unwrap()
     };
     let chunk = |index: usize| {
-        let first = (index == 0).then(|| meta.clone());
+        let first = (index == 0).then(|| (&meta).into());
         Request::SnapshotChunk { first, bytes: chunks[index].clone() }
     };
     let install =
-        |meta: &SnapshotMeta| Request::InstallSnapshot { vote: Vote::new_committed(99, 2), meta: meta.clone() };
+        |meta: &SnapshotMeta| Request::InstallSnapshot { vote: Vote::new_committed(99, 2).into(), meta: meta.into() };
 
     let nothing = call(install(&meta)).await;
     assert!(matches!(nothing, Response::Failed(why) if why.contains("is not complete")));
