@@ -3,6 +3,7 @@
 mod failover;
 mod injection;
 mod replacement;
+mod transfers;
 mod upgrade;
 
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
 //! Upgrades a loaded cluster to the next release, back, and forward again, one node after another.
+//!
+//! Each restarted node must get its leadership back by a transfer. The first node of each step is the only one with its release, so its
+//! transfer and its votes come from the other release. The upgrade and the downgrade thus check both directions.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -12,7 +15,7 @@ use quorate_load::test_process::AGENTS_ONLY;
 use quorate_load::testbed::Testbed;
 use serde_json::{Value, json};
 
-use super::Options;
+use super::{Options, transfers};
 
 const NODES: usize = 3;
 /// Long enough to go back after the last node was upgraded.
@@ -37,9 +40,12 @@ pub(super) async fn run(options: &Options, next: &Path, data: &Path) -> Result<u
     for (step, binary) in [("upgrade", next), ("downgrade", &options.binary), ("second upgrade", next)] {
         for node in 0..NODES {
             cluster.process(node).terminate().await?;
+            let leaders = transfers::leaders_without(&cluster, node).await?;
             cluster.process(node).replace_binary(binary);
             let outage = load.restart(&mut cluster, Loss::Stopped(node), since).await?;
             since = Instant::now();
+            let failed_transfers = transfers::check_return(&cluster, node, &leaders).await?;
+            violations.extend(failed_transfers.iter().map(|failure| format!("{step}: {failure}")));
             if outages.is_empty() {
                 // Now two releases compute digests. Later, the state is too large to hash under load within the interval.
                 // The last comparison finds differences from the other steps.
