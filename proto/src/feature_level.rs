@@ -16,7 +16,7 @@ pub struct FeatureLevels {
 
 impl FeatureLevels {
     /// Those of this release.
-    pub const SUPPORTED: Self = Self { oldest: 1, newest: 4 };
+    pub const SUPPORTED: Self = Self { oldest: 1, newest: 5 };
     /// The first level with the profile `workflow-1`.
     pub const WORKFLOWS: u32 = 2;
     /// The first level at which shards count runs for the figures of processes.
