@@ -1,5 +1,6 @@
 //! Calls of tools. A client repeats a call at other nodes, sends it twice at once, or gives up.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -15,6 +16,8 @@ use crate::ports::messages::WRITE;
 use crate::report;
 use crate::shared::Shared;
 use crate::world::{elapsed, sleep_ms, world};
+
+static RUNS_OF_TOKENS: Shared<BTreeMap<String, RunId>> = Shared::new(BTreeMap::new());
 
 #[derive(Debug, PartialEq)]
 pub struct Call {
@@ -44,8 +47,30 @@ impl Attempt {
     }
 }
 
+/// The attempts of writes, by request id.
+pub type Requests = BTreeMap<&'static str, Vec<Attempt>>;
+
+pub fn by_request(attempts: &[Attempt]) -> Requests {
+    let mut requests = Requests::new();
+    for attempt in attempts {
+        if let Some(request) = attempt.call.request() {
+            requests.entry(request).or_default().push(*attempt);
+        }
+    }
+    requests
+}
+
 pub fn run_id(value: &Value) -> Option<RunId> {
     value.as_str()?.parse().ok()
+}
+
+/// An answer, for the timeline.
+fn describe(body: &Value) -> String {
+    match body["data"].get("claim") {
+        Some(claim) => format!("ok, takes {}", claim["runId"].as_str().unwrap_or("nothing")),
+        None if body.is_null() => "no answer".to_owned(),
+        None => body["error"]["message"].as_str().unwrap_or("ok").to_owned(),
+    }
 }
 
 impl Call {
@@ -67,6 +92,19 @@ impl Call {
 
     pub fn request(&self) -> Option<&str> {
         self.arguments["requestId"].as_str()
+    }
+
+    /// The run that it names, directly or by a token.
+    pub fn run(&self) -> Option<RunId> {
+        let of_token = || RUNS_OF_TOKENS.with(|runs| runs.get(self.arguments["token"].as_str()?).copied());
+        run_id(&self.arguments["runId"]).or_else(of_token)
+    }
+
+    fn remember_tokens(&self, data: &Value) {
+        let taken = &data["claim"];
+        for (token, run) in [(&data["token"], self.run()), (&taken["token"], run_id(&taken["runId"]))] {
+            RUNS_OF_TOKENS.with(|runs| runs.extend(token.as_str().map(str::to_owned).zip(run)));
+        }
     }
 
     /// Returns the data if the call succeeds.
@@ -106,8 +144,12 @@ impl Call {
             .inspect(|code| count_variant("error code", code));
         let mut body =
             envelope.map_or(Value::Null, |envelope| serde_json::from_str(&envelope.text).expect("an envelope is JSON"));
-        let run = body["data"]["run"]["id"].as_str().or(self.arguments["runId"].as_str()).unwrap_or("-");
-        let outcome = body["error"]["message"].as_str().unwrap_or(if body.is_null() { "no answer" } else { "ok" });
+        let run = body["data"]["run"]["id"].as_str().or(self.arguments["runId"].as_str());
+        let changed = run.filter(|_| code.is_none() && self.request().is_some()).map(|run| json!(run));
+        self.remember_tokens(&body["data"]);
+        let run = run.and_then(|run| run.parse().ok()).or_else(|| self.run());
+        let run = run.map_or_else(|| "-".to_owned(), |run| run.to_string());
+        let outcome = describe(&body);
         let (Self { caller, tool, .. }, request, machine) = (self, self.request().unwrap_or("-"), node.machine.number);
         report::note(format_args!(
             "{caller} calls {tool} {request} {run} at m{machine} since {:.3}: {outcome}",
@@ -117,7 +159,6 @@ impl Call {
             report::count("event", "UnknownOutcome");
             return None;
         }
-        let changed = (code.is_none() && self.request().is_some() && run != "-").then(|| json!(run));
         if changed.is_some() {
             world().messages.report_answer(WRITE, machine);
         }

@@ -3,7 +3,7 @@
 
 use futures_util::future::join;
 use quorate_model::admin::{EndClaimRequest, ReturnGroupRequest};
-use quorate_proto::{FeatureLevels, FileId, RunId};
+use quorate_proto::FeatureLevels;
 use serde_json::{Value, json};
 
 use super::agent::result_of;
@@ -83,19 +83,4 @@ async fn return_a_group() -> Option<()> {
         Ok(())
     });
     change.await.ok()
-}
-
-/// Whether a call about the run has named the file. Then the file is deleted with the run, even if the call was refused.
-pub fn has_named(run: RunId, file: FileId) -> bool {
-    let attempts = world().history.with(|history| history.attempts.clone());
-    let run_of = |mut call: &'static Call| loop {
-        if let Some(run) = run_id(&call.arguments["runId"]) {
-            break Some(run);
-        }
-        let token = call.arguments.get("token")?;
-        call = attempts.iter().find(|attempt| attempt.data().is_some_and(|data| data["token"] == *token))?.call;
-    };
-    let file = file.to_string();
-    let names = |call: &Call| call.arguments["evidence"][0]["ref"] == file || call.arguments["files"][0] == file;
-    attempts.iter().any(|attempt| names(attempt.call) && run_of(attempt.call) == Some(run))
 }

@@ -10,6 +10,7 @@ use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::store::Read as _;
 
 use super::States;
+use crate::clients::call::{Attempt, Call};
 use crate::machine::{Machine, RunningNode};
 use crate::record::Run;
 use crate::world::world;
@@ -65,10 +66,14 @@ pub fn find_lost(states: &States, before: Timestamp) -> Option<&'static str> {
     })
 }
 
+/// A file is deleted with a run if a call about the run has named it, even a refused one.
 fn cites(run: &Run, file: FileId) -> bool {
-    crate::clients::give_back::has_named(run.id, file)
+    let file = file.to_string();
+    let names = |call: &Call| call.arguments["evidence"][0]["ref"] == file || call.arguments["files"][0] == file;
+    let is_named = |attempt: &Attempt| names(attempt.call) && attempt.call.run() == Some(run.id);
+    world().history.with(|history| history.attempts.iter().any(is_named))
         || run.events().any(|(_, event)| {
             let Event::Completed { record: Record::Work(work), .. } = event else { return false };
-            work.evidence.iter().any(|item| item.reference == file.to_string())
+            work.evidence.iter().any(|item| item.reference == file)
         })
 }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use todc_utils::{Action, History, Specification, WGLChecker};
 
 use crate::clients::access;
-use crate::clients::call::Attempt;
+use crate::clients::call::{Attempt, Requests};
 use crate::clients::processes::SHORT_LIVED;
 use crate::record::Run;
 
@@ -47,10 +47,14 @@ impl Specification for Revision {
     }
 }
 
-pub fn check(run: &Run, attempts: &[Attempt]) {
+pub fn check(run: &Run, attempts: &[Attempt], requests: &Requests) {
     let (id, mut operations) = (run.id.to_string(), Vec::new());
     for (revision, write) in (1..).zip(&run.rows).filter_map(|(revision, row)| Some((revision, row.write.as_ref()?))) {
-        let own = || attempts.iter().filter(|attempt| attempt.call.request() == Some(&write.request));
+        // A take names no run. After its run is deleted, its id is free, and the same call can take a step of another one.
+        let took_other = |attempt: &Attempt| {
+            attempt.call.tool == "quorate_take" && attempt.data().is_some_and(|data| data["claim"]["runId"] != id)
+        };
+        let own = || requests.get(write.request.as_str()).into_iter().flatten().filter(|attempt| !took_other(attempt));
         // Retention frees ids, so another call may have used this one before.
         let accepted = own().filter_map(|attempt| attempt.data().and(attempt.answer)).map(|answer| answer.received);
         let is_shared = own().any(|attempt| Some(attempt.call) != own().next().map(|first| first.call));
@@ -60,7 +64,7 @@ pub fn check(run: &Run, attempts: &[Attempt]) {
         );
     }
     let heads: Vec<_> = (1..=run.rows.len()).map(|revision| run.head_at(revision)).collect();
-    let claims = claims_by_token(run, &heads, attempts);
+    let claims = claims_by_token(run, &heads, requests);
     for attempt in attempts {
         let fitting = if attempt.call.arguments["runId"] == id {
             fitting_revisions(run, &heads, attempt)
@@ -191,7 +195,7 @@ struct Claim {
 }
 
 /// The tokens of this run that clients have received.
-fn claims_by_token(run: &Run, heads: &[Head], attempts: &[Attempt]) -> BTreeMap<&'static str, Claim> {
+fn claims_by_token(run: &Run, heads: &[Head], requests: &Requests) -> BTreeMap<&'static str, Claim> {
     let (id, mut claims) = (run.id.to_string(), BTreeMap::new());
     for (row, head) in run.rows.iter().zip(heads) {
         let step = row.events.iter().find_map(|event| {
@@ -200,7 +204,7 @@ fn claims_by_token(run: &Run, heads: &[Head], attempts: &[Attempt]) -> BTreeMap<
         });
         let Some((step, write)) = step.zip(row.write.as_ref()) else { continue };
         let Some(claim) = &head.steps[step].claim else { continue };
-        for attempt in attempts.iter().filter(|attempt| attempt.call.request() == Some(&write.request)) {
+        for attempt in requests.get(write.request.as_str()).into_iter().flatten() {
             // Retention frees ids, so a call about another run may have used this one.
             let arguments = &attempt.call.arguments;
             let is_own =

@@ -66,6 +66,7 @@ use std::time::Duration;
 use quorate_proto::GroupId;
 use quorate_raft::groups::GroupState;
 
+use crate::clients::call::by_request;
 use crate::record::Run;
 use crate::world::world;
 
@@ -115,8 +116,9 @@ fn check_history() {
         timers::check_none_is_early(run);
     }
     immutability::check(&runs, &attempts);
-    request_ids::check(&runs, &attempts);
+    let requests = by_request(&attempts);
+    request_ids::check(&runs, &requests);
     for run in runs.iter().filter(|run| !run.may_be_deleted()) {
-        linearizable::check(run, &attempts);
+        linearizable::check(run, &attempts, &requests);
     }
 }

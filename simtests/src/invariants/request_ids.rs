@@ -1,22 +1,14 @@
 //! A request id has at most one effect. Its call always gets the original result, and a refused call leaves nothing behind.
 
-use std::collections::BTreeMap;
+use serde_json::{Value, json};
 
-use serde_json::Value;
-
-use crate::clients::call::{Attempt, run_id};
+use crate::clients::call::{Requests, run_id};
 use crate::record::Run;
 use crate::world::world;
 
-pub fn check(runs: &[Run], attempts: &[Attempt]) {
-    let mut by_request: BTreeMap<&str, Vec<&Attempt>> = BTreeMap::new();
-    for attempt in attempts {
-        if let Some(request) = attempt.call.request() {
-            by_request.entry(request).or_default().push(attempt);
-        }
-    }
+pub fn check(runs: &[Run], requests: &Requests) {
     let deleted: Vec<_> = runs.iter().filter(|run| run.may_be_deleted()).map(|run| run.id).collect();
-    for (request, attempts) in by_request {
+    for (&request, attempts) in requests {
         let effects = world().record.with(|record| record.writes.get(request).cloned().unwrap_or_default());
         // Retention frees the ids of deleted runs and of their files.
         if effects.iter().any(|(run, _)| deleted.contains(run))
@@ -56,11 +48,16 @@ pub fn check(runs: &[Run], attempts: &[Attempt]) {
     }
 }
 
-/// Each answer has new file URLs.
+/// Each answer has new file URLs. Its receipt and its tools follow the present rules, and the bank checks them.
 fn is_same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Object(one), Value::Object(other)) => {
-            one.keys().eq(other.keys()) && one.iter().all(|(key, value)| key == "url" || is_same(value, &other[key]))
+            one.keys().chain(other.keys()).all(|key| match (key.as_str(), one.get(key), other.get(key)) {
+                ("url", Some(_), Some(_)) | ("receipt" | "tools", ..) => true,
+                (_, Some(one), Some(other)) => is_same(one, other),
+                ("extensions", Some(only), None) | ("extensions", None, Some(only)) => is_same(only, &json!({})),
+                _ => false,
+            })
         }
         (Value::Array(one), Value::Array(other)) => {
             one.len() == other.len() && one.iter().zip(other).all(|(one, other)| is_same(one, other))
