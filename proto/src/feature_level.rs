@@ -62,6 +62,8 @@ impl FeatureLevels {
     pub const CONTROLS: u32 = 4;
     /// The first level with the journal of tool calls, tools by step, receipts, and tokens in the figures.
     pub const TOOL_JOURNAL: u32 = 4;
+    /// The first level at which a person gets a step that a gate has blocked after a tool call.
+    pub const REOPENED_CALLS: u32 = 5;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 

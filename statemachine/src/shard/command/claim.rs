@@ -8,6 +8,8 @@ use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
+use crate::shard::run::gates;
+use crate::shard::run::head::StepState;
 use crate::shard::steps::claimable::{is_ready_since, outdated, ready_step};
 use crate::shard::steps::{give_backs, repeated_leases};
 use crate::store::Fatal;
@@ -63,6 +65,8 @@ pub(super) fn grant(call: &Call, change: &mut Change, step: StepIndex, key: u32)
         let message = "The cluster was restored, and steps whose tools may write wait until an operator releases it.";
         return Err(refuse::conflict("cluster_held", message).into());
     }
+    debug_assert_eq!(change.head.steps[step].state, Some(StepState::Ready), "a step that is not ready is claimed");
+    debug_assert!(gates::lacking_at(change, step)?.is_empty(), "a step is claimed although its gate is closed");
     let expires = call.at.plus(call.context().lease);
     change.emit(Event::Claimed { step: position(step)?, holder: call.caller().id.clone(), expires })?;
     Ok(claim_of(change, step, key)?)

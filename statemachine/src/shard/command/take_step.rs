@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::take::Take;
+use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Attempt, Reply, Taken, WorkKey};
 
 use super::{Call, CommandResult, claim};
@@ -43,6 +43,7 @@ pub(crate) fn after(
     for _ in 0..STEPS_TRIED_MAX {
         let found = oldest::find(store, definitions, (&write.caller, &take.filter), after, PAGES_OF_WRITE)?;
         let Some(place) = found.step else { break };
+        debug_assert!(after < Some(place), "a take tries a step again");
         if gate_review::is_running(store)? {
             gate_review::review_run(store, definitions, place.run, at)?;
         }
@@ -69,6 +70,10 @@ fn claim_at(call: &Call, place: WorkKey, take: &Take, request: &str) -> Result<(
     let index = ready_step(&change.head, (change.process(), access), call.caller(), &step.id)?;
     let leases_ended = repeated_leases::count(call.store, &change.head, index)?;
     let (_, given_back) = give_backs::of_step(call.store, &change.head, place.position)?;
+    let StepFilter { processes, steps, test } = &take.filter;
+    debug_assert!(processes.is_empty() || processes.contains(&change.head.process), "a take gets another process");
+    debug_assert!(steps.is_empty() || steps.contains(&step.id), "a take gets another step");
+    debug_assert!(test.is_none_or(|test| test == change.head.test), "a take gets a run of another mode");
     let claim = claim::grant(call, &mut change, index, take.key)?;
     let taken = Taken {
         revision: change.run_revision(),

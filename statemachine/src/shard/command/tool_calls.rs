@@ -10,6 +10,7 @@ use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
+use crate::shard::run::gates;
 use crate::shard::steps::claimable::step_not_found;
 use crate::shard::tools::{self, CallRow, Calls, Round, check, conceal};
 
@@ -70,6 +71,8 @@ fn begin(call: &Call, token: &Token, tool_call: ToolCall) -> CommandResult {
         let event = Box::new(event(token.step, ToolEvent::Refused { call: tool_call, reason }));
         return Err(CommandError::Recorded { run: token.run, event, refusal });
     }
+    debug_assert!(gates::lacking_at(&change, step)?.is_empty(), "a call begins although its gate is closed");
+    debug_assert!(!row.is_secret || tool_call.arguments.is_empty(), "a secret argument gets into the journal");
     let key = row.key();
     calls.rows.push(row);
     let (number, rule) = (position(calls.rows.len())?, rule.map(quorate_proto::tools::ToolRule::to_json));

@@ -15,6 +15,7 @@ use super::event::{Event, Record};
 use super::head::{Head, StepState};
 use super::journal::Journal;
 use crate::gates::{Graph, Needs, approval, following};
+use crate::shard::tools;
 use crate::store::Fatal;
 
 /// The data of a run that gates read.
@@ -105,6 +106,10 @@ impl<'a> Facts<'a> {
 
 /// For a step that a run is about to enter: blocks it and returns `false`, or records the gate that it passes.
 pub(super) fn admit(change: &mut Change, step: StepIndex) -> Result<bool, Fatal> {
+    debug_assert!(
+        change.head.steps[step].state.is_none_or(|state| state == StepState::Blocked || !state.is_open()),
+        "a run enters a step that is open already"
+    );
     let Some(needs) = change.gates()?.get(&change.process().steps[step].id) else { return Ok(true) };
     let lacking = Facts::of(change).lacking(needs)?;
     let step = position(step)?;
@@ -114,6 +119,12 @@ pub(super) fn admit(change: &mut Change, step: StepIndex) -> Result<bool, Fatal>
         return change.emit(Event::RuleHeld { step, rule }).map(|()| true);
     }
     change.emit(Event::Blocked { step, lacking }).map(|()| false)
+}
+
+/// The approvals that the gate of a step lacks now.
+pub(crate) fn lacking_at(change: &Change, step: StepIndex) -> Result<Vec<String>, Fatal> {
+    let needs = change.gates()?.get(&change.process().steps[step].id);
+    Facts::of(change).lacking(needs.map_or(&[], Vec::as_slice))
 }
 
 /// Blocks one open step whose gate has closed, or opens one whose gate is open again. Returns whether there was one.
@@ -129,11 +140,18 @@ pub(crate) fn enforce(change: &mut Change) -> Result<bool, Fatal> {
         if !state.is_open() || state.claim.is_some() || (step.is_parallel() && !is_blocked) {
             continue;
         }
-        let lacking = Facts::of(change).lacking(gates.get(&step.id).map_or(&[], Vec::as_slice))?;
+        let lacking = lacking_at(change, index)?;
         if is_blocked && lacking.is_empty() {
-            return reach(change, index).map(|()| true);
+            reach(change, index)?;
+            debug_assert_ne!(change.head.steps[index].state, Some(StepState::Blocked), "a closed gate was opened");
+            return tools::after_block(change, index).map(|()| true);
         }
         if !is_blocked && !lacking.is_empty() {
+            debug_assert!(
+                matches!(state.state, Some(StepState::Ready | StepState::Waiting)),
+                "a gate blocks a step that is {:?}",
+                state.state
+            );
             return change.emit(Event::Blocked { step: position(index)?, lacking }).map(|()| true);
         }
     }

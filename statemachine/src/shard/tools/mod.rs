@@ -10,10 +10,12 @@ pub(crate) mod check;
 pub mod conceal;
 pub mod view;
 
+use std::collections::BTreeMap;
+
 use agentprocess::StepIndex;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::tools::{CallOutcome, ToolRules};
-use quorate_proto::{RunId, codec};
+use quorate_proto::{FeatureLevels, RunId, codec};
 use serde::{Deserialize, Serialize};
 
 use super::read;
@@ -21,7 +23,7 @@ use super::refuse::{self, CommandError};
 use super::run::advance::position;
 use super::run::change::{Change, SERVER};
 use super::run::event::Event;
-use super::run::head::{Pointer, StepHead};
+use super::run::head::{Pointer, StepHead, StepState};
 use super::storage::keys::{Key, Tag};
 use crate::key_bytes::range;
 use crate::store::{Fatal, Read, Store};
@@ -96,7 +98,26 @@ impl Calls {
     }
 
     pub(crate) fn store(&self, change: &mut Change) {
+        if cfg!(debug_assertions) {
+            self.assert_consistent(change.head.revision);
+        }
         change.rows.put(&self.key, codec::encode(&self.rows));
+    }
+
+    fn assert_consistent(&self, revision: u64) {
+        assert!(self.rows.is_sorted_by(|one, next| one.begun < next.begun), "calls are out of order");
+        let mut previous = BTreeMap::new();
+        for row in &self.rows {
+            assert!(row.begun <= revision, "a call has no event: {row:?}");
+            for later in row.ended.map(|(_, ended)| ended).into_iter().chain(row.freed) {
+                assert!(row.begun < later && later <= revision, "the events of a call are out of order: {row:?}");
+            }
+            let effects = match previous.insert(&row.identity, row) {
+                None => 1..=1,
+                Some(old) => old.effect..=old.effect + u32::from(old.outcome() != CallOutcome::Unknown),
+            };
+            assert!(effects.contains(&row.effect), "a call has a wrong idempotency key: {row:?}");
+        }
     }
 
     /// A repeat gets the key of the first call, also if a restore has lost that call. The key changes only if a second effect is
@@ -118,6 +139,7 @@ impl Calls {
 
 /// For a step that is ready again because its claim has ended. Returns whether it goes to people instead.
 pub(crate) fn after_claim(change: &mut Change, step: StepIndex) -> Result<bool, Fatal> {
+    debug_assert_eq!(change.head.steps[step].state, Some(StepState::Ready), "the claim has not ended");
     let mut calls = Calls::of_step(change.store, change.head.run, position(step)?)?;
     if calls.rows.iter().all(|row| !row.is_of_claim) {
         return Ok(false);
@@ -131,6 +153,22 @@ pub(crate) fn after_claim(change: &mut Change, step: StepIndex) -> Result<bool, 
     escalate(change, step, number, &tool).map(|()| true)
 }
 
+/// For a step whose gate has opened again. The block has dropped its escalation and its [`Round`], so agents would repeat the calls that
+/// it has made since its last completion. If there are any, a person gets the step.
+pub(crate) fn after_block(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
+    if read::feature_level(change.store)? < FeatureLevels::REOPENED_CALLS {
+        return Ok(());
+    }
+    let calls = Calls::of_step(change.store, change.head.run, position(step)?)?;
+    let completions = Round::of(&change.head.steps[step]).completions;
+    if calls.rows.iter().all(|row| row.round.completions != completions) {
+        return Ok(());
+    }
+    let note = "This step had called tools before a gate blocked it.\nCheck in those systems whether its calls took effect. If they \
+                did, complete this step. If not, give it back to the agents.";
+    give_to_people(change, step, note.to_owned())
+}
+
 pub(crate) fn escalate(change: &mut Change, step: StepIndex, number: u32, tool: &str) -> Result<(), Fatal> {
     let note = format!(
         "The outcome of a call of {tool} is unknown.\nCheck in that system whether call {number} took effect. If it did, complete \
@@ -139,6 +177,10 @@ pub(crate) fn escalate(change: &mut Change, step: StepIndex, number: u32, tool: 
         change.head.run,
         change.process().steps[step].id
     );
+    give_to_people(change, step, note)
+}
+
+fn give_to_people(change: &mut Change, step: StepIndex, note: String) -> Result<(), Fatal> {
     let group = change.version()?.escalations;
     change.emit(Event::Escalated { step: position(step)?, by: SERVER.to_owned(), note, group })
 }

@@ -189,7 +189,8 @@ fn statement(
         })?);
     }
     // All organizations share the key, so no binding can choose the audience. A stock library then refuses a test run's receipt, too.
-    let audience = format!("{}{}/{}/{step}", if head.test { "test:" } else { "" }, head.org, head.process);
+    let prefix = if head.test { "test:" } else { "" };
+    let audience = format!("{prefix}{}/{}/{step}", head.org, head.process);
     let mut fields = Object::new();
     fields.set("aud", audience).set("sub", holder).set("jti", format!("{}/{step}", head.run));
     fields.set("run", head.run.to_string()).set("step", step.as_str()).set("mode", mode(head));
