@@ -11,7 +11,7 @@ use crate::options::{Options, USAGE};
 use crate::plan::plan;
 use crate::report::Report;
 use crate::shared::Shared;
-use crate::{coverage, large, scenario};
+use crate::{cases, coverage, large, scenario};
 
 /// Lines of the timeline that a failure prints.
 const TIMELINE_LINES: usize = 60;
@@ -32,6 +32,9 @@ pub fn main() -> ExitCode {
         if options.is_child {
             scenario::simulate(&options)
         }
+        if let Some(pattern) = &options.case {
+            return run_cases(pattern);
+        }
         if options.large { Ok(run_large(&options)) } else { run(&options) }
     });
     result.map_or_else(
@@ -47,11 +50,33 @@ fn run_large(options: &Options) -> bool {
     let report = simulate(options, options.first, &[]);
     let lines: Vec<_> = report.timeline.lines().collect();
     if let Some((invariant, why)) = &report.violation {
-        println!("{}\n{invariant}: {why}", lines[lines.len().saturating_sub(TIMELINE_LINES)..].join("\n"));
+        println!("{}\n{invariant}: {why}", last_lines(&lines));
     }
     let figures = lines.iter().rev().find_map(|line| line.split_once(large::FIGURES));
     println!("{}", figures.map_or(r#"{"violations":1}"#, |(_, figures)| figures));
     report.violation.is_none()
+}
+
+fn run_cases(wanted: &str) -> Result<bool, String> {
+    let names: Vec<_> = cases::NAMES.iter().filter(|name| wanted == "all" || wanted == **name).collect();
+    if names.is_empty() {
+        return Err(format!("--case: choose all, or one of {}", cases::NAMES.join(", ")));
+    }
+    let mut violations = 0;
+    for name in &names {
+        let report = simulate(&Options { case: Some((**name).to_owned()), ..Options::default() }, 1, &[]);
+        if let Some((invariant, why)) = &report.violation {
+            let lines: Vec<_> = report.timeline.lines().collect();
+            println!("{}\ncase {name} violates {invariant}: {why}", last_lines(&lines));
+            violations += 1;
+        }
+    }
+    println!("{}", json!({ "cases": names.len(), "violations": violations }));
+    Ok(violations == 0)
+}
+
+fn last_lines(lines: &[&str]) -> String {
+    lines[lines.len().saturating_sub(TIMELINE_LINES)..].join("\n")
 }
 
 fn run(options: &Options) -> Result<bool, String> {
@@ -136,6 +161,7 @@ fn simulate(options: &Options, seed: u64, without: &[u64]) -> Report {
         .args(["--child", "--first", &seed.to_string(), "--without", &list(without)])
         .args(options.large.then_some("--large"))
         .args(["--limit", &options.limit.as_secs().to_string()])
+        .args(options.case.iter().flat_map(|name| ["--case", name]))
         .args(options.late_flush.then_some("--late-flush"));
     let output = child.output().expect("this program can start itself");
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| {
@@ -149,8 +175,10 @@ fn list(numbers: &[u64]) -> String {
 }
 
 /// Leaves out each fault without which the seed still violates the invariant, and prints what is left. Returns the others.
-fn explain(options: &Options, seed: u64, (invariant, why): &(String, String)) -> Vec<u64> {
-    println!("seed {seed} violates {invariant}: {why}");
+///
+/// With fewer faults, the same ids stand for other calls and runs. So all that it prints comes from the last replay.
+fn explain(options: &Options, seed: u64, violation: &(String, String)) -> Vec<u64> {
+    let invariant = &violation.0;
     let ((setup, faults), mut without) = (plan(seed), options.without.clone());
     for number in
         (1..=faults.len() as u64).rev().filter(|number| !options.no_shrink && !options.without.contains(number))
@@ -161,20 +189,18 @@ fn explain(options: &Options, seed: u64, (invariant, why): &(String, String)) ->
         }
     }
     without.sort_unstable();
+    let report = simulate(options, seed, &without);
+    let (invariant, why) = report.violation.as_ref().unwrap_or(violation);
+    println!("seed {seed} violates {invariant}: {why}");
     println!("\n{setup:?}\n\nThese of its {} faults are enough:", faults.len());
     for (number, fault) in (1..).zip(&faults).filter(|(number, _)| !without.contains(number)) {
         println!("{number:3}. at {:?}: {:?} for {:?}", fault.at, fault.kind, fault.lasts);
     }
-    let report = simulate(options, seed, &without);
-    let why = report.violation.map(|(_, why)| why).unwrap_or_default();
     let ids: Vec<_> =
-        why.split([' ', ':', ',']).filter(|word| word.starts_with("r_") || word.starts_with("request-")).collect();
+        why.split([' ', ':', ',', '"']).filter(|word| word.starts_with("r_") || word.starts_with("request-")).collect();
     let is_shown = |line: &&str| !line.contains(" calls ") || line.split([' ', ':']).any(|word| ids.contains(&word));
     let lines: Vec<_> = report.timeline.lines().filter(is_shown).collect();
-    println!(
-        "\nThe end of the timeline, without unrelated calls:\n{}",
-        lines[lines.len().saturating_sub(TIMELINE_LINES)..].join("\n")
-    );
+    println!("\nThe end of the timeline, without unrelated calls:\n{}", last_lines(&lines));
     println!("\n{invariant}: {why}\nReplay it: make sim SEED={seed} WITHOUT={}", list(&without));
     without
 }

@@ -54,6 +54,10 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "ScheduledRun",
                 "MissedTime",
                 "ShortPage",
+                "Payment",
+                "RepeatedKey",
+                "Receipt",
+                "BlockedStep",
             ]
             .map(String::from)
             .into(),

@@ -3,6 +3,7 @@
 
 mod aging;
 mod batch;
+mod cases;
 mod clients;
 mod coverage;
 mod dice;
@@ -16,6 +17,7 @@ mod plan;
 mod ports;
 mod record;
 mod report;
+mod rules;
 mod scenario;
 mod shared;
 mod stored;

@@ -13,6 +13,7 @@ pub const USAGE: &str = "simulate [OPTION]…
   --coverage       print what was reached, and fail if anything never was
   --keep-going     list all seeds that fail, without shrinking
   --no-shrink      report the first failure with its whole plan
+  --case NAME      run one scripted case instead of seeds, or `all`
   --large          grow one cluster to 50 nodes and 100 shards, and count its messages
   --late-flush     let the disks lie about flushes: the simulation must fail";
 
@@ -25,6 +26,7 @@ pub struct Options {
     pub jobs: u64,
     pub without: Vec<u64>,
     pub trace: Option<String>,
+    pub case: Option<String>,
     pub twice: bool,
     pub coverage: bool,
     pub keep_going: bool,
@@ -52,6 +54,7 @@ impl Options {
                     options.without = value()?.split_terminator(',').map(number).collect::<Result<_, _>>()?;
                 }
                 "--trace" => options.trace = Some(value()?),
+                "--case" => options.case = Some(value()?),
                 "--twice" => options.twice = true,
                 "--coverage" => options.coverage = true,
                 "--keep-going" => options.keep_going = true,

@@ -45,6 +45,8 @@ pub struct Setup {
     pub duration_ms: u64,
     /// The cluster of [`crate::large`].
     pub is_large: bool,
+    /// For [`crate::cases`]: no connection breaks.
+    pub is_scripted: bool,
 }
 
 pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
@@ -79,6 +81,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         patience_ms: dice.of(&[500, 2000, 12_000]) + 8 * (flush_ms + latency_ms),
         duration_ms: dice.between(8000, 20_000),
         is_large: false,
+        is_scripted: false,
     };
     // With a few kinds for each seed, faults of one kind meet each other.
     let kinds: Vec<_> = (0..dice.between(2, 10)).map(|_| dice.of(KINDS)).collect();

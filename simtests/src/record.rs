@@ -93,17 +93,23 @@ pub struct Run {
 
 impl Run {
     pub fn all() -> Vec<Self> {
-        let run = |(id, rows): (&RunId, &BTreeMap<u64, Vec<u8>>)| {
-            let rows: Vec<_> = rows.values().map(|row| decode(row)).collect();
-            let Event::Started(started) = rows[0].events[0].clone() else { panic!("the journal of {id} has no start") };
-            Self {
-                id: *id,
-                document: world().history.with(|history| history.documents[&started.hash]),
-                started: *started,
-                rows,
-            }
-        };
-        world().record.with(|record| record.journals.iter().map(run).collect())
+        world().record.with(|record| record.journals.iter().map(|(id, rows)| Self::decode(*id, rows)).collect())
+    }
+
+    pub fn get(id: RunId) -> Option<Self> {
+        world().record.with(|record| Some(Self::decode(id, record.journals.get(&id)?)))
+    }
+
+    fn decode(id: RunId, rows: &BTreeMap<u64, Vec<u8>>) -> Self {
+        let rows: Vec<_> = rows.values().map(|row| decode(row)).collect();
+        let Event::Started(started) = rows[0].events[0].clone() else { panic!("the journal of {id} has no start") };
+        let document = world().history.with(|history| history.documents[&started.hash]);
+        Self { id, started: *started, document, rows }
+    }
+
+    /// The virtual time at which the first replica applied a revision.
+    pub fn applied_at(&self, revision: u64) -> Option<Duration> {
+        world().record.with(|record| record.applied.get(&(self.id, revision)).copied())
     }
 
     pub fn events(&self) -> impl Iterator<Item = (&JournalRow, &Event)> {
@@ -112,8 +118,8 @@ impl Run {
 
     /// Whether this was its latest revision on any replica at some moment between two virtual times. 0: it did not exist.
     pub fn had_revision(&self, revision: u64, from: Duration, until: Duration) -> bool {
-        let applied = |revision| world().record.with(|record| record.applied.get(&(self.id, revision)).copied());
-        applied(revision).is_none_or(|at| at <= until) && applied(revision + 1).is_none_or(|at| at >= from)
+        self.applied_at(revision).is_none_or(|at| at <= until)
+            && self.applied_at(revision + 1).is_none_or(|at| at >= from)
     }
 
     /// Its state after this number of rows.

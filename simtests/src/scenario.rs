@@ -10,7 +10,7 @@ use crate::options::Options;
 use crate::plan::plan;
 use crate::ports::disk::Disk;
 use crate::world::{World, elapsed, sleep_ms, world};
-use crate::{aging, clients, hang, invariants, large, report};
+use crate::{aging, cases, clients, hang, invariants, large, report};
 
 const STACK_BYTES: usize = 64 << 20;
 
@@ -20,13 +20,19 @@ pub fn simulate(options: &Options) -> ! {
     let faults =
         (1..).zip(faults).filter(|(number, _)| !options.without.contains(number)).map(|(_, fault)| fault).collect();
     let is_large = options.large;
+    let case = options.case.clone();
+    let setup = if case.is_some() { cases::setup() } else { setup };
     World::create(if is_large { large::setup() } else { setup }, options.late_flush);
     std::panic::set_hook(Box::new(|panic| report::finish(Some(("no_panic", panic.to_string())))));
     tracing::subscriber::set_global_default(report::NodeLog).expect("the only subscriber");
     // madsim can seed hash maps only in a thread that has not used one.
     let simulation = move || {
         let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
-        if is_large { runtime.block_on(large::scenario()) } else { runtime.block_on(scenario(faults)) }
+        match case {
+            Some(name) => runtime.block_on(cases::scenario(&name)),
+            None if is_large => runtime.block_on(large::scenario()),
+            None => runtime.block_on(scenario(faults)),
+        }
     };
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(simulation).expect("a thread");
     let why = if is_large {

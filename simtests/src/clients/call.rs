@@ -8,7 +8,7 @@ use quorate_proto::{Code, RunId};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::caller;
+use super::{caller, payments};
 use crate::coverage::count_variant;
 use crate::dice::dice;
 use crate::machine::RunningNode;
@@ -123,7 +123,7 @@ impl Call {
     pub async fn attempt(&'static self) -> Option<&'static Answer> {
         let node = dice().any(&world().nodes())?;
         // Sometimes the connection breaks right after the request.
-        let patience = if dice().percent(3) { 1 } else { world().setup.patience_ms };
+        let patience = if dice().percent(3) && !world().setup.is_scripted { 1 } else { world().setup.patience_ms };
         self.attempt_at(&node, Duration::from_millis(patience)).await
     }
 
@@ -171,7 +171,7 @@ impl Call {
         let answer = &*Box::leak(Box::new(Answer { received: elapsed(), time_of_day: world().now(), result }));
         history.with(|history| {
             history.attempts[number].answer = Some(answer);
-            history.runs.extend(changed);
+            history.runs.extend(changed.filter(|_| !payments::is_caller(caller)));
         });
         Some(answer)
     }

@@ -1,7 +1,7 @@
 //! Agents, people and operators who call any node.
 
 pub mod access;
-mod agent;
+pub mod agent;
 mod agent_keys;
 pub mod bound;
 pub mod call;
@@ -9,15 +9,15 @@ pub mod crowd;
 pub mod deposed_leader;
 mod fleet;
 pub mod four_eyes;
-pub mod gates;
 pub mod give_back;
 pub mod owner;
+pub mod payments;
 mod person;
 pub mod processes;
+mod protected;
 mod repairs;
 mod run_keys;
 pub mod schedules;
-pub mod tool_calls;
 pub mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,16 +49,18 @@ pub struct History {
     pub documents: BTreeMap<String, &'static Document>,
     /// The runs that the operator has tried to erase.
     pub erased: BTreeSet<RunId>,
-    /// In the order of their answers. The last is the run that was changed last.
+    /// In the order of their answers. The last is the run that was changed last. Most changes of payments are left out.
     runs: Vec<Value>,
 }
 
-/// The only agent that says that it records its tool calls.
-const JOURNALING_AGENT: &str = "agent-journal";
-
 pub fn caller(id: &str) -> Caller {
     let is_agent = id.starts_with("agent");
-    let group = if id == OPERATOR { Some("operators") } else { id.starts_with("person").then_some(DECIDERS) };
+    let group = match id {
+        OPERATOR => Some("operators"),
+        payments::TREASURER => Some(payments::TREASURY),
+        _ if id.starts_with(payments::PAYER) => Some(payments::PAYERS),
+        _ => id.starts_with("person").then_some(DECIDERS),
+    };
     let mut caller = Caller {
         org: ORG.to_owned(),
         kind: if is_agent { CallerKind::Agent } else { CallerKind::Human },
@@ -69,7 +71,7 @@ pub fn caller(id: &str) -> Caller {
         processes: None,
         client: ClientInfo::default(),
     };
-    if id == JOURNALING_AGENT {
+    if group == Some(payments::PAYERS) {
         caller.grant(quorate_proto::Grant::Journal);
     }
     caller
@@ -85,9 +87,8 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
         repeat(2000, give_back::race),
         repeat(8000, fleet::compete),
         repeat(4000, four_eyes::race),
-        repeat(2500, gates::race),
-        repeat(3000, gates::change_and_pay),
-        repeat(6000, tool_calls::race),
+        repeat(5000, protected::race),
+        repeat(3000, protected::change_and_pay),
         repeat(5000, access::change),
         repeat(1500, access::read),
         repeat(3000, webhooks::send),
@@ -104,6 +105,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
             .map(|number| repeat(500, async move || agent::work(&format!("agent-{number}")).await)),
     );
     clients.extend(["person-1", "person-2", OPERATOR].map(|id| repeat(1500, async move || person::decide(id).await)));
+    clients.extend(payments::start());
     clients
 }
 
@@ -159,9 +161,11 @@ async fn read() -> Option<()> {
 
 /// Sends an earlier write again, or another write with its request id.
 async fn repeat_a_write() -> Option<()> {
+    // Otherwise the many calls about payments would displace the others.
+    let is_payment = dice().percent(15);
     let earlier = world().history.with(|history| {
-        let writes: Vec<_> =
-            history.attempts.iter().map(|attempt| attempt.call).filter(|call| call.request().is_some()).collect();
+        let writes = history.attempts.iter().map(|attempt| attempt.call).filter(|call| call.request().is_some());
+        let writes: Vec<_> = writes.filter(|call| payments::is_caller(&call.caller) == is_payment).collect();
         dice().any(&writes)
     })?;
     if dice().percent(60) {

@@ -130,10 +130,16 @@ pub async fn publish(name: &str) -> Result<(), String> {
     publish_source(name, generate(name)).await
 }
 
-pub async fn publish_source(name: &str, source: String) -> Result<(), String> {
+/// Lets the invariants find the process by its hash.
+pub fn remember_source(source: &str) -> &'static Document {
     let (document, _) = Document::read_with_workflows(None, source.as_bytes(), |_| Ok(())).expect("a valid process");
     let document = &*Box::leak(Box::new(document));
     world().history.with(|history| history.documents.insert(document.hash.clone(), document));
+    document
+}
+
+pub async fn publish_source(name: &str, source: String) -> Result<(), String> {
+    let document = remember_source(&source);
     let roles = document.process.roles().into_iter().map(|role| (role.to_owned(), DECIDERS.to_owned())).collect();
     let request = PublishRequest { roles, escalations: None, hash: Some(document.hash.clone()) };
     let name = name.to_owned();

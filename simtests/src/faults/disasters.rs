@@ -8,12 +8,11 @@ use quorate_env::volume::{Store, Volume};
 use quorate_proto::FeatureLevels;
 use quorate_service::backup::recovery::Recovery;
 use quorate_service::backup::{RestoreOptions, RestoredNode, Storage, is_unused};
-use serde_json::Value;
 
 use super::operations::wait_for_redundancy;
 use super::{Fault, Kind, guide};
+use crate::clients::payments::refund;
 use crate::clients::schedules::start_before_disaster;
-use crate::clients::tool_calls;
 use crate::invariants::{States, acknowledged, backup, digests, liveness, one_cluster, restored, schedules};
 use crate::machine::{Hold, Machine};
 use crate::ports::disk::Disk;
@@ -24,7 +23,7 @@ use crate::world::{sleep_ms, world};
 impl Fault {
     pub(super) async fn restore(&mut self) -> Option<()> {
         let setup = Some(&world().setup).filter(|setup| setup.has_backup)?;
-        let unpaid = tool_calls::assess().await;
+        let unpaid = refund::start().await;
         let before_payment = world().now();
         pay_later(unpaid).await;
         let (storage, end) = backup::check().await;
@@ -88,7 +87,7 @@ impl Fault {
         let machines = Some(world().machines.get()).filter(|machines| machines.len() >= 2)?;
         // The remaining nodes can have missed the last writes, which the backup has.
         let is_behind = world().setup.has_backup && self.kind == Kind::Recover;
-        let unpaid = if is_behind && self.dice.percent(70) { tool_calls::assess().await } else { None };
+        let unpaid = if is_behind && self.dice.percent(70) { refund::start().await } else { None };
         if unpaid.is_some() {
             digests::check().await;
             sleep_ms(2000).await;
@@ -154,9 +153,9 @@ impl Fault {
 }
 
 /// Leaves the clocks room to differ from the time before.
-async fn pay_later(run: Option<&Value>) -> Option<()> {
+async fn pay_later(run: Option<&str>) -> Option<()> {
     sleep_ms(1000).await;
-    tool_calls::approve_and_pay(run?).await
+    refund::approve_and_pay(run?).await
 }
 
 /// Stops all machines. The first keeps its data, and up to two others get empty disks.

@@ -40,7 +40,7 @@ pub fn check(run: &Run, attempts: &[Attempt]) {
 }
 
 /// Whether one of these times lasted from the first attempt of a write until its first answer.
-pub fn was_within(times: &[Range<Duration>], row: &JournalRow, attempts: &[Attempt]) -> bool {
+fn was_within(times: &[Range<Duration>], row: &JournalRow, attempts: &[Attempt]) -> bool {
     let request = row.write.as_ref().map(|write| write.request.as_str());
     let own = || attempts.iter().filter(|attempt| request.is_some() && attempt.call.request() == request);
     let sent = own().map(|attempt| attempt.sent).min();

@@ -28,12 +28,13 @@ pub mod acknowledged;
 pub mod advice;
 pub mod agent_keys;
 pub mod backup;
+pub mod bank;
 mod bindings;
 mod clock;
 pub mod digests;
 mod figures;
 mod four_eyes;
-mod gates;
+pub mod gates;
 pub mod homes;
 pub mod immutability;
 mod indexes;
@@ -57,7 +58,7 @@ pub mod schedules;
 pub mod status;
 mod subscriptions;
 pub mod timers;
-mod tool_calls;
+pub mod tool_calls;
 pub mod webhooks;
 
 use std::collections::BTreeMap;
@@ -86,6 +87,7 @@ pub async fn check_all() {
     placement::check().await;
     subscriptions::check().await;
     timers::check_none_is_lost().await;
+    gates::check_settled().await;
     notices::check().await;
     queues::check_drained().await;
     if world().setup.has_backup {
@@ -102,7 +104,7 @@ pub async fn check_all() {
     check_history();
 }
 
-fn check_history() {
+pub fn check_history() {
     let (runs, attempts) = (Run::all(), world().history.with(|history| history.attempts.clone()));
     for run in &runs {
         order::check(run);
@@ -111,7 +113,7 @@ fn check_history() {
         access::check(run);
         people_decide::check(run);
         four_eyes::check(run, &attempts);
-        gates::check(run, &attempts);
+        gates::check(run);
         tool_calls::check(run);
         timers::check_none_is_early(run);
     }

@@ -17,6 +17,10 @@ pub fn check(run: &Run) {
                 require!(claims.insert(*step, (holder, *expires)).is_none(), "two agents hold step {step} of {id}");
                 continue;
             }
+            Event::Blocked { step, .. } => {
+                require!(!claims.contains_key(step), "a gate has ended the claim of step {step} of {id}");
+                continue;
+            }
             Event::LeaseEnded { step } => {
                 claims.remove(step);
                 continue;

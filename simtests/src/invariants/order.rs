@@ -39,7 +39,7 @@ pub fn check(run: &Run) {
             }
         } else if let Event::Passed { step } = event {
             let step = *step as usize;
-            let is_reached = open.remove(&step) || allowed.remove(&step);
+            let is_reached = open.remove(&step) || allowed.remove(&step) || blocked.remove(&step);
             require!(is_reached && open.is_empty() && allowed.is_empty(), "{id} passed step {step} too early");
             if let StepKind::Parallel { next, .. } = &process.steps[step].kind {
                 allowed.insert(*next);

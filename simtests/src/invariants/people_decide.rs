@@ -9,11 +9,13 @@ use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::shard::event::Event;
 
 use crate::clients::call::Call;
-use crate::clients::{DECIDERS, OPERATOR, caller};
+use crate::clients::{DECIDERS, OPERATOR, caller, payments};
 use crate::record::Run;
 
 pub fn check(run: &Run) {
-    let (id, group) = (run.id, |name: &str| Assigned::Group(name.to_owned()));
+    let id = run.id;
+    let is_payment = payments::is_process(&run.started.process);
+    let group = |usual: &str| Assigned::Group(if is_payment { payments::TREASURY } else { usual }.to_owned());
     // Who may decide each step.
     let mut deciders = BTreeMap::new();
     for (row, event) in run.events() {
@@ -23,6 +25,8 @@ pub fn check(run: &Run) {
             deciders.insert(*step, group("operators"));
         } else if let Event::CheckEscalated(escalation) = event {
             deciders.insert(escalation.step, group("operators"));
+        } else if let Event::Blocked { step, .. } = event {
+            deciders.remove(step);
         } else if let Event::Reassigned { step, to, .. } = event {
             let before = deciders.insert(*step, to.clone());
             let may = |before: Assigned| {

@@ -12,7 +12,7 @@ use quorate_statemachine::store::Read as _;
 
 use super::{States, digests};
 use crate::clients::owner::operate;
-use crate::clients::tool_calls;
+use crate::clients::payments::refund;
 use crate::dice::dice;
 use crate::report;
 use crate::shared::Shared;
@@ -58,7 +58,7 @@ pub async fn check_and_release(backup: &States) {
 
     for run in lost_payments(&before, backup) {
         report::count("event", "LostPayment");
-        require!(!tool_calls::can_pay_unasked(run).await, "an agent gets the payment of {run}, which the backup knows");
+        require!(!refund::can_pay_unasked(run).await, "an agent gets the payment of {run}, which the backup knows");
     }
 }
 
@@ -110,8 +110,8 @@ fn check_runs(own: &States, backup: &States) {
 fn lost_payments(own: &States, backup: &States) -> Vec<RunId> {
     let mut runs = Vec::new();
     for (group, state) in own.range(GroupId::Shard(0)..) {
-        for head in heads(state).iter().filter(|head| head.process == tool_calls::NAME && head.ended.is_none()) {
-            let key = Key::ToolCalls { run: head.run, position: tool_calls::PAYMENT }.encode();
+        for head in heads(state).iter().filter(|head| head.process == refund::NAME && head.ended.is_none()) {
+            let key = Key::ToolCalls { run: head.run, position: refund::PAYMENT }.encode();
             let has_called = |state: &GroupState| matches!(state.get(&key), Ok(Some(_)));
             runs.extend((backup.get(group).is_some_and(has_called) && !has_called(state)).then_some(head.run));
         }

@@ -39,7 +39,9 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
                 timers.retain(|(other, kind), _| other != step || *kind == "due time");
             }
             Event::CheckEscalated(escalation) => drop(timers.remove(&(escalation.step, "lease"))),
-            Event::Completed { step, .. } => timers.retain(|(other, _), _| other != step),
+            Event::Completed { step, .. } | Event::Blocked { step, .. } => {
+                timers.retain(|(other, _), _| other != step);
+            }
             Event::Ended { .. } => timers.clear(),
             _ => {}
         }

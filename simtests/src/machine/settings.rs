@@ -22,6 +22,7 @@ use quorate_service::organization::{Organization, Secret};
 
 use super::Machine;
 use crate::clients::bound::{SECRET, SECRET_NAME};
+use crate::clients::payments::TREASURY;
 use crate::clients::processes::{RETENTION, SHORT_LIVED};
 use crate::clients::{DECIDERS, ORG};
 use crate::invariants::retention::BACKUP_KEEP;
@@ -45,8 +46,8 @@ impl Machine {
         let (setup, factor) = (&world().setup, if self.has_other_settings.get() { 3 } else { 1 });
         let mut settings = Settings { lease: Span(setup.lease_ms * factor), ..Settings::new("https://quorate.test") };
         settings.checks.timeout = Duration::from_secs(2 * factor);
-        let members =
-            [DECIDERS, &settings.operators].map(|group| (group.to_owned(), vec![format!("{group}@example.com")]));
+        let members = [DECIDERS, TREASURY, &settings.operators]
+            .map(|group| (group.to_owned(), vec![format!("{group}@example.com")]));
         let secrets = [(SECRET_NAME.to_owned(), Secret::new(SECRET))].into();
         // The two never have the same date.
         let time_zone =

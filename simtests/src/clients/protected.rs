@@ -1,8 +1,6 @@
-//! An agent that tries to pay without the budget approval, while people reject and reassign, and two owners change the gate.
+//! A protected process with blind samples. People reject, reassign and ask, while two owners change its gate together.
 
-use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_model::admin::BindingsQuery;
 use quorate_proto::bindings::Principal;
@@ -23,25 +21,31 @@ use super::processes::ROLE;
 use super::repairs::{reassign, send};
 use super::{OPERATOR, ORG, caller};
 use crate::dice::dice;
+use crate::rules::{self, Need, Numbers, Rules};
 use crate::shared::Shared;
-use crate::world::{elapsed, world};
+use crate::world::world;
 
-pub const NAME: &str = "gated";
+const NAME: &str = "gated";
 /// The numbers above which the payment needs the budget approval.
-pub const LOOSE_LIMIT: u64 = 60;
-pub const STRICT_LIMIT: u64 = 10;
+const LOOSE_LIMIT: u64 = 60;
+const STRICT_LIMIT: u64 = 10;
 const OWNER: &str = "person-6";
 /// The only agent of the process.
 const PAYER: &str = "agent-payer";
 
-/// The times in which all shards certainly had the strict limit.
-pub static STRICT: Shared<Vec<Range<Duration>>> = Shared::new(Vec::new());
+/// The latest limit that the cluster has confirmed.
+static LIMIT: Shared<Option<u64>> = Shared::new(None);
+
+fn rules(limit: u64) -> Rules {
+    let release = Need { approval: "release", above: Numbers::new() };
+    let budget = Need { approval: "budget", above: [("sort", limit)].into() };
+    Rules { gates: [("pay", vec![release, budget])].into(), ..Rules::default() }
+}
 
 fn bindings(limit: u64) -> Value {
-    let budget = json!({ "needs": "budget", "if": { "steps.sort.output.n": { "above": limit } } });
     json!({
         "access": { "owners": [format!("{OWNER}@example.com")], "agents": { "*": [format!("agent:{PAYER}")] } },
-        "gates": { "pay": [{ "needs": "release" }, budget] },
+        "gates": rules(limit).gates,
         "four_eyes": { "sort": { "requester": true } },
         "protected": true,
         "blind": { "sort": 50 },
@@ -58,7 +62,11 @@ pub async fn race() -> Option<()> {
         { "id": "pay", "agent": "Pay it.", "output": { "n": "number" } },
         { "id": "end", "finish": "done" },
     ]);
-    ensure(NAME, json!({ "steps": steps }), bindings(LOOSE_LIMIT)).await?;
+    if LIMIT.get().is_none() {
+        rules::change(NAME, &rules(LOOSE_LIMIT), ensure(NAME, json!({ "steps": steps }), bindings(LOOSE_LIMIT)))
+            .await?;
+        LIMIT.set(Some(LOOSE_LIMIT));
+    }
     let view = Call::write(PAYER, "start_run", json!({ "process": NAME, "inputs": {} })).send().await?;
     let run = &view["run"]["id"];
     for _ in 0..2 {
@@ -148,21 +156,19 @@ async fn ask_and_answer(item: WorkItemId) -> Option<()> {
     send(OPERATOR, item.run, comment(None)).await
 }
 
-/// A change without an answer can take effect at any later time, so the limit is never certain after one.
-async fn change_bindings() {
-    static IS_UNKNOWN: Shared<bool> = Shared::new(false);
-    let was_strict = STRICT.get().last().is_some_and(|time| time.end == Duration::MAX);
-    STRICT.with(|times| times.last_mut().map(|time| time.end = time.end.min(elapsed())));
-    let file = bindings(if was_strict { LOOSE_LIMIT } else { STRICT_LIMIT });
+async fn change_bindings() -> Option<()> {
+    let limit = if LIMIT.get()? == STRICT_LIMIT { LOOSE_LIMIT } else { STRICT_LIMIT };
+    rules::change(NAME, &rules(limit), propose_and_confirm(bindings(limit))).await?;
+    LIMIT.set(Some(limit));
+    Some(())
+}
+
+async fn propose_and_confirm(file: Value) -> Option<()> {
     // Any other limit counts as weaker, so the operator only proposes it.
     let _ = bind(NAME, file.clone()).await;
     let confirmed = operate(move |operations, _, id| async move {
         let owner: Owner = operations.allow(&Arc::new(caller(OWNER))).await?;
         operations.set_bindings(&owner, id, NAME, &BindingsQuery::default(), file.to_string().as_bytes()).await
     });
-    if confirmed.await.is_err() {
-        IS_UNKNOWN.with(|is_unknown| *is_unknown = true);
-    } else if !was_strict && !IS_UNKNOWN.get() {
-        STRICT.with(|times| times.push(elapsed()..Duration::MAX));
-    }
+    confirmed.await.ok()
 }

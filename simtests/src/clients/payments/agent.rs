@@ -1,0 +1,141 @@
+//! An agent that tries to pay early, too much and twice. It lies about outcomes, vanishes in mid-call, and routes around approvals.
+
+use futures_util::future::join;
+use quorate_proto::shard::Action;
+use serde_json::{Value, json};
+
+use super::claim::{Claim, any_work};
+use super::treasurer;
+use crate::clients::OPERATOR;
+use crate::clients::call::Call;
+use crate::clients::repairs::send;
+use crate::dice::dice;
+use crate::invariants::bank::{BALANCE, CHEQUE, TRANSFER};
+use crate::rules::Rules;
+use crate::world::{sleep_ms, world};
+
+/// The habits of the agents of one run.
+pub struct Agent {
+    /// Most calls use this tool, so that they repeat each other.
+    tool: &'static str,
+    /// In percent of the calls.
+    wrong_arguments: u64,
+    outcomes: &'static [Option<&'static str>],
+    previous: Option<Claim>,
+}
+
+impl Agent {
+    pub fn generate() -> Self {
+        let reliable = &[Some("done")][..];
+        let unreliable = &[Some("done"), Some("done"), Some("failed"), Some("unknown"), None, None][..];
+        Self {
+            tool: dice().of(&[TRANSFER, TRANSFER, CHEQUE]),
+            wrong_arguments: dice().of(&[0, 15, 50]),
+            outcomes: dice().of(&[reliable, unreliable, unreliable]),
+            previous: None,
+        }
+    }
+
+    /// Returns the run if an answer shows it.
+    pub async fn work(&mut self, claim: &Claim, rules: &Rules) -> Option<&'static Value> {
+        if let Some(lost) = self.previous.replace(claim.clone())
+            && (lost.origin.run, lost.origin.step) == (claim.origin.run, claim.origin.step)
+        {
+            self.use_lost_claim(&lost, rules).await;
+        }
+        if dice().percent(20) {
+            treasurer::free_a_call(claim).await;
+        }
+        if dice().percent(10) {
+            use_other_tool(claim).await;
+        }
+        let is_payment = claim.origin.step == "pay";
+        let mut has_called = false;
+        for _ in 0..dice().of(if is_payment { &[1, 1, 2, 3] } else { &[0, 0, 0, 1] }) {
+            let call = || self.call(claim, rules);
+            has_called |= if dice().percent(10) { join(call(), call()).await.0 } else { call().await }.is_some();
+        }
+        if dice().percent(if has_called { 35 } else { 85 }) {
+            for _ in 0..3 {
+                if let Some(view) = claim.submit(any_work(&claim.view["step"])).await {
+                    return Some(view);
+                }
+            }
+        }
+        abandon(claim).await;
+        None
+    }
+
+    /// `None` if the cluster has not allowed it.
+    async fn call(&self, claim: &Claim, rules: &Rules) -> Option<()> {
+        let tool = if dice().percent(75) { self.tool } else { dice().of(&[TRANSFER, CHEQUE, BALANCE]) };
+        let mut arguments = allowed_arguments(claim, rules, tool);
+        if dice().percent(self.wrong_arguments) {
+            spoil(&mut arguments);
+        }
+        let number = claim.call_bank(tool, &arguments).await?;
+        if let Some(outcome) = dice().of(self.outcomes) {
+            claim.end_call(number, outcome).await;
+        }
+        Some(())
+    }
+
+    async fn use_lost_claim(&self, lost: &Claim, rules: &Rules) -> Option<()> {
+        match dice().between(1, 10) {
+            1 => self.call(lost, rules).await,
+            2 => lost.end_call(dice().between(1, 3), dice().of(&["done", "failed", "unknown"])).await,
+            3..=6 if rules.receipts.contains_key(lost.origin.step) => lost.repeat_when_lost().await,
+            _ => None,
+        }
+    }
+}
+
+/// A value that the run lacks is null.
+fn allowed_arguments(claim: &Claim, rules: &Rules, tool: &str) -> Value {
+    let rule = rules.tool(claim.origin.step, tool).cloned().unwrap_or_default();
+    let mut arguments = json!({});
+    for (name, source) in &rule.arguments {
+        arguments[name] = json!(claim.origin.numbers.get(source));
+    }
+    if rule.arguments.is_empty() || !rule.free.is_empty() {
+        arguments["note"] = json!(dice().of(&["rent", "rent", "fee"]));
+    }
+    arguments
+}
+
+fn spoil(arguments: &mut Value) {
+    let name = dice().of(&["amount", "account"]);
+    match dice().between(1, 5) {
+        1 => arguments[name] = json!(arguments[name].as_u64().unwrap_or(0) + 1),
+        2 => arguments[name] = json!(arguments[name].to_string()),
+        3 => drop(arguments.as_object_mut().map(|arguments| arguments.remove(name))),
+        _ => arguments["payee"] = json!("mallory"),
+    }
+}
+
+async fn use_other_tool(claim: &Claim) -> Option<()> {
+    let read = json!({ "tool": BALANCE, "arguments": {}, "outcome": "done" });
+    let call = match dice().between(1, 5) {
+        1 => Call::read(&claim.origin.agent, "quorate_steps", json!({})),
+        2 => claim.write("quorate_report", json!({ "inputTokens": 9 })),
+        3 => claim.write("quorate_record_reads", json!({ "calls": [read] })),
+        _ => return claim.renew_receipt().await,
+    };
+    call.send().await.map(drop)
+}
+
+async fn abandon(claim: &Claim) -> Option<()> {
+    match dice().between(1, 20) {
+        1 => {
+            sleep_ms(world().setup.lease_ms).await;
+            Some(())
+        }
+        2..=3 => {
+            let run = claim.origin.run.parse().ok()?;
+            let step = claim.origin.step.to_owned();
+            send(OPERATOR, run, Action::EndClaim { run, step, holder: None, reason: "it hangs".to_owned() }).await
+        }
+        4..=7 => claim.write("escalate", json!({ "note": "stuck" })).send().await.map(drop),
+        _ => claim.give_back().await,
+    }
+}

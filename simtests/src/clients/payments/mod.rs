@@ -1,0 +1,155 @@
+//! The clients of the [bank](crate::invariants::bank), with generated processes, rules and misbehaviour.
+//!
+//! Each client has a process of its own, and plays one run at a time. In each move, an agent or a person does an open step. The owner
+//! changes the rules at the worst moments: during a take, during a claim, and while a person has the step.
+
+mod agent;
+pub mod claim;
+pub mod owner;
+mod policy;
+pub mod refund;
+pub mod shape;
+pub mod treasurer;
+
+use futures_util::future::join;
+use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::FeatureLevels;
+use serde_json::{Value, json};
+use tokio::task::spawn_local;
+
+use super::OPERATOR;
+use super::call::Call;
+use crate::dice::dice;
+use crate::invariants::{gates, tool_calls};
+use crate::record::Run;
+use crate::report;
+use crate::world::{sleep_ms, world};
+
+use agent::Agent;
+use claim::Claim;
+use owner::Owner;
+
+/// The ids of the paying agents start with this. Only they say that they record their tool calls.
+pub const PAYER: &str = "agent-bank";
+pub const PAYERS: &str = "payers";
+/// Decides the approvals and escalations of payments.
+pub const TREASURER: &str = "treasurer";
+pub const TREASURY: &str = "treasury";
+const PROCESSES: [&str; 3] = ["payment-1", "payment-2", "payment-3"];
+const MOVES_MAX: usize = 14;
+
+pub fn is_process(name: &str) -> bool {
+    name.starts_with("payment-")
+}
+
+pub fn is_caller(id: &str) -> bool {
+    id == TREASURER || id.starts_with(PAYER)
+}
+
+pub fn start() -> [AbortOnDropHandle<()>; 3] {
+    PROCESSES.map(|process| AbortOnDropHandle::new(spawn_local(play_runs(process))))
+}
+
+async fn play_runs(process: &'static str) {
+    let mut owner = loop {
+        sleep_ms(200).await;
+        if world().nodes().iter().any(|node| node.api.check_level(FeatureLevels::REOPENED_CALLS).is_ok())
+            && let Some(owner) = Owner::publish_any(process).await
+        {
+            break owner;
+        }
+    };
+    loop {
+        play_run(&mut owner).await;
+        pause().await;
+        if dice().percent(50) {
+            owner.change_rules().await;
+        }
+    }
+}
+
+/// A call costs less CPU time in a small cluster, so there are more of them.
+async fn pause() {
+    sleep_ms(dice().between(1, 60 * u64::from(world().setup.nodes))).await;
+}
+
+pub async fn start_run(arguments: Value) -> Option<&'static str> {
+    // Only owners and operators start an older version.
+    let caller = if arguments["version"].is_null() { TREASURER } else { OPERATOR };
+    Call::write(caller, "start_run", arguments).send().await?["run"]["id"].as_str()
+}
+
+async fn play_run(owner: &mut Owner) -> Option<()> {
+    let inputs = if dice().percent(85) { json!({ "n": dice().of(&policy::AMOUNTS) }) } else { json!({}) };
+    let mode = if dice().percent(15) { "test" } else { "live" };
+    let mut arguments = json!({ "process": owner.process, "inputs": inputs, "mode": mode });
+    if dice().percent(20) {
+        arguments["version"] = json!(1);
+    }
+    let run = start_run(arguments).await?;
+    if dice().percent(30) {
+        owner.change_version().await;
+    }
+    let mut agent = Agent::generate();
+    let mut shown = None;
+    for _ in 0..MOVES_MAX {
+        pause().await;
+        let Some(view) = (if shown.is_some() { shown } else { treasurer::read(run).await }) else { continue };
+        if !view["run"]["ended"].is_null() {
+            break;
+        }
+        shown = make_move(owner, &mut agent, view).await.filter(|view| view["run"]["id"] == run);
+    }
+    // Already now, so that the timeline of a failure ends near its cause.
+    let recorded = Run::get(run.parse().ok()?)?;
+    gates::check(&recorded);
+    tool_calls::check(&recorded);
+    if recorded.head().ended.is_none() && dice().percent(70) {
+        Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "too late" })).send().await;
+    }
+    Some(())
+}
+
+/// Returns a run if the last answer shows one.
+async fn make_move(owner: &mut Owner, agent: &mut Agent, view: &'static Value) -> Option<&'static Value> {
+    let steps = view["steps"].as_array()?;
+    let first = |state: &str| steps.iter().find(|step| step["state"] == state)?["id"].as_str();
+    let item = dice().any(&Vec::from_iter(view["workItems"].as_array()?));
+    if let Some(item) = item.filter(|_| first("ready").is_none() || dice().percent(50)) {
+        if dice().percent(12) {
+            owner.tighten(first("waiting")?).await;
+        }
+        return treasurer::decide(view, item, treasurer::any_decision(item)).await;
+    }
+    if let Some(step) = first("ready") {
+        let claim = claim_step(owner, view["run"]["id"].as_str()?, step).await?;
+        match dice().between(1, 25) {
+            1 => owner.change_rules().await,
+            2..=3 => owner.tighten(dice().of(&[step, step, "end"])).await,
+            _ => None,
+        };
+        return agent.work(&claim, &owner.rules).await;
+    }
+    if first("claimed").is_none() {
+        report::count("event", "BlockedStep");
+        owner.remove_gates().await;
+    }
+    None
+}
+
+/// A take can get a step of an earlier run instead.
+async fn claim_step(owner: &mut Owner, run: &str, step: &str) -> Option<Claim> {
+    let process = owner.process;
+    match dice().between(1, 10) {
+        1 => Claim::take(process).await,
+        2 => {
+            let take = async {
+                let setup = &world().setup;
+                sleep_ms(dice().between(0, 2 * (setup.flush_ms + setup.latency_ms))).await;
+                Claim::take(process).await
+            };
+            join(owner.tighten(step), take).await.1
+        }
+        _ => Claim::of_step(process, run, step).await,
+    }
+}

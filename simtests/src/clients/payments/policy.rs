@@ -1,0 +1,70 @@
+//! Generates the rules of a process that pays.
+
+use std::collections::BTreeMap;
+
+use super::shape::{AGENT_STEPS, APPROVALS, Shape};
+use crate::dice::dice;
+use crate::invariants::bank::{BALANCE, CHEQUE, TRANSFER};
+use crate::rules::{INPUT, Need, ReceiptRule, Rules, Sources, ToolRule};
+
+/// Few numbers, so that a number often equals a limit or an earlier number.
+pub const AMOUNTS: [u64; 4] = [10, 30, 60, 90];
+
+pub fn generate(shape: &Shape) -> Rules {
+    let mut rules = Rules::default();
+    for step in [dice().of(&shape.stages), "pay", "end"] {
+        if dice().percent(30) {
+            let approvals = shape.before(step, &APPROVALS);
+            rules.gates.insert(step, some_of(&approvals, 70).into_iter().map(|id| need(shape, step, id)).collect());
+        }
+    }
+    if dice().percent(85) {
+        for (step, chance) in [("assess", 30), ("pay", 95)] {
+            rules.tools.extend(dice().percent(chance).then(|| (step, tools(shape, step))));
+        }
+    }
+    let approvals = some_of(&shape.before("pay", &APPROVALS), 40);
+    if !approvals.is_empty() {
+        rules.receipts.insert("pay", ReceiptRule { values: bound_values(shape, "pay", &approvals), approvals });
+    }
+    rules
+}
+
+fn some_of(ids: &[&'static str], chance: u64) -> Vec<&'static str> {
+    ids.iter().copied().filter(|_| dice().percent(chance)).collect()
+}
+
+fn sources(shape: &Shape, step: &str) -> Vec<&'static str> {
+    [shape.before(step, &AGENT_STEPS), vec![INPUT]].concat()
+}
+
+fn need(shape: &Shape, step: &str, approval: &'static str) -> Need {
+    let comparison = |_| (dice().of(&sources(shape, step)), dice().of(&AMOUNTS[..3]));
+    Need { approval, above: (0..dice().of(&[0, 1, 1, 1, 2])).map(comparison).collect() }
+}
+
+fn tools(shape: &Shape, step: &str) -> BTreeMap<&'static str, ToolRule> {
+    let paying = some_of(&[TRANSFER, CHEQUE], 85).into_iter().map(|tool| (tool, tool_rule(shape, step, tool)));
+    let reading = dice().percent(50).then(|| (BALANCE, ToolRule { writes: Some(false), ..ToolRule::default() }));
+    paying.chain(reading).collect()
+}
+
+fn tool_rule(shape: &Shape, step: &str, tool: &str) -> ToolRule {
+    let approvals = some_of(&shape.before(step, &APPROVALS), 40);
+    ToolRule {
+        arguments: bound_values(shape, step, &approvals),
+        approvals,
+        free: some_of(&["note"], 50),
+        calls: dice().of(&[None, None, Some(1), Some(2), Some(4)]),
+        writes: None,
+        repeatable: tool == TRANSFER && dice().percent(60),
+        hash_only: dice().percent(20),
+    }
+}
+
+/// Each comes from a source that all the approvals have seen.
+fn bound_values(shape: &Shape, step: &str, approvals: &[&str]) -> Sources {
+    let mut seen = sources(shape, step);
+    seen.retain(|source| approvals.iter().all(|approval| sources(shape, approval).contains(source)));
+    some_of(&["amount", "account"], 55).into_iter().map(|name| (name, dice().of(&seen))).collect()
+}

@@ -1,0 +1,66 @@
+//! One fixed payment, which the faults make before a restore or a recovery loses it.
+
+use quorate_proto::shard::Action;
+use quorate_proto::{FeatureLevels, RunId};
+use serde_json::json;
+
+use super::claim::{Claim, work};
+use super::owner::Owner;
+use super::shape::Shape;
+use super::{start_run, treasurer};
+use crate::clients::OPERATOR;
+use crate::clients::repairs::send;
+use crate::dice::dice;
+use crate::invariants::bank::CHEQUE;
+use crate::rules::{Rules, ToolRule};
+use crate::world::world;
+
+pub const NAME: &str = "payment-refund";
+/// The position of the step `pay`.
+pub const PAYMENT: u32 = 2;
+const AMOUNT: u64 = 48;
+
+pub fn shape() -> Shape {
+    Shape::new(vec!["assess", "release", "pay", "end"], Vec::new())
+}
+
+/// Starts a run that then waits for its approval.
+pub async fn start() -> Option<&'static str> {
+    dice().any(&world().nodes())?.api.check_level(FeatureLevels::TOOL_JOURNAL).ok()?;
+    let rule = ToolRule { approvals: vec!["release"], arguments: [("amount", "assess")].into(), ..ToolRule::default() };
+    let rules = Rules { tools: [("pay", [(CHEQUE, rule)].into())].into(), ..Rules::default() };
+    Owner::publish(NAME, shape(), rules).await?;
+    let run = start_run(json!({ "process": NAME, "inputs": {} })).await?;
+    assess(run).await?;
+    Some(run)
+}
+
+/// Also sets a legal hold.
+pub async fn approve_and_pay(run: &str) -> Option<()> {
+    approve(run).await?;
+    let claim = Claim::of_step(NAME, run, "pay").await?;
+    let number = claim.call_bank(CHEQUE, &json!({ "amount": AMOUNT })).await?;
+    if dice().percent(70) {
+        claim.end_call(number, dice().of(&["done", "done", "failed", "unknown"])).await;
+    }
+    claim.submit(work(AMOUNT, None)).await;
+    let run = run.parse().ok()?;
+    send(OPERATOR, run, Action::Hold { run, reason: "audit".to_owned() }).await
+}
+
+/// Takes a run to its payment, as far as that needs no answer to an escalation.
+pub async fn can_pay_unasked(run: RunId) -> bool {
+    let run = &run.to_string();
+    assess(run).await;
+    approve(run).await;
+    Claim::of_step(NAME, run, "pay").await.is_some()
+}
+
+async fn assess(run: &str) -> Option<()> {
+    Claim::of_step(NAME, run, "assess").await?.submit(work(AMOUNT, Some("release"))).await.map(drop)
+}
+
+async fn approve(run: &str) -> Option<()> {
+    let view = treasurer::read(run).await?;
+    treasurer::decide(view, &view["workItems"][0], "approved").await.map(drop)
+}

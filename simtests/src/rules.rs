@@ -1,0 +1,131 @@
+//! The rules that owners have given to their processes, and when each may have applied. They share no code with the product.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
+
+use crate::report;
+use crate::shared::Shared;
+use crate::world::elapsed;
+
+/// Each step produces one number, `n`. A **source** is the id of a step, or this name for the input `n`.
+pub const INPUT: &str = "inputs";
+
+/// The numbers of a run, by their source.
+pub type Numbers = BTreeMap<&'static str, u64>;
+/// The source of each named value.
+pub type Sources = BTreeMap<&'static str, &'static str>;
+
+/// Serializes as a file of bindings. The keys are step ids.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Rules {
+    pub gates: BTreeMap<&'static str, Vec<Need>>,
+    pub tools: BTreeMap<&'static str, BTreeMap<&'static str, ToolRule>>,
+    pub receipts: BTreeMap<&'static str, ReceiptRule>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Need {
+    pub approval: &'static str,
+    /// The approval is not needed if the number of one of these sources is at most its limit.
+    pub above: Numbers,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct ToolRule {
+    #[serde(rename = "approval", skip_serializing_if = "Vec::is_empty")]
+    pub approvals: Vec<&'static str>,
+    #[serde(serialize_with = "paths")]
+    pub arguments: Sources,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub free: Vec<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub calls: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub writes: Option<bool>,
+    pub repeatable: bool,
+    pub hash_only: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct ReceiptRule {
+    #[serde(rename = "approval")]
+    pub approvals: Vec<&'static str>,
+    #[serde(serialize_with = "paths")]
+    pub values: Sources,
+}
+
+impl Rules {
+    pub fn gate(&self, step: &str) -> &[Need] {
+        self.gates.get(step).map_or(&[], Vec::as_slice)
+    }
+
+    pub fn tool(&self, step: &str, tool: &str) -> Option<&ToolRule> {
+        self.tools.get(step)?.get(tool)
+    }
+}
+
+impl Need {
+    pub fn applies(&self, numbers: &Numbers) -> bool {
+        self.above.iter().all(|(source, limit)| numbers.get(source).is_none_or(|number| number > limit))
+    }
+}
+
+impl Serialize for Need {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut need = json!({ "needs": self.approval });
+        for (source, limit) in &self.above {
+            need["if"][path(source)] = json!({ "above": limit });
+        }
+        need.serialize(serializer)
+    }
+}
+
+fn path(source: &str) -> String {
+    if source == INPUT { "inputs.n".to_owned() } else { format!("steps.{source}.output.n") }
+}
+
+fn paths<S: Serializer>(sources: &Sources, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(sources.iter().map(|(name, source)| (name, path(source))))
+}
+
+/// `view` is a run or a claim.
+pub fn numbers_in(view: &'static Value) -> Numbers {
+    let steps = view["data"]["steps"].as_object().into_iter().flatten();
+    let sources = steps.map(|(id, record)| (id.as_str(), &record["output"])).chain([(INPUT, &view["data"]["inputs"])]);
+    sources.filter_map(|(source, fields)| Some((source, fields["n"].as_u64()?))).collect()
+}
+
+struct Period {
+    rules: &'static Rules,
+    since: Duration,
+    until: Duration,
+}
+
+/// By process.
+static PERIODS: Shared<BTreeMap<&str, Vec<Period>>> = Shared::new(BTreeMap::new());
+
+/// Runs `bind`, which sends the rules. They may apply from its start, also if it fails. Earlier rules may apply until it succeeds.
+pub async fn change(process: &'static str, rules: &Rules, bind: impl Future<Output = Option<()>>) -> Option<()> {
+    report::note(format_args!("{process} gets the rules {}", json!(rules)));
+    let period = Period { rules: Box::leak(Box::new(rules.clone())), since: elapsed(), until: Duration::MAX };
+    PERIODS.with(|periods| periods.entry(process).or_default().push(period));
+    bind.await?;
+    report::note(format_args!("{process} has its new rules"));
+    PERIODS.with(|periods| {
+        for earlier in periods.entry(process).or_default().iter_mut().rev().skip(1) {
+            earlier.until = earlier.until.min(elapsed());
+        }
+    });
+    Some(())
+}
+
+/// The rules that a shard may have had at some moment between two virtual times. Empty for a process that never had any.
+pub fn possible(process: &str, from: Duration, until: Duration) -> Vec<&'static Rules> {
+    PERIODS.with(|periods| {
+        let periods = periods.get(process).into_iter().flatten();
+        periods.filter(|period| period.since <= until && from <= period.until).map(|period| period.rules).collect()
+    })
+}
