@@ -78,6 +78,9 @@ sim-large: setup ## Simulate 50 nodes with 100 shards, and count the messages fo
 sim-proof: setup ## Check that the simulation finds the bugs in simtests/bugs (ARGS=stale-read)
 	@simtests/proof $(ARGS)
 
+sim-guards: setup ## Turn off each guard of gates, tool calls and takes, and check that the simulation notices (SEEDS=200, ARGS=enforce)
+	@SEEDS=$(SEEDS) LIMIT_S=7200 simtests/mutants/guards $(ARGS)
+
 sim-mutants: setup ## Count how many of 40 random mutants the simulation finds (two hours at most, then continues; DRAW=, SEEDS=)
 	@DRAW=$(DRAW) SEEDS=$(SEEDS) LIMIT_S=7200 simtests/mutants/run
 

@@ -49,7 +49,8 @@ class Mutant:
     line: int
     start: int
     end: int
-    change: str
+    # The code that goes before and after it. `{}` in the first stands for the number of the mutant.
+    wrapper: tuple[str, str]
 
 
 def text(node: Node | None) -> str:
@@ -106,7 +107,7 @@ def find_mutants(tree: Path) -> Iterator[Mutant]:
             seen[name] += 1
             name += f" #{seen[name]}" if seen[name] > 1 else ""
             line = (tree / file).read_bytes().count(b"\n", 0, node.start_byte) + 1
-            yield Mutant(name, file, line, node.start_byte, node.end_byte, change)
+            yield Mutant(name, file, line, node.start_byte, node.end_byte, WRAPPERS[change])
 
 
 def plant(tree: Path, mutants: list[Mutant]) -> None:
@@ -115,7 +116,7 @@ def plant(tree: Path, mutants: list[Mutant]) -> None:
         for number, mutant in enumerate(mutants):
             if mutant.file == file:
                 # At one place, inner mutants end first and outer ones start first.
-                before, after = WRAPPERS[mutant.change]
+                before, after = mutant.wrapper
                 insertions.append(((mutant.start, 1, -mutant.end, number), before.format(number)))
                 insertions.append(((mutant.end, 0, -mutant.start, -number), after))
         source = (tree / file).read_bytes()

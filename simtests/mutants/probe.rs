@@ -12,7 +12,7 @@ static ACTIVE: LazyLock<Option<usize>> = LazyLock::new(|| std::env::var("MUTANT"
 /// 0: not reached, 1: reached, 2: changed.
 static EFFECTS: [AtomicU8; MUTANTS_MAX] = [const { AtomicU8::new(0) }; MUTANTS_MAX];
 
-pub fn condition(mutant: usize, forced: bool, value: bool) -> bool {
+pub fn condition<T: PartialEq>(mutant: usize, forced: T, value: T) -> T {
     let effect = 1 + u8::from(value != forced);
     if EFFECTS[mutant].fetch_max(effect, Ordering::Relaxed) < effect
         && let Ok(path) = std::env::var("MUTANT_LOG")
@@ -21,6 +21,10 @@ pub fn condition(mutant: usize, forced: bool, value: bool) -> bool {
         writeln!(log, "{mutant} {}", if value == forced { "reached" } else { "changed" }).expect("a writable log");
     }
     if *ACTIVE == Some(mutant) { forced } else { value }
+}
+
+pub fn replace<T: Clone + PartialEq>(mutant: usize, value: T, change: impl FnOnce(T) -> T) -> T {
+    condition(mutant, change(value.clone()), value)
 }
 
 pub fn executes(mutant: usize) -> bool {
