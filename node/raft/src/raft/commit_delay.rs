@@ -25,7 +25,7 @@ const BUSY_FOR: Duration = Duration::from_millis(50);
 const HEAVY_PROPOSALS_MIN: usize = PROPOSALS_MIN / 2;
 /// How long a client stays heavy, and how long another client's write suspends the delay. Fair sharing needs a second to notice a load.
 const FAIRNESS_WINDOW: Duration = Duration::from_secs(2);
-pub(super) const INTERVAL_MS_MAX: u64 = 8;
+const INTERVAL_MS_MAX: u64 = 8;
 
 pub(super) struct CommitDelay {
     clock: Arc<Clock>,

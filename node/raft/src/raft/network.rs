@@ -15,6 +15,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, Either, select};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt, TryFutureExt as _};
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
@@ -22,6 +23,7 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use quorate_proto::GroupId;
+use tokio::time::Instant;
 
 use super::lost_entries::SenderMetrics;
 use super::message::{Request, Response};
@@ -38,8 +40,8 @@ pub(super) const PIPELINED_APPENDS_MAX: usize = 4;
 /// earlier flush. So slow disks would elect nobody.
 const ANSWER_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
-/// How long a busy leader keeps back an append without entries.
-const COMMIT_WAIT: Duration = Duration::from_millis(super::commit_delay::INTERVAL_MS_MAX + 4);
+/// How long a leader keeps back an append without entries.
+pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(30);
 
 pub(super) type RpcError = RPCError<TypeConfig>;
 
@@ -58,7 +60,11 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
     async fn new_client(&mut self, target: u64, _: &openraft::impls::EmptyNode) -> PeerClient {
         let (transport, shared) = (Arc::clone(&self.transport), Arc::clone(&self.shared));
         let metrics = Arc::clone(&self.metrics);
-        PeerClient { transport, node: self.node, group: self.group, target, shared, metrics }
+        PeerClient { transport, node: self.node, group: self.group, target, shared, metrics, next_heartbeat: None }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &openraft::impls::EmptyNode) -> PeerClient {
+        PeerClient { next_heartbeat: Some(Instant::now()), ..self.new_client(target, node).await }
     }
 }
 
@@ -70,9 +76,28 @@ pub(super) struct PeerClient {
     pub(super) target: u64,
     pub(super) shared: Arc<GroupShared>,
     pub(super) metrics: SenderMetrics,
+    /// When a learner may get its next heartbeat. `None` if this client sends entries.
+    pub(super) next_heartbeat: Option<Instant>,
 }
 
 impl PeerClient {
+    /// To confirm a read, openraft sends a heartbeat to each member, although only voters count. All nodes are members of the catalog,
+    /// and each start of a run reads it. So a learner's heartbeats keep a distance, and openraft drops those in between.
+    async fn pace_heartbeat(&mut self, interval: Duration) {
+        let Some(next) = self.next_heartbeat else { return };
+        if next > Instant::now() && self.is_learner() {
+            tokio::time::sleep_until(next).await;
+        }
+        // The rest of the interval is for the answer.
+        self.next_heartbeat = Some(Instant::now() + interval * 2 / 3);
+    }
+
+    fn is_learner(&self) -> bool {
+        self.metrics.get().is_some_and(|metrics| {
+            metrics.borrow_watched().membership_config.membership().learner_ids().any(|node| node == self.target)
+        })
+    }
+
     /// Queues the request before it returns. The time-out starts when the future is first polled.
     pub(super) fn call(
         &self,
@@ -129,7 +154,7 @@ impl PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + 'static,
     {
-        let sent = merge_commits(input).map(move |append| {
+        let sent = merge_commits(input, self.group).map(move |append| {
             let last = append.last_log_id();
             self.append(append, timeout).map_ok(move |result| (result, last))
         });
@@ -149,13 +174,17 @@ impl PeerClient {
     }
 }
 
-/// After an append of several entries, the next one will follow soon and tell the follower about the commit. So an append that has
+/// After an append with entries, the next one often follows soon and tells the follower about the commit. So an append that has
 /// nothing else to tell waits a moment, and is left out if the next one comes.
-fn merge_commits<S>(input: S) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send
+///
+/// Only the leader of a shard answers its calls. But each node reads its own replica of the catalog, whose commits therefore wait only
+/// after several entries.
+fn merge_commits<S>(input: S, group: GroupId) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + 'static,
 {
-    stream::unfold((Box::pin(input.fuse()), false), |(mut input, busy)| async move {
+    let busy_entries_min = if group == GroupId::Catalog { 2 } else { 1 };
+    stream::unfold((Box::pin(input.fuse()), false), move |(mut input, busy)| async move {
         let mut append = input.next().await?;
         if busy
             && append.entries.is_empty()
@@ -163,7 +192,7 @@ where
         {
             append = next;
         }
-        let busy = append.entries.len() > 1;
+        let busy = append.entries.len() >= busy_entries_min;
         Some((append, (input, busy)))
     })
 }
@@ -199,7 +228,10 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        Box::pin(std::future::ready(Ok(self.pipeline_appends(input, option.soft_ttl()))))
+        Box::pin(async move {
+            self.pace_heartbeat(option.hard_ttl()).await;
+            Ok(self.pipeline_appends(input, option.soft_ttl()))
+        })
     }
 
     async fn vote(

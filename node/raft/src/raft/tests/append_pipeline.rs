@@ -12,7 +12,7 @@ use quorate_proto::codec;
 
 use super::super::PeerCallError;
 use super::super::message::Response;
-use super::super::network::{PIPELINED_APPENDS_MAX, PeerClient, RpcError};
+use super::super::network::{COMMIT_WAIT, PIPELINED_APPENDS_MAX, PeerClient, RpcError};
 use super::super::type_config::{AppendResult, LogEntry, LogId, TypeConfig, Vote};
 use super::super::wire::AppendResponse;
 use super::*;
@@ -54,7 +54,7 @@ fn client(responses: Vec<Result<Response, PeerCallError>>) -> (PeerClient, Arc<P
     let prepared = Arc::new(PreparedResponses { calls: Mutex::new(0), responses: Mutex::new(responses.into()) });
     let transport = Arc::clone(&prepared) as _;
     let (group, shared, metrics) = (GroupId::Catalog, Arc::default(), Arc::default());
-    (PeerClient { transport, node: 1, group, target: 2, shared, metrics }, prepared)
+    (PeerClient { transport, node: 1, group, target: 2, shared, metrics, next_heartbeat: None }, prepared)
 }
 
 /// Sends one append for each response. Returns the results, and the number of calls.
@@ -119,7 +119,7 @@ async fn the_number_of_pipelined_appends_is_limited() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_commit_waits_for_the_next_append_only_after_several_entries() {
+async fn a_commit_of_the_catalog_waits_for_the_next_append_only_after_several_entries() {
     let with = |previous: u64, count: u64| {
         let entries = (1..=count).map(|n| LogEntry::new_blank(log_id(previous + n))).collect();
         AppendEntriesRequest { entries, ..append(previous) }
@@ -129,4 +129,16 @@ async fn a_commit_waits_for_the_next_append_only_after_several_entries() {
     let results = client.pipeline_appends(stream::iter(appends).chain(stream::pending()), Duration::from_secs(1));
     let matching: Vec<_> = results.take(5).map(|result| result.unwrap().unwrap().unwrap().index()).collect().await;
     assert_eq!(matching, [2, 2, 4, 6, 6], "only the commit of 4 is left out");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_of_a_shard_travels_with_the_next_entry_or_a_moment_later() {
+    let commit = |previous| AppendEntriesRequest { entries: Vec::new(), ..append(previous) };
+    let appends = [commit(1), append(1), commit(2), append(2), commit(3)];
+    let client = PeerClient { group: SHARD, ..client((0..5).map(|_| Ok(SUCCESS)).collect()).0 };
+    let start = tokio::time::Instant::now();
+    let results = client.pipeline_appends(stream::iter(appends).chain(stream::pending()), Duration::from_secs(1));
+    let timed = results.take(4).map(|result| (result.unwrap().unwrap().unwrap().index(), start.elapsed()));
+    let at_once = Duration::ZERO;
+    assert_eq!(timed.collect::<Vec<_>>().await, [(1, at_once), (2, at_once), (3, at_once), (3, COMMIT_WAIT)]);
 }

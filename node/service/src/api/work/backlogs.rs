@@ -15,7 +15,7 @@ use super::expiring::ExpiringMap;
 use super::offers::{ASK_LIMIT, lock};
 use crate::api::Api;
 
-/// How often the shards are asked while agents find work without that.
+/// How often the shards are asked while agents find work without that, at most.
 const SURVEY_INTERVAL: Duration = Duration::from_millis(250);
 /// Such a survey delays a call that does not need it.
 const SHORT_LIMIT: Duration = Duration::from_millis(100);
@@ -86,7 +86,16 @@ impl Backlog<'_> {
             Some((oldest.step.or(oldest.after)?.run.0.shard, oldest))
         });
         *lock(&self.shared.shards) = by_shard.collect();
-        (start, start + SURVEY_INTERVAL.max(start.elapsed() * PAUSE_FACTOR))
+        (start, start + SURVEY_INTERVAL.max(self.time_until_old()).max(start.elapsed() * PAUSE_FACTOR))
+    }
+
+    /// How long no step can be old, whether the last survey has seen it or it becomes ready later. Until then, a survey changes nothing.
+    fn time_until_old(&self) -> Duration {
+        let now = self.api.clock.now().0;
+        let shards = lock(&self.shared.shards);
+        let places = shards.values().filter_map(|oldest| oldest.step.or(oldest.after));
+        let earliest = places.map(|place| place.since.0).fold(now, i64::min);
+        Duration::from_millis(u64::try_from(earliest + OWN_BONUS_MS - now).unwrap_or(0))
     }
 
     /// Where a write in this shard starts its search.
