@@ -94,7 +94,8 @@ impl PeerClient {
 
     fn is_learner(&self) -> bool {
         self.metrics.get().is_some_and(|metrics| {
-            metrics.borrow_watched().membership_config.membership().learner_ids().any(|node| node == self.target)
+            let metrics = metrics.borrow_watched();
+            metrics.membership_config.membership().non_write_voter_ids().any(|node| node == self.target)
         })
     }
 

@@ -94,7 +94,6 @@ async fn a_delayed_answer_does_not_confirm_a_later_read() {
     read_at_deposed_leader(1).await;
 }
 
-/// After an append of several entries, the empty append waits before it is sent.
 #[tokio::test(start_paused = true)]
 async fn a_delayed_answer_to_several_entries_does_not_confirm_a_later_read() {
     read_at_deposed_leader(3).await;
