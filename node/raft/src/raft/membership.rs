@@ -1,11 +1,11 @@
 //! Changes the members of groups. [`quorate_cluster::cluster::control`] decides about them.
 
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use openraft::ChangeMembers;
 use openraft::impls::EmptyNode;
+use openraft::{ChangeMembers, EntryPayload, Precondition};
 use quorate_env::clock::Clock;
 use quorate_proto::GroupId;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use super::group::Group;
 use super::groups::RaftGroups;
 use super::message::{LeaderRequest, LeaderResponse, ReadIndex};
 use super::stored::Vote;
-use super::type_config::name;
+use super::type_config::{Members, TypeConfig, name};
 
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
@@ -87,11 +87,15 @@ impl RaftGroups {
                 (ChangeMembers::RemoveVoters(BTreeSet::from([node])), false)
             }
             MemberChange::Remove(node) => (ChangeMembers::RemoveNodes(BTreeSet::from([node])), false),
-            // Any change leaves the joint configuration. This one adds nobody.
+            // Any change of the voters leaves the joint configuration. This one adds nobody.
             MemberChange::LeaveJoint => (ChangeMembers::AddVoterIds(BTreeSet::new()), true),
         };
         let group_name = name(group.id);
-        match tokio::time::timeout(CHANGE_TIMEOUT, group.raft().change_membership(members, keep_as_learners)).await {
+        let changed = async {
+            let unchanged = group.enter_joint(change).await?;
+            group.raft().change_membership_if(members, keep_as_learners, [unchanged]).await.map_err(|e| e.to_string())
+        };
+        match tokio::time::timeout(CHANGE_TIMEOUT, changed).await {
             Ok(Ok(_)) => tracing::info!(group = %group_name, ?change, "changed the members"),
             Ok(Err(e)) => tracing::warn!(group = %group_name, ?change, reason = %e, "cannot change the members yet"),
             Err(_) => tracing::warn!(group = %group_name, ?change, "timed out while changing the members"),
@@ -100,6 +104,33 @@ impl RaftGroups {
 }
 
 impl Group {
+    /// Commits the joint configuration of the old and the new voters, if they differ. Returns the condition that no other change follows.
+    ///
+    /// Openraft would change a single voter with one entry. But the nodes of all releases recognize an unfinished change by
+    /// [`ReplicaStats::is_joint`](super::ReplicaStats::is_joint).
+    async fn enter_joint(&self, change: MemberChange) -> Result<Precondition<TypeConfig>, String> {
+        let unchanged_since = |last_membership_log_id| Precondition::LastMembershipLogId { last_membership_log_id };
+        let raft = self.raft();
+        let present = raft.with_raft_state(|state| Arc::clone(state.membership_state.effective())).await;
+        let present = present.map_err(|e| self.stop_reason(&e))?;
+        let old_voters = present.membership().get_joint_config().last().cloned().unwrap_or_default();
+        let mut new_voters = old_voters.clone();
+        let changes_voters = match change {
+            MemberChange::Promote(node) => new_voters.insert(node),
+            MemberChange::Demote(node) | MemberChange::Remove(node) => new_voters.remove(&node),
+            MemberChange::AddLearner(_) | MemberChange::LeaveJoint => false,
+        };
+        let unchanged = unchanged_since(*present.log_id());
+        if !changes_voters {
+            return Ok(unchanged);
+        }
+        let nodes: BTreeSet<_> = present.nodes().map(|(node, _)| *node).collect();
+        let joint = Members::new(vec![old_voters, new_voters], nodes).map_err(|e| e.to_string())?;
+        let written =
+            raft.append_membership(joint, EntryPayload::Blank, [unchanged]).await.map_err(|e| e.to_string())?;
+        Ok(unchanged_since(Some(written.log_id)))
+    }
+
     /// The members, if this replica leads, a majority confirms it, and their last change is committed.
     pub(super) async fn confirm_members(&self, clock: &Clock, node: u64) -> LeaderResponse {
         let response = self.read_index(clock).await;

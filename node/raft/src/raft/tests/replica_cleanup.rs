@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use openraft::RaftLogReader as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::storage::RaftLogStorage as _;
-use openraft::{ChangeMembers, RaftLogReader as _};
 
 use super::super::log_store::LogStore;
 use super::super::{MemberChange, ReplicaStats};
@@ -307,7 +307,7 @@ async fn a_node_with_a_deleted_replica_does_not_vote_for_an_outdated_candidate()
     }
 }
 
-/// The caller of `change_membership` proposes both entries of a change. If it stops after the first, openraft stays in
+/// `change_members` proposes both entries of a change. If it stops after the first, openraft stays in
 /// the joint configuration.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_change_of_voters_is_finished() {
@@ -321,12 +321,11 @@ async fn an_interrupted_change_of_voters_is_finished() {
     };
     let leader = cluster.nodes.values().find(|groups| groups.leads(SHARD)).unwrap();
     let removed = if cluster.nodes[&1].leads(SHARD) { 2 } else { 1 };
-    let raft = leader.group(SHARD).unwrap().raft();
-    let change = raft.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([removed])), true);
+    let change = leader.change_members(SHARD, MemberChange::Demote(removed));
     tokio::select! {
         biased;
         () = async { while !is_joint(leader) { tokio::task::yield_now().await } } => (),
-        _ = change => panic!("the change ended before it was interrupted"),
+        () = change => panic!("the change ended before it was interrupted"),
     }
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert!(is_joint(leader), "openraft does not finish it");
