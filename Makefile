@@ -24,7 +24,7 @@ dev: setup ## Build and start a server at http://127.0.0.1:8080/mcp (ARGS="--nod
 	@. scripts/env && cargo build --locked -p quorate -p quorate-features && ln -sf "$$CARGO_TARGET_DIR/debug/quorate" quorate
 	@./quorate dev $(ARGS)
 
-test: ## Run the unit tests, scenarios, commands, released data and clusters
+test: ## Run the unit tests, scenarios, commands and a few clusters
 	@scripts/setup --tests
 	@scripts/test --quick
 
