@@ -8,6 +8,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from held_restore import HeldRestore
 from nodes import SECRET, TIMEOUT_S, Release
 from purged_log import PurgedLog
 from sample import Sample
@@ -17,6 +18,13 @@ LEFT_OUT = ("LOG", "dev.json", "conformance.json")
 CERTIFICATE = (
     "openssl req -x509 -newkey ed25519 -nodes -keyout node.key -out node.pem -days 365000 -subj /CN=node"
     " -addext subjectAltName=DNS:n1.example.com -addext basicConstraints=critical,CA:FALSE"
+)
+# The name of each sample, its class, and its number of nodes.
+SAMPLES = (
+    ("one-node", Sample, 1),
+    ("three-nodes", Sample, 3),
+    ("purged-log", PurgedLog, 3),
+    ("held-restore", HeldRestore, 1),
 )
 
 
@@ -59,7 +67,7 @@ def main() -> None:
     frozen.mkdir()
     write_settings(release, scratch / "settings")
     pack(scratch / "settings", frozen / "settings.tar.gz", scratch)
-    for name, kind, size in (("one-node", Sample, 1), ("three-nodes", Sample, 3), ("purged-log", PurgedLog, 3)):
+    for name, kind, size in SAMPLES:
         (scratch / name).mkdir()
         sample = kind(release, scratch / name, size)
         sample.create()

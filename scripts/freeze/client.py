@@ -24,8 +24,8 @@ def source(process: str) -> str:
 class Client:
     def __init__(self, node: Node, org: str) -> None:
         self.node, self.org = node, org
-        token = ["token", "--data", str(node.work / "issuer"), "--org", org, "--ttl", "30d"]
-        self.tokens = {name: node.release.run(*token, *who).strip() for name, who in CALLERS.items()}
+        self.use_issuer(node.work / "issuer")
+        self.profiles = ""
         self.requests = 0
         self.runs: list[str] = []
         self.writes: list[Json] = []
@@ -37,8 +37,12 @@ class Client:
         # The arguments that complete a step, by its id.
         self.work: Json = {}
 
+    def use_issuer(self, folder: Path) -> None:
+        token = ["token", "--data", str(folder), "--org", self.org, "--ttl", "30d"]
+        self.tokens = {name: self.node.release.run(*token, *who).strip() for name, who in CALLERS.items()}
+
     def recorded(self) -> Json:
-        names = ("runs", "writes", "refused", "reads", "files", "claims", "work")
+        names = ("runs", "writes", "refused", "reads", "files", "claims", "work", "profiles")
         return {name: getattr(self, name) for name in names}
 
     def headers(self, caller: str) -> dict[str, str]:
@@ -46,7 +50,7 @@ class Client:
             "authorization": f"Bearer {self.tokens[caller]}",
             "content-type": "application/json",
             "accept": "application/json, text/event-stream",
-        }
+        } | ({"quorate-profiles": self.profiles} if self.profiles else {})
 
     def request_id(self) -> str:
         self.requests += 1
@@ -58,14 +62,14 @@ class Client:
         answer = json.loads(text)["result"]["structuredContent"]
         return {"caller": caller, "tool": tool, "arguments": arguments, "answer": answer}
 
-    def write(self, caller: str, tool: str, **arguments: object) -> Any:
+    def write(self, caller: str, tool: str, /, **arguments: object) -> Any:
         call = self.call(caller, tool, {"requestId": self.request_id()} | arguments)
         if not call["answer"]["ok"]:
             raise RuntimeError(f"{tool} was refused: {call['answer']}")
         self.writes.append(call)
         return call["answer"]["data"]
 
-    def refuse(self, code: str, caller: str, tool: str, **arguments: object) -> None:
+    def refuse(self, code: str, caller: str, tool: str, /, **arguments: object) -> None:
         if "requestId" not in arguments:
             self.refused.append(self.request_id())
             arguments["requestId"] = self.refused[-1]
@@ -73,7 +77,7 @@ class Client:
         if answer["ok"] or answer["error"]["code"] != code:
             raise RuntimeError(f"{tool} was not refused with {code}: {answer}")
 
-    def read(self, caller: str, tool: str, **arguments: object) -> None:
+    def read(self, caller: str, tool: str, /, **arguments: object) -> None:
         self.reads.append(self.call(caller, tool, arguments))
 
     def view(self, run: str, caller: str = "ops") -> Any:

@@ -6,12 +6,14 @@ import time
 from pathlib import Path
 
 import claims
+import pages
 import repairs
 import runs
 import schedules
 from bindings import Bindings
 from client import CALLERS, Client, source
-from nodes import HOST, SHARDS, Json, Node, Release, free_address, request, wait_until
+from controls import Controls
+from nodes import HOST, SHARDS, Json, Node, Release, free_address, wait_until
 from services import Relay, Services
 from webhooks import Webhooks
 
@@ -40,6 +42,10 @@ class Sample:
                 "acme": {"members": {"g_finance": ["fin@example.com"], "g_ops": ["ops@example.com"]}},
                 "brief": {"retention": {"ended_runs": "1d"}},
                 "demo": {"secrets": {"erp": {"secret_env": "SECRET"}}},
+                "gated": {
+                    "time_zone": "Europe/Berlin",
+                    "prices": {"currency": "EUR", "models": {"small": {"input": 0.25, "output": 2}}},
+                },
             },
         }
         self.cluster_record: list[Json] = []
@@ -53,6 +59,10 @@ class Sample:
         self.bindings = Bindings(self.bound)
         # Only this organization has secrets at `quorate dev`.
         self.webhooks = Webhooks(self.demo)
+        self.gated = Client(self.nodes[0], "gated")
+        self.controls = Controls(self.gated)
+        # The parts of the recording that only some samples have.
+        self.features: Json = {}
 
     def cluster(self, size: int) -> list[Node]:
         listen = [free_address() for _ in range(size)]
@@ -72,7 +82,7 @@ class Sample:
         finally:
             for node in [*self.nodes, self.guest]:
                 node.kill()
-        clients = (self.acme, self.other, self.bound, self.demo)
+        clients = (self.acme, self.other, self.bound, self.gated, self.demo)
         recording = {
             "nodes": len(self.nodes),
             "shards": SHARDS,
@@ -86,7 +96,7 @@ class Sample:
         }
         if self.bound.runs:
             recording |= {"bindings": self.bindings.recorded(), "webhooks": self.webhooks.recorded()}
-        (self.out / "recording.json").write_text(json.dumps(recording))
+        (self.out / "recording.json").write_text(json.dumps(recording | self.features))
 
     def write_data(self) -> None:
         if len(self.nodes) == 1:
@@ -120,14 +130,12 @@ class Sample:
         node, dev_file = self.nodes[0], self.out / "data/dev.json"
         node.start("dev", "--data", "out/data", "--listen", "127.0.0.1:0", "--shards", str(SHARDS))
         wait_until("quorate dev", dev_file.exists)
-        address = json.loads(dev_file.read_text())["web"][0].split("/")[2]
-        form = {"content-type": "application/x-www-form-urlencoded"}
-        for person, mail in (("mira", "all"), ("fin", "late"), ("ops", "nothing")):
-            response, _ = request(address, "POST", "/sign-in", form, f"person={person}%40example.com")
-            cookie = response.headers["set-cookie"].split(";")[0] + "; zone=Europe%2FBerlin"
-            response, text = request(address, "POST", "/me", form | {"cookie": cookie}, f"mail={mail}")
-            if response.getheader("location") != "/me?saved=yes":
-                raise RuntimeError(f"the choice of {person} was not saved: {text}")
+        dev = json.loads(dev_file.read_text())
+        node.mcp, node.admin = (dev[name][0].split("/")[2] for name in ("mcp", "admin"))
+        self.demo.use_issuer(dev_file.parent)
+        self.features["comments"] = pages.use(self.demo)
+        self.demo.use_issuer(self.work / "issuer")
+        node.mcp, node.admin = node.settings["listen"], node.settings["admin_listen"]
 
     def first_day(self) -> None:
         self.restart(1)
@@ -219,12 +227,15 @@ class Sample:
         claims.repair(self.bound)
         self.webhooks.last_day()
         self.bindings.last_day()
+        self.controls.create()
+        self.features["controls"] = self.controls.recorded
         self.export()
         self.back_up()
         for client in (self.acme, self.other, self.bound):
             runs.read_runs(client)
             runs.read_administration(client)
         self.bindings.read()
+        self.controls.read()
         schedules.read(self.bound)
         self.webhooks.read()
         # `quorate dev` adds its examples to this organization, so its processes do not stay the same.
@@ -268,7 +279,7 @@ class Sample:
         self.command(self.demo, "backup", "now")
 
     def export(self) -> None:
-        for client in (self.acme, self.other, self.bound, self.external):
+        for client in (self.acme, self.other, self.bound, self.gated, self.external):
             folder = self.out / "audit" / client.org
             folder.mkdir(parents=True)
             (folder / "log.jsonl").write_text(self.command(client, "audit", "log"))

@@ -20,6 +20,16 @@ INBOUND = {
         "fields": {"by": "/by"},
     },
     "by-run": {"secret": "erp", "hmac": {"header": "X-Signature", "id": "X-Id"}, "event": "delivered", "run": "/run"},
+    "filtered": {
+        "secret": "erp",
+        "signature": {"header": "X-Signature", "encoding": "base64"},
+        "id": "/id",
+        "if": {"/type": {"equals": "paid"}},
+        "event": "delivered",
+        "key": "/item",
+        "on_conflict": "ignore",
+    },
+    "shop": {"secret": "erp", "sender": "shopify", "each": "/orders", "fields": {"item": "/item"}},
 }
 
 
@@ -72,6 +82,7 @@ class Webhooks:
         run = self.start("reported")
         self.client.complete(run, "work")
         self.deliver(self.delivery("by-run", {"id": "first", "run": run}))
+        self.deliver(self.delivery("filtered", {"id": "ignored", "type": "created", "item": "reported"}))
         wait_until("the sent messages", lambda: all(self.outbound(name)["sent"] for name in ("erp", "removed")))
 
     def last_day(self) -> None:
