@@ -127,11 +127,7 @@ pub async fn search_finds_runs(client: &Client) {
 
 pub async fn inboxes_have_open_items(client: &Client) {
     for person in ["mira", "fin", "ops"] {
-        let sign_in = (client.http.post(format!("{}/sign-in", client.public_url)))
-            .header("content-type", "application/x-www-form-urlencoded")
-            .body(format!("person={person}%40example.com"));
-        let signed_in = sign_in.send().await.unwrap();
-        let cookie = signed_in.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
+        let cookie = &client.sign_in(person).await;
         let work = client.reads("get_work").find(|call| call["caller"] == person).unwrap();
         let items = list(&work["answer"]["data"]["items"]);
         assert!(!items.is_empty());

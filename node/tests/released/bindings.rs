@@ -7,10 +7,11 @@ use crate::client::Client;
 use crate::eventually;
 use crate::sample::{list, text};
 use crate::support::binary::{call_tool, http};
+use crate::work::open_item;
 
 /// The organization with these bindings.
 pub const ORGANIZATION: &str = "bound";
-const SCHEDULES: &str = "/processes/scheduled/schedules";
+pub const SCHEDULES: &str = "/processes/scheduled/schedules";
 
 /// Also reassigns the approval that nobody may give, so that all runs can end.
 pub async fn rules_hold(client: &Client, recorded: &Value) {
@@ -43,10 +44,6 @@ async fn restricted_runs_are_hidden(client: &Client, runs: &Value) {
     let start = json!({ "process": "restricted", "inputs": { "item": "refused" }, "requestId": "of an outsider" });
     let refused = client.tool("fin", "start_run", start).await;
     assert_eq!(refused["error"]["code"], "forbidden", "{refused}");
-}
-
-async fn open_item(client: &Client, run: &Value) -> Value {
-    client.ok("ops", "get_run", json!({ "runId": run })).await["workItems"][0].take()
 }
 
 /// Both people are in the group that approves. A taken item, too, is closed to the other member.
@@ -94,7 +91,7 @@ pub async fn agent_keys_have_expired(client: &Client, recorded: &Value) {
     }
 }
 
-async fn status_with_key(client: &Client, key: &str) -> u16 {
+pub async fn status_with_key(client: &Client, key: &str) -> u16 {
     eventually(async || match http("GET", &format!("{}/api/v1/runs", client.public_url), key, "").await {
         (429 | 503, answer) => Err(answer.to_string()),
         (status, _) => Ok(status),

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::eventually;
 use crate::sample::{Sample, list, text};
+use crate::support::binary::http;
 use crate::support::cluster::TIMEOUT;
 
 /// The callers of one organization.
@@ -59,7 +60,11 @@ impl Client {
     fn request(&self, call: &Value) -> reqwest::RequestBuilder {
         if let Some(tool) = call.get("tool") {
             let params = json!({ "name": tool, "arguments": call["arguments"] });
-            return (self.http.post(format!("{}/mcp", self.public_url)))
+            let mut request = self.http.post(format!("{}/mcp", self.public_url));
+            if let Some(profiles) = self.recorded["profiles"].as_str().filter(|profiles| !profiles.is_empty()) {
+                request = request.header("quorate-profiles", profiles);
+            }
+            return request
                 .bearer_auth(&self.tokens[text(&call["caller"])])
                 .header("accept", "application/json, text/event-stream")
                 .json(&json!({ "jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params }));
@@ -92,6 +97,25 @@ impl Client {
 
     pub async fn get(&self, path: &str) -> Value {
         self.send(&json!({ "method": "GET", "path": path })).await
+    }
+
+    /// Returns the status of a call of the administration API that may be refused.
+    pub async fn status(&self, caller: &str, method: &str, path: &str, body: &str) -> u16 {
+        let url = format!("{}/admin/v1{path}", self.admin_url);
+        eventually(async || match http(method, &url, &self.tokens[caller], body).await {
+            (429 | 503, answer) => Err(answer.to_string()),
+            (status, _) => Ok(status),
+        })
+        .await
+    }
+
+    /// Returns the cookie for the pages of `quorate dev`.
+    pub async fn sign_in(&self, person: &str) -> String {
+        let request = (self.http.post(format!("{}/sign-in", self.public_url)))
+            .header("content-type", "application/x-www-form-urlencoded")
+            .body(format!("person={person}%40example.com"));
+        let response = request.send().await.unwrap();
+        response.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap().to_owned()
     }
 
     /// The recorded reads with this tool.

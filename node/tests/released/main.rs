@@ -8,8 +8,12 @@ mod answers;
 mod audit;
 mod bindings;
 mod client;
+mod comments;
+mod controls;
 mod figures;
 mod files;
+mod held_restore;
+mod payments;
 mod purged_log;
 mod sample;
 mod services;
@@ -52,6 +56,15 @@ releases! {
     release_896ce22 "896ce22": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_9cc8877 "9cc8877": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_237999e "237999e": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+    release_32dd042 "32dd042": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+}
+
+/// How a test has started the nodes of a sample.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    WhereItStopped,
+    YearsLater,
+    Restored,
 }
 
 /// The test clock starts at the time of the last entry. So no lease has ended, and all answers are still the same.
@@ -92,7 +105,8 @@ async fn continues_where_it_stopped(sample: &Sample) {
     answers::record_has(&demo, &sample.recording["clusterRecord"]).await;
     answers::runs_are_deleted(&client("brief"), &sample.recording["deletedRuns"]).await;
     answers::are_the_same(&client("late"), &sample.recording["afterBackup"]).await;
-    if sample.recording.get("isRestored").is_some() {
+    let start = if sample.recording.get("isRestored").is_some() { Start::Restored } else { Start::WhereItStopped };
+    if start == Start::Restored {
         demo.send(&json!({ "method": "POST", "path": "/retention/resume", "body": "" })).await;
     }
     services.wait_for_notifications(&sample.recording["notifications"]).await;
@@ -105,6 +119,10 @@ async fn continues_where_it_stopped(sample: &Sample) {
         bindings::rules_hold(&bound, recorded).await;
         bindings::agent_keys_work(&bound, recorded).await;
         webhooks::continue_to_work(&demo, &sample.recording["webhooks"], &services).await;
+    }
+    controls::hold(sample, &client(controls::ORGANIZATION), start).await;
+    if let Some(runs) = sample.recording.get("comments") {
+        comments::are_kept(&demo, runs).await;
     }
     let advance = json!({ "method": "POST", "path": "/test/clock", "body": r#"{"advance":"1d"}"# });
     demo.send(&advance).await;
@@ -154,6 +172,7 @@ async fn continues_years_later(sample: &Sample) {
         bindings::schedules_continue(&bound).await;
         webhooks::continue_to_work(&client("demo"), &sample.recording["webhooks"], &services).await;
     }
+    controls::hold(sample, &client(controls::ORGANIZATION), Start::YearsLater).await;
     for client in sample.organizations().map(client) {
         work::finish_all_runs(&client).await;
         answers::are_the_same(&client, &client.recorded["writes"]).await;

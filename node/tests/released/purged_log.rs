@@ -73,4 +73,5 @@ macro_rules! purged_logs {
 purged_logs! {
     release_9cc8877 "9cc8877";
     release_237999e "237999e";
+    release_32dd042 "32dd042";
 }

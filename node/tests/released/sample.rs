@@ -11,7 +11,7 @@ use quorate_statemachine::shard::verify::verify;
 use serde_json::Value;
 
 use crate::support::binary::Folder;
-use crate::webhooks;
+use crate::{controls, webhooks};
 
 pub fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released")
@@ -58,8 +58,10 @@ impl Sample {
         self.folder.0.join(name)
     }
 
+    /// The organizations that all tests treat alike.
     pub fn organizations(&self) -> impl Iterator<Item = &str> {
-        self.recording["organizations"].as_object().unwrap().keys().map(String::as_str)
+        let recorded = self.recording["organizations"].as_object().unwrap();
+        recorded.keys().map(String::as_str).filter(|org| *org != controls::ORGANIZATION)
     }
 
     pub fn data_folders(&self) -> Vec<PathBuf> {

@@ -39,6 +39,11 @@ impl Services {
         format!("{}/notify", self.url)
     }
 
+    /// The run of each message that an outbound webhook has sent.
+    pub fn runs(&self) -> Vec<Value> {
+        self.notifications.lock().unwrap().iter().filter_map(|body| body.pointer("/data/run")).cloned().collect()
+    }
+
     /// Waits for the notifications or messages that the release could not deliver. They keep their ids.
     pub async fn wait_for_notifications(&self, pending: &Value) {
         for old in list(pending) {

@@ -9,13 +9,17 @@ use crate::services::Services;
 
 /// The name of the secret in the bindings.
 pub const SECRET: &str = "erp";
-const BINDINGS: &str = "/processes/invoice/bindings";
+
+/// The address guard refuses the frozen URL. Waiting messages follow the bindings.
+pub async fn send_to(client: &Client, process: &str, services: &Services) {
+    let path = format!("/processes/{process}/bindings");
+    let mut bindings = client.get(&path).await;
+    bindings["outbound"]["erp"]["url"] = json!(services.webhook_url());
+    client.send(&json!({ "method": "PUT", "path": path, "body": bindings.to_string() })).await;
+}
 
 pub async fn continue_to_work(client: &Client, recorded: &Value, services: &Services) {
-    // The address guard refuses the frozen URL. Waiting messages follow the bindings.
-    let mut bindings = client.get(BINDINGS).await;
-    bindings["outbound"]["erp"]["url"] = json!(services.webhook_url());
-    client.send(&json!({ "method": "PUT", "path": BINDINGS, "body": bindings.to_string() })).await;
+    send_to(client, "invoice", services).await;
     assert!(!list(&recorded["waiting"]).is_empty());
     services.wait_for_notifications(&recorded["waiting"]).await;
 

@@ -9,9 +9,37 @@ use crate::sample::{list, text};
 /// The only event that a process waits for without a time-out. Its step has the same name.
 const EVENT: &str = "delivered";
 
-async fn write(client: &Client, caller: &str, tool: &str, mut arguments: Value) -> Value {
+pub async fn write(client: &Client, caller: &str, tool: &str, mut arguments: Value) -> Value {
     arguments["requestId"] = json!(uuid::Uuid::new_v4().to_string());
     client.ok(caller, tool, arguments).await
+}
+
+/// A write that may be refused. Returns the envelope.
+pub async fn attempt(client: &Client, caller: &str, tool: &str, mut arguments: Value) -> Value {
+    arguments["requestId"] = json!(uuid::Uuid::new_v4().to_string());
+    client.tool(caller, tool, arguments).await
+}
+
+/// Waits until the run has a work item.
+pub async fn open_item(client: &Client, run: &Value) -> Value {
+    eventually(async || {
+        let view = client.ok("ops", "get_run", json!({ "runId": run })).await;
+        view["workItems"].get(0).cloned().ok_or(format!("the run has no work item: {view}"))
+    })
+    .await
+}
+
+/// Decides the run's work item. Returns the envelope.
+pub async fn decide(client: &Client, person: &str, run: &Value, decision: &str) -> Value {
+    let item = open_item(client, run).await;
+    let arguments = json!({
+        "runId": run,
+        "workItemId": item["id"],
+        "snapshot": item["snapshot"],
+        "decision": decision,
+        "note": "Checked.",
+    });
+    attempt(client, person, "decide", arguments).await
 }
 
 /// Adds the work that completes a step. It cites files that the release has stored.
@@ -23,7 +51,7 @@ fn with_work(client: &Client, step: &Value, mut arguments: Value) -> Value {
     arguments
 }
 
-async fn submit(client: &Client, step: &Value, token: &Value) {
+pub async fn submit(client: &Client, step: &Value, token: &Value) {
     write(client, "agent", "submit", with_work(client, step, json!({ "token": token }))).await;
 }
 
