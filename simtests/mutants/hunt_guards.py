@@ -17,6 +17,9 @@ from pathlib import Path
 from guard_list import GUARDS
 from hunt import MEMORY_BYTES_MAX, REQUIRED_PERCENT, SEED_LIMIT_S, Simulation
 
+# As in simtests/src/plan.rs. These seeds have the most payments, so they run first.
+PAYDAY_EVERY = 10
+
 
 def case_finds(simulation: Simulation, guard: int) -> bool:
     """Whether the guard has a scripted case that passes with it, and fails without it."""
@@ -49,12 +52,12 @@ def main() -> int:
     figures = {"guards": len(left), "seeds": 0, "by_seed": 0, "by_case": 0, "missed": 0, "violations": 0}
     acted: Counter[int] = Counter()
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        for seed in range(1, options.seeds + 1):
+        for seed in sorted(range(1, options.seeds + 1), key=lambda seed: seed % PAYDAY_EVERY != 1):
             plain = simulation.result(None, seed)
             if plain is None:
                 print("The time is up. The same command continues from here.")
                 break
-            figures["seeds"] = seed
+            figures["seeds"] += 1
             if plain.invariant:
                 print(f"seed {seed} violates {plain.invariant} with all guards", flush=True)
                 figures["violations"] += 1

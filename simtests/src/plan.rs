@@ -10,6 +10,8 @@ use crate::faults::{Fault, KINDS, Kind, LAST_KINDS};
 
 /// Larger clusters would need much time to move their replicas, and show nothing else.
 const AGED_NODES_MAX: u16 = 5;
+/// `simtests/mutants/hunt_guards.py` has the same number.
+const PAYDAY_EVERY: u64 = 10;
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent choices")]
@@ -43,6 +45,8 @@ pub struct Setup {
     pub patience_ms: u64,
     /// Faults start within this time.
     pub duration_ms: u64,
+    /// One fast node, on which the clients of the bank hardly pause. A call costs the least CPU time there.
+    pub is_payday: bool,
     /// The cluster of [`crate::large`].
     pub is_large: bool,
     /// For [`crate::cases`]: no connection breaks.
@@ -80,9 +84,14 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         agents: dice.between(2, 4),
         patience_ms: dice.of(&[500, 2000, 12_000]) + 8 * (flush_ms + latency_ms),
         duration_ms: dice.between(8000, 20_000),
+        is_payday: false,
         is_large: false,
         is_scripted: false,
     };
+    if seed % PAYDAY_EVERY == 1 {
+        setup =
+            Setup { nodes: 1, founders: 0, old_release: false, flush_ms: 1, latency_ms: 1, is_payday: true, ..setup };
+    }
     // With a few kinds for each seed, faults of one kind meet each other.
     let kinds: Vec<_> = (0..dice.between(2, 10)).map(|_| dice.of(KINDS)).collect();
     let mut faults: Vec<_> = (0..dice.between(2, 12))
@@ -105,7 +114,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
     }
     faults.sort_by_key(|fault| fault.at);
     // Slow disks and links cause elections, and then no result is exact.
-    if flush_ms + latency_ms < 50 && !faults.iter().any(|fault| fault.kind.comes_last()) {
+    if setup.flush_ms + setup.latency_ms < 50 && !faults.iter().any(|fault| fault.kind.comes_last()) {
         let at = Duration::from_millis(setup.duration_ms);
         faults.push(Fault { kind: dice.of(LAST_KINDS), at, lasts: Duration::ZERO, dice: Dice(dice.roll()) });
     }

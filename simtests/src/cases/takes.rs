@@ -26,6 +26,8 @@ pub async fn file_of_refused_work() -> Option<()> {
     cancel(run).await?;
     assert_eq!(Call::write(AGENT, "quorate_submit", work).send().await, None);
     erase(run).await?;
+    // A background job deletes the file.
+    sleep_ms(120_000).await;
     assert_eq!(digests::check().await[&GroupId::Shard(0)].get(&Key::File { file }.encode()), Ok(None));
     Some(())
 }

@@ -132,11 +132,12 @@ impl Progress {
     /// Whether some path from a step to the end has only open gates.
     fn has_way(&self, process: &'static Process, rules: &Rules, from: StepIndex, mut ahead: Vec<&'static str>) -> bool {
         let step = &process.steps[from];
-        if !self.is_open(rules, &step.id, &ahead) {
+        let branches = process.steps.iter().filter(|other| other.branch.is_some_and(|branch| branch.parallel == from));
+        let entered: Vec<_> = branches.chain([step]).map(|step| step.id.as_str()).collect();
+        if !entered.iter().all(|id| self.is_open(rules, id, &ahead)) {
             return false;
         }
-        let branches = process.steps.iter().filter(|other| other.branch.is_some_and(|branch| branch.parallel == from));
-        ahead.extend(branches.chain([step]).map(|passed| passed.id.as_str()));
+        ahead.extend(entered);
         let next: Vec<_> = step.next_targets().into_iter().filter_map(Target::step).collect();
         next.is_empty() || next.iter().any(|next| self.has_way(process, rules, *next, ahead.clone()))
     }

@@ -126,7 +126,7 @@ async fn use_other_tool(claim: &Claim) -> Option<()> {
 
 async fn abandon(claim: &Claim) -> Option<()> {
     match dice().between(1, 20) {
-        1 => {
+        1 if !world().setup.is_payday || dice().percent(10) => {
             sleep_ms(world().setup.lease_ms).await;
             Some(())
         }

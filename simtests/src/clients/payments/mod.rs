@@ -36,6 +36,8 @@ pub const PAYERS: &str = "payers";
 pub const TREASURER: &str = "treasurer";
 pub const TREASURY: &str = "treasury";
 const PROCESSES: [&str; 3] = ["payment-1", "payment-2", "payment-3"];
+/// Of one client.
+const RUNS_MAX: usize = 50;
 const MOVES_MAX: usize = 14;
 
 pub fn is_process(name: &str) -> bool {
@@ -59,7 +61,7 @@ async fn play_runs(process: &'static str) {
             break owner;
         }
     };
-    loop {
+    for _ in 0..RUNS_MAX {
         play_run(&mut owner).await;
         pause().await;
         if dice().percent(50) {
@@ -68,9 +70,9 @@ async fn play_runs(process: &'static str) {
     }
 }
 
-/// A call costs less CPU time in a small cluster, so there are more of them.
 async fn pause() {
-    sleep_ms(dice().between(1, 60 * u64::from(world().setup.nodes))).await;
+    let setup = &world().setup;
+    sleep_ms(dice().between(1, if setup.is_payday { 10 } else { 60 * u64::from(setup.nodes) })).await;
 }
 
 pub async fn start_run(arguments: Value) -> Option<&'static str> {

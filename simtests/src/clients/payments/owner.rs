@@ -8,6 +8,7 @@ use super::{PAYERS, TREASURY, policy};
 use crate::clients::bound::bind;
 use crate::clients::owner::{operate, remember_source};
 use crate::clients::processes::ROLE;
+use crate::report;
 use crate::rules::{self, Need, Numbers, Rules};
 
 pub struct Owner {
@@ -31,6 +32,7 @@ impl Owner {
     pub async fn publish(process: &'static str, shape: Shape, rules: Rules) -> Option<Self> {
         let source = shape.source(process);
         remember_source(&source);
+        report::note(format_args!("{process} gets the steps {}", json!(shape.steps)));
         let request = ApplyRequest { source, bindings: Some(bindings(&rules).to_string()), dry_run: false };
         let applied = operate(move |operations, operator, id| async move {
             operations.apply_process(&operator.publisher(), id, process, &request).await

@@ -17,7 +17,7 @@ pub struct Shape {
     /// Without the branches.
     pub stages: Vec<&'static str>,
     branches: Vec<&'static str>,
-    steps: Vec<Value>,
+    pub steps: Vec<Value>,
 }
 
 impl Shape {

@@ -19,7 +19,7 @@ pub(crate) const PAGES_OF_READ: usize = 22;
 const PAGE_GROWTH: usize = 32;
 const PAGE_STEPS_MAX: usize = 512;
 
-/// The refusal of a take without a step. It fences the request id, so that a late copy takes nothing.
+/// The refusal of a take without a step. It fences this attempt, so that a late proposal of it takes nothing. The id stays free.
 pub fn no_work() -> Refusal {
     refuse::conflict("no_work", "No step is ready.")
 }
