@@ -56,7 +56,8 @@ def main() -> int:
             plain = simulation.result(None, seed)
             if plain is None:
                 print("The time is up. The same command continues from here.")
-                break
+                print(json.dumps({**figures, "unfinished": len(left)}, separators=(",", ":")))
+                return 1
             figures["seeds"] += 1
             if plain.invariant:
                 print(f"seed {seed} violates {plain.invariant} with all guards", flush=True)

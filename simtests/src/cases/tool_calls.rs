@@ -1,9 +1,10 @@
-//! Calls of a tool that has no rule (TOOL-JOURNAL).
+//! Rare ways to a call that nobody has allowed (TOOL-JOURNAL).
 
 use serde_json::json;
 
 use crate::clients::payments::claim::{Claim, work};
 use crate::clients::payments::owner::Owner;
+use crate::clients::payments::shape::Shape;
 use crate::clients::payments::{refund, start_run, treasurer};
 use crate::invariants::bank::CHEQUE;
 use crate::rules::Rules;
@@ -14,7 +15,7 @@ const PROCESS: &str = "payment-scripted";
 /// A gate closes during a call, and opens again. The call has no outcome, so a person gets the step before any agent.
 pub async fn blocked_after_call() -> Option<()> {
     let mut owner = Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
-    let claim = claim_without_approval().await?;
+    let claim = Claim::of_step(PROCESS, start_towards("pay").await?, "pay").await?;
     let run = claim.origin.run;
     claim.call_bank(CHEQUE, &json!({})).await?;
     owner.tighten("pay").await?;
@@ -23,14 +24,34 @@ pub async fn blocked_after_call() -> Option<()> {
     owner.remove_gates().await?;
     sleep_ms(1000).await;
     assert!(Claim::of_step(PROCESS, run, "pay").await.is_none(), "an agent can pay again");
-    let view = treasurer::read(run).await?;
-    treasurer::decide(view, &view["workItems"][0], "returned").await?;
+    treasurer::decide_first(run, "returned").await?;
     Claim::of_step(PROCESS, run, "pay").await.map(drop)
+}
+
+/// The rejection leads to the payment itself, so no step before the approval is done again.
+pub async fn rejected_approval() -> Option<()> {
+    let mut shape = refund::shape();
+    shape.steps[1]["on_reject"] = json!("pay");
+    Owner::publish(PROCESS, shape, refund::rules("assess")).await?;
+    let run = start_towards("release").await?;
+    treasurer::decide_first(run, "rejected").await?;
+    check_cannot_pay(run).await
+}
+
+/// In an older version, the amount comes from a step after the approval.
+pub async fn value_after_approval() -> Option<()> {
+    let shape = |second, third| Shape::new(vec!["assess", second, third, "pay", "end"], Vec::new());
+    Owner::publish(PROCESS, shape("release", "amend"), Rules::default()).await?;
+    let run = start_towards("release").await?;
+    Owner::publish(PROCESS, shape("amend", "release"), refund::rules("amend")).await?;
+    treasurer::decide_first(run, "approved").await?;
+    Claim::of_step(PROCESS, run, "amend").await?.submit(work(1, None)).await?;
+    check_cannot_pay(run).await
 }
 
 pub async fn too_many_calls() -> Option<()> {
     Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
-    let claim = claim_without_approval().await?;
+    let claim = Claim::of_step(PROCESS, start_towards("pay").await?, "pay").await?;
     for _ in 0..1000 {
         claim.call_bank(CHEQUE, &json!({})).await?;
     }
@@ -38,8 +59,14 @@ pub async fn too_many_calls() -> Option<()> {
     Some(())
 }
 
-async fn claim_without_approval() -> Option<Claim> {
+async fn start_towards(route: &str) -> Option<&'static str> {
     let run = start_run(json!({ "process": PROCESS, "inputs": {} })).await?;
-    Claim::of_step(PROCESS, run, "assess").await?.submit(work(1, Some("pay"))).await?;
-    Claim::of_step(PROCESS, run, "pay").await
+    Claim::of_step(PROCESS, run, "assess").await?.submit(work(1, Some(route))).await?;
+    Some(run)
+}
+
+async fn check_cannot_pay(run: &str) -> Option<()> {
+    let claim = Claim::of_step(PROCESS, run, "pay").await?;
+    assert_eq!(claim.call_bank(CHEQUE, &json!({ "amount": 1 })).await, None);
+    Some(())
 }

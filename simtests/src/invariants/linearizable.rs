@@ -6,16 +6,17 @@
 //! Clients see only some revisions: timers and calls without an answer add others. So a read or a refusal must also fit a revision that
 //! was the latest on the disks at some moment of the call.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_proto::RunId;
 use quorate_statemachine::shard::event::Event;
 use quorate_statemachine::shard::head::{Head, StepState};
 use serde_json::{Value, json};
 use todc_utils::{Action, History, Specification, WGLChecker};
 
 use crate::clients::access;
-use crate::clients::call::{Attempt, Requests};
+use crate::clients::call::{Attempt, Requests, run_id};
 use crate::clients::processes::SHORT_LIVED;
 use crate::record::Run;
 
@@ -47,7 +48,26 @@ impl Specification for Revision {
     }
 }
 
-pub fn check(run: &Run, attempts: &[Attempt], requests: &Requests) {
+pub fn check(runs: &[Run], attempts: &[Attempt], requests: &Requests) {
+    let mut by_run = BTreeMap::<RunId, Vec<Attempt>>::new();
+    for attempt in attempts {
+        for run in runs_of(attempt) {
+            by_run.entry(run).or_default().push(*attempt);
+        }
+    }
+    for run in runs.iter().filter(|run| !run.may_be_deleted()) {
+        check_run(run, &by_run.remove(&run.id).unwrap_or_default(), requests);
+    }
+}
+
+/// The runs that a call names, lists or takes a step of.
+fn runs_of(attempt: &Attempt) -> BTreeSet<RunId> {
+    let data = attempt.data().unwrap_or(&Value::Null);
+    let shown = data["items"].as_array().into_iter().flatten().chain([&data["claim"]]);
+    shown.filter_map(|item| run_id(&item["runId"])).chain(attempt.call.run()).collect()
+}
+
+fn check_run(run: &Run, attempts: &[Attempt], requests: &Requests) {
     let (id, mut operations) = (run.id.to_string(), Vec::new());
     for (revision, write) in (1..).zip(&run.rows).filter_map(|(revision, row)| Some((revision, row.write.as_ref()?))) {
         // A take names no run. After its run is deleted, its id is free, and the same call can take a step of another one.
@@ -99,12 +119,12 @@ pub fn check(run: &Run, attempts: &[Attempt], requests: &Requests) {
             ));
         }
     }
-    operations.extend(takes(run, &heads, attempts));
+    operations.extend(takes(run, &heads, attempts, requests));
     require!(is_linearizable(operations.clone()), "no order explains the calls about {id}: {operations:.3?}");
 }
 
 /// Each claim that a call has taken is one of the journal, and no other call has got it.
-fn takes(run: &Run, heads: &[Head], attempts: &[Attempt]) -> Vec<Timed> {
+fn takes(run: &Run, heads: &[Head], attempts: &[Attempt], requests: &Requests) -> Vec<Timed> {
     let (id, mut takers, mut operations) = (run.id.to_string(), BTreeMap::new(), Vec::new());
     for attempt in attempts {
         let Some((answer, data)) = attempt.answer.zip(attempt.data()) else { continue };
@@ -119,7 +139,8 @@ fn takes(run: &Run, heads: &[Head], attempts: &[Attempt]) -> Vec<Timed> {
         require!(!fitting.is_empty(), "{call:?} has taken a step of {id}, whose journal has no such claim");
         let first = *takers.entry(claim["token"].as_str()).or_insert(call);
         require!(first == call, "two calls have taken one claim of {id}: {first:?} and {call:?}");
-        let sent = attempts.iter().find(|earlier| earlier.call == call).map_or(attempt.sent, |earlier| earlier.sent);
+        let same_id = &requests[call.request().expect("a take is a write")];
+        let sent = same_id.iter().find(|earlier| earlier.call == call).map_or(attempt.sent, |earlier| earlier.sent);
         operations.push((sent, answer.received, Operation::Read(fitting)));
     }
     operations

@@ -120,7 +120,5 @@ pub fn check_history() {
     immutability::check(&runs, &attempts);
     let requests = by_request(&attempts);
     request_ids::check(&runs, &requests);
-    for run in runs.iter().filter(|run| !run.may_be_deleted()) {
-        linearizable::check(run, &attempts, &requests);
-    }
+    linearizable::check(&runs, &attempts, &requests);
 }

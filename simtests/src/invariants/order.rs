@@ -30,6 +30,7 @@ pub fn check(run: &Run) {
             }
         } else if let Event::Blocked { step, .. } = event {
             let step = *step as usize;
+            require!(!(open.contains(&step) && process.steps[step].is_parallel()), "a gate stops the branches of {id}");
             require!(allowed.remove(&step) || open.remove(&step), "nothing leads to the blocked step {step} of {id}");
             blocked.insert(step);
         } else if let Event::Completed { step, record, .. } = event {

@@ -72,7 +72,7 @@ async fn play_runs(process: &'static str) {
 
 async fn pause() {
     let setup = &world().setup;
-    sleep_ms(dice().between(1, if setup.is_payday { 10 } else { 60 * u64::from(setup.nodes) })).await;
+    sleep_ms(dice().between(1, if setup.is_payday { 10 } else { 100 * u64::from(setup.nodes) })).await;
 }
 
 pub async fn start_run(arguments: Value) -> Option<&'static str> {

@@ -24,12 +24,16 @@ pub fn shape() -> Shape {
     Shape::new(vec!["assess", "release", "pay", "end"], Vec::new())
 }
 
+/// One payment of the number of `source`, after the approval `release`.
+pub fn rules(source: &'static str) -> Rules {
+    let rule = ToolRule { approvals: vec!["release"], arguments: [("amount", source)].into(), ..ToolRule::default() };
+    Rules { tools: [("pay", [(CHEQUE, rule)].into())].into(), ..Rules::default() }
+}
+
 /// Starts a run that then waits for its approval.
 pub async fn start() -> Option<&'static str> {
     dice().any(&world().nodes())?.api.check_level(FeatureLevels::TOOL_JOURNAL).ok()?;
-    let rule = ToolRule { approvals: vec!["release"], arguments: [("amount", "assess")].into(), ..ToolRule::default() };
-    let rules = Rules { tools: [("pay", [(CHEQUE, rule)].into())].into(), ..Rules::default() };
-    Owner::publish(NAME, shape(), rules).await?;
+    Owner::publish(NAME, shape(), rules("assess")).await?;
     let run = start_run(json!({ "process": NAME, "inputs": {} })).await?;
     assess(run).await?;
     Some(run)
@@ -37,7 +41,7 @@ pub async fn start() -> Option<&'static str> {
 
 /// Also sets a legal hold.
 pub async fn approve_and_pay(run: &str) -> Option<()> {
-    approve(run).await?;
+    treasurer::decide_first(run, "approved").await?;
     let claim = Claim::of_step(NAME, run, "pay").await?;
     let number = claim.call_bank(CHEQUE, &json!({ "amount": AMOUNT })).await?;
     if dice().percent(70) {
@@ -52,15 +56,10 @@ pub async fn approve_and_pay(run: &str) -> Option<()> {
 pub async fn can_pay_unasked(run: RunId) -> bool {
     let run = &run.to_string();
     assess(run).await;
-    approve(run).await;
+    treasurer::decide_first(run, "approved").await;
     Claim::of_step(NAME, run, "pay").await.is_some()
 }
 
 async fn assess(run: &str) -> Option<()> {
     Claim::of_step(NAME, run, "assess").await?.submit(work(AMOUNT, Some("release"))).await.map(drop)
-}
-
-async fn approve(run: &str) -> Option<()> {
-    let view = treasurer::read(run).await?;
-    treasurer::decide(view, &view["workItems"][0], "approved").await.map(drop)
 }

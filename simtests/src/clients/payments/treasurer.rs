@@ -38,6 +38,11 @@ pub async fn decide(view: &'static Value, item: &'static Value, decision: &str) 
     Call::write(TREASURER, "decide", arguments).send().await
 }
 
+pub async fn decide_first(run: &str, decision: &str) -> Option<()> {
+    let view = read(run).await?;
+    decide(view, &view["workItems"][0], decision).await.map(drop)
+}
+
 /// Frees one of the earlier calls that a claim lists.
 pub async fn free_a_call(claim: &Claim) -> Option<()> {
     let call = dice().any(&Vec::from_iter(claim.view["extensions"]["toolCalls"].as_array()?))?;
