@@ -69,6 +69,8 @@ def list_issues(shard: Path) -> Iterator[str]:
 def switch(tree: Path, guard: Guard) -> Mutant:
     file = SHARD / guard.file
     node = expressions(tree / file)[guard.name]
+    if node.type == "parenthesized_expression":
+        node = node.named_children[0]
     line = (tree / file).read_bytes().count(b"\n", 0, node.start_byte) + 1
     wrapper = (PROBE + "::replace({}, ", f", |{'it' if guard.off.startswith('it.') else '_'}| {guard.off})")
     return Mutant(guard.name, file, line, node.start_byte, node.end_byte, wrapper)
