@@ -28,6 +28,7 @@ cases![
     takes::take_after_erasure,
     takes::repeated_empty_take,
     tool_calls::blocked_after_call,
+    tool_calls::late_outcome,
     tool_calls::rejected_approval,
     tool_calls::value_after_approval,
     tool_calls::too_many_calls,

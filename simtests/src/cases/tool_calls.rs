@@ -1,4 +1,4 @@
-//! Rare ways to a call that nobody has allowed (TOOL-JOURNAL).
+//! Rare sequences of tool calls, approvals and gates (TOOL-JOURNAL).
 
 use serde_json::json;
 
@@ -26,6 +26,20 @@ pub async fn blocked_after_call() -> Option<()> {
     assert!(Claim::of_step(PROCESS, run, "pay").await.is_none(), "an agent can pay again");
     treasurer::decide_first(run, "returned").await?;
     Claim::of_step(PROCESS, run, "pay").await.map(drop)
+}
+
+/// A repeated claim lists a call as it did at first, although the call has got another outcome since.
+pub async fn late_outcome() -> Option<()> {
+    Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
+    let run = start_towards("pay").await?;
+    let first = Claim::of_step(PROCESS, run, "pay").await?;
+    let number = first.call_bank(CHEQUE, &json!({})).await?;
+    first.end_call(number, "unknown").await?;
+    treasurer::decide_first(run, "returned").await?;
+    let second = Claim::of_step(PROCESS, run, "pay").await?;
+    first.end_call(number, "done").await?;
+    second.give_back().await?;
+    second.repeat_when_lost().await
 }
 
 /// The rejection leads to the payment itself, so no step before the approval is done again.

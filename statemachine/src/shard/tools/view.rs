@@ -104,7 +104,9 @@ pub(crate) fn add_to_claim(
 ) -> Result<(), Fatal> {
     let id = &process.steps[claim.step as usize].id;
     if head.claims > 1 {
-        add_earlier_calls(extensions, &Calls::of_step(store, head.run, claim.step)?, head.revision, journal)?;
+        let mut calls = Calls::of_step(store, head.run, claim.step)?;
+        restore_outcomes(&mut calls, claim.step, head.revision, journal)?;
+        add_earlier_calls(extensions, &calls, head.revision, journal)?;
         let used = reports::of_earlier_claims(journal, head.revision, claim.step)?;
         if !used.is_empty() {
             extensions.set("used", reports::fields(&used));
@@ -125,6 +127,21 @@ pub(crate) fn add_to_claim(
         && let Some(receipt) = statement(store, (&present, process), &rules, (claim.step, &claim.holder))?
     {
         extensions.set("receipt", receipt);
+    }
+    Ok(())
+}
+
+/// A late outcome replaces a recorded `unknown` in the row of its call. For a claim that is repeated after that, this finds the earlier one.
+fn restore_outcomes(calls: &mut Calls, position: u32, revision: u64, journal: &Journal) -> Result<(), Fatal> {
+    let first = calls.rows.iter().find(|row| row.ended.is_some_and(|(_, ended)| ended >= revision));
+    for earlier in first.map_or(revision, |row| row.begun)..revision {
+        if let Some(Event::Tool { step, event }) = journal.row(earlier)?.events.first()
+            && *step == position
+            && let ToolEvent::Ended { number, result, .. } = &**event
+            && let Some(row) = calls.get_mut(*number)
+        {
+            row.ended = Some((result.outcome, earlier));
+        }
     }
     Ok(())
 }
