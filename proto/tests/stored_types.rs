@@ -40,6 +40,9 @@ const REPLACED: [&str; 2] = [
     "RunRules(key: Option<String>, files: BTreeSet<String>, outbound: BTreeMap<String,OutboundWebhook>, \
     access: Access, four_eyes: BTreeMap<String,Exclusion>)",
 ];
+/// Marks the released messages that held a type of openraft. Our own types now write their bytes, which
+/// `raft_messages_of_each_feature_level_keep_their_form` compares with the samples of each release.
+const OF_OPENRAFT: &str = "<TypeConfig>";
 const UNRELEASED: &str = "proto/tests/unreleased_types.txt";
 
 fn in_repository(path: &str) -> PathBuf {
@@ -144,6 +147,7 @@ fn stored_types_only_get_new_variants() {
     let releases = in_repository("tests/released");
     let lists = entries(&releases).map(|release| release.join("types/types.txt")).filter(|list| list.exists());
     let mut known: BTreeSet<_> = lists.chain([in_repository(UNRELEASED)]).flat_map(|list| lines(&list)).collect();
+    known.retain(|old| !old.contains(OF_OPENRAFT));
     known.retain(|old| !REPLACED.contains(&old.as_str()) && !current.iter().any(|new| extends(new, old)));
     let (changed, new) = (only_in(&known, &current), only_in(&current, &known));
     assert!(
