@@ -5,6 +5,7 @@ use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::TransferLeaderRequest;
 use quorate_proto::GroupId;
@@ -12,6 +13,7 @@ use quorate_proto::GroupId;
 use super::group::Group;
 use super::groups::RaftGroups;
 use super::message::{Request, Response};
+use super::network::COMMIT_WAIT;
 use super::transport::call_peer;
 use super::type_config::{LogId, name};
 
@@ -218,6 +220,9 @@ async fn transfer(group: &Group, to: u64) {
     tracing::info!(group = %name(group.id), to, "transferring leadership");
     let was_candidate = group.is_candidate();
     group.set_candidate(false);
+    // These heartbeats carry the commit that may still wait for the next append. If this node then stops, the others have applied what
+    // it has answered. They notice the loss of a write only if they have applied it (`divergence`).
+    drop(tokio::time::timeout(COMMIT_WAIT, group.raft().get_read_linearizer(ReadPolicy::ReadIndex)).await);
     let transferred = async {
         while group.leads() {
             tokio::time::sleep(POLL_INTERVAL).await;

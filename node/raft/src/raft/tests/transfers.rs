@@ -80,3 +80,18 @@ async fn a_leader_stands_for_election_only_after_its_transfer_has_failed() {
     assert_eq!(term(leader), old_term + 1);
     shut_down(&nodes).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn followers_learn_the_last_commit_before_a_transfer() {
+    let nodes = start_nodes(&TestNetwork::with_delay(Duration::from_millis(5)), &three_engines()).await;
+    sleep(Duration::from_secs(3)).await;
+    let position = wait_for_leader(&nodes).await;
+    let [leader, target] = [0, 1].map(|offset| &nodes[(position + offset) % 3]);
+    write(leader, 0).await.unwrap();
+    tokio::join!(leader.transfer_leader(SHARD, target.node()), async {
+        // Two messages have arrived, and an election would need a third.
+        sleep(Duration::from_millis(14)).await;
+        assert_eq!(target.stats()[1].applied, leader.stats()[1].applied);
+    });
+    shut_down(&nodes).await;
+}
