@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::schedules::{TimeOutcome, scheduled_time};
 use quorate_proto::{GroupId, RunId};
-use quorate_raft::groups::{GroupState, Groups as _};
+use quorate_raft::groups::Groups as _;
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::schedules::{self, HISTORY_MAX, ScheduleEntry, ScheduleEvent, ScheduleRow};
 use quorate_statemachine::shard::keys::Key;
@@ -57,9 +57,15 @@ pub fn check(states: &States) {
         // Starts and other entries each have their own limit.
         let starts =
             history.iter().filter(|it| matches!(it.event, ScheduleEvent::Due(TimeOutcome::Started(_)))).count();
-        let is_whole = starts.max(history.len() - starts) < HISTORY_MAX;
-        require!(is_whole, "the history of {:?} is too long to check: {history:?}", row.id);
-        check_has_no_gap(catalog, &row, &history);
+        require!(starts < HISTORY_MAX, "the history of {:?} is too long to check: {history:?}", row.id);
+        if history.len() - starts < HISTORY_MAX {
+            let bound =
+                bindings::get(catalog, &row.id.org, &row.id.process).expect("readable bindings").expect("bindings");
+            check_has_no_gap(&row, next(&row, bound.changed_at), &history);
+        } else {
+            let (position, first) = first_time_without_start(&history).expect("a time in a full history");
+            check_has_no_gap(&row, first, &history[position..]);
+        }
         // A disaster loses the last writes of each group, so a run may lack its entry, or an entry its run.
         if !world().record.with(|record| record.is_closed) {
             check_is_true(&row, &history, &runs);
@@ -88,9 +94,18 @@ fn next(row: &ScheduleRow, after: Timestamp) -> Timestamp {
     Timestamp(after.0 + MINUTE_MS - (after.0 - second * 1000).rem_euclid(MINUTE_MS))
 }
 
-fn check_has_no_gap(catalog: &GroupState, row: &ScheduleRow, history: &[ScheduleEntry]) {
-    let bound = bindings::get(catalog, &row.id.org, &row.id.process).expect("readable bindings").expect("bindings");
-    let mut expected = next(row, bound.changed_at);
+/// Many jumps of the clock fill a history, which then drops its oldest entries but keeps the starts. It is whole from this position on.
+fn first_time_without_start(history: &[ScheduleEntry]) -> Option<(usize, Timestamp)> {
+    history.iter().enumerate().find_map(|(position, ScheduleEntry { at, event })| {
+        if let ScheduleEvent::Missed(missed) = event {
+            return Some((position, missed.first));
+        }
+        matches!(event, ScheduleEvent::Due(TimeOutcome::StillOpen(_))).then_some((position, *at))
+    })
+}
+
+/// `expected` is the first time that the history must have.
+fn check_has_no_gap(row: &ScheduleRow, mut expected: Timestamp, history: &[ScheduleEntry]) {
     // These times may have begun before the schedule was resumed or rewound.
     let mut begun = BTreeSet::new();
     for ScheduleEntry { at, event } in history {
