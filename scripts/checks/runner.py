@@ -208,6 +208,8 @@ def parse_options(checks: list[Check]) -> argparse.Namespace:
     if not names:
         parser.error("these options together leave no check; remove one of them")
     if unknown := [name for name in options.names if name not in names]:
+        if any(check.name == unknown[0] for check in checks):
+            parser.error(f"these options leave out {unknown[0]}; run scripts/test {unknown[0]} without them")
         parser.error(f"unknown check {unknown[0]}; choose from {', '.join(names)}")
     options.names = options.names or names
     return options

@@ -93,6 +93,7 @@ class Counting(unittest.TestCase):
                 self.assertEqual(re.findall(r"== (\w) took", output), list(names))
         for options in ("--part z", "--quick --rest", "--ci --part x", "--quick e"):
             self.assertEqual(run(table, *options.split()).returncode, 2, options)
+        self.assertIn("these options leave out e", run(table, "--quick", "e").stderr)
 
     def test_cpu_time_belongs_to_the_check_whose_processes_used_it(self):
         spin = shlex.join([sys.executable, "-c", "import time; any(time.process_time() > 0.5 for _ in iter(int, 1))"])
