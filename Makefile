@@ -113,6 +113,12 @@ worker-outages: setup ## Let 200 steps wait through outages of two minutes, and 
 refund-proof: setup ## Let a model that obeys an attacker do 1,000 refunds while workers and leaders fail, and check the ledger
 	@LIMIT_S=1800 tests/services/worker-proof refunds
 
+cuts-proof: setup ## Cut a payment at each point, also with the TypeScript SDK and FastMCP's proxy, and compare record and ledger
+	@tests/services/worker-proof cuts
+
+tool-outage-proof: setup ## Let 200 approved payments wait two minutes for their tool server, and check that each is paid once
+	@tests/services/worker-proof tool-outage
+
 ##@ Benchmarks
 
 bench-access: ## Compare the lists of a person who may read ten runs with those of an operator (ARGS="--runs 100000")
@@ -136,6 +142,9 @@ bench-crowd: ## Measure 5,000 waiting and 200 working agents, then an overload (
 
 bench-peers: setup ## Compare the loop of agents with Restate (ARGS="--runs 5 --seconds 8 --limits 1,20")
 	@restate=$$(tests/harness/restate/setup) && $(call harness,bench,release) peers --restate "$$restate" $(ARGS)
+
+bench-gates: setup ## Measure what gates add to an entry, and their proof, in the largest process
+	@. scripts/env && cargo run --locked --release -p quorate-statemachine --example bench_gates
 
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
 	@tests/services/worker-proof bench

@@ -7,6 +7,8 @@ tools:
     shop/refund:
       approval: finance_ok
       calls: 1
+      required: true
+      success: { /payment: { exists: true } }
       arguments:
         order: inputs.order
         amount: steps.assess.output.amount

@@ -6,7 +6,7 @@ use agentprocess::json::{Object, Value};
 use serde::{Deserialize, Serialize};
 
 use crate::controls::{Controls, InvolvedPeople};
-use crate::inbound::{InboundOptions, Scheme};
+use crate::inbound::{InboundModes, InboundOptions, Scheme};
 pub use crate::principal::Principal;
 
 /// Separates the inputs of a key with several, and the pointers to them. No name or pointer of a bindings file has it.
@@ -47,6 +47,10 @@ pub struct RunRules {
     /// Who may not decide a work item, by its step id (FOUR-EYES).
     pub four_eyes: BTreeMap<String, Exclusion>,
     pub controls: Controls,
+    /// Whether nobody alone may take over an approval, or free a call that is done. Since feature level 5, like the fields below.
+    pub second_person: bool,
+    /// The only tools that get the receipt of a step, by its id.
+    pub receipt_tools: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl RunRules {
@@ -81,17 +85,31 @@ struct StoredRules {
     four_eyes: BTreeMap<String, Exclusion>,
 }
 
-/// The first two variants have the bytes of an `Option`. Later releases add a variant for their fields.
+/// The first two variants have the bytes of an `Option`.
 #[derive(Serialize, Deserialize)]
 enum StoredKey {
     None,
     Some(String),
     WithControls(Option<String>, Box<Controls>),
+    WithAdded(Option<String>, Box<Controls>, Vec<AddedRule>),
+}
+
+/// A field of [`RunRules`] from feature level 5 on, if it is set. A new field gets a variant.
+#[derive(Serialize, Deserialize)]
+enum AddedRule {
+    SecondPerson,
+    ReceiptTools(BTreeMap<String, BTreeSet<String>>),
 }
 
 impl From<RunRules> for StoredRules {
-    fn from(RunRules { key, files, outbound, access, four_eyes, controls }: RunRules) -> Self {
-        let key = if controls == Controls::default() {
+    fn from(rules: RunRules) -> Self {
+        let RunRules { key, files, outbound, access, four_eyes, controls, second_person, receipt_tools } = rules;
+        let mut added = Vec::new();
+        added.extend(second_person.then_some(AddedRule::SecondPerson));
+        added.extend((!receipt_tools.is_empty()).then_some(AddedRule::ReceiptTools(receipt_tools)));
+        let key = if !added.is_empty() {
+            StoredKey::WithAdded(key, Box::new(controls), added)
+        } else if controls == Controls::default() {
             key.map_or(StoredKey::None, StoredKey::Some)
         } else {
             StoredKey::WithControls(key, Box::new(controls))
@@ -102,12 +120,20 @@ impl From<RunRules> for StoredRules {
 
 impl From<StoredRules> for RunRules {
     fn from(StoredRules { key, files, outbound, access, four_eyes }: StoredRules) -> Self {
-        let (key, controls) = match key {
-            StoredKey::None => (None, Controls::default()),
-            StoredKey::Some(key) => (Some(key), Controls::default()),
-            StoredKey::WithControls(key, controls) => (key, *controls),
+        let (key, controls, added) = match key {
+            StoredKey::None => (None, Controls::default(), Vec::new()),
+            StoredKey::Some(key) => (Some(key), Controls::default(), Vec::new()),
+            StoredKey::WithControls(key, controls) => (key, *controls, Vec::new()),
+            StoredKey::WithAdded(key, controls, added) => (key, *controls, added),
         };
-        Self { key, files, outbound, access, four_eyes, controls }
+        let mut rules = Self { key, files, outbound, access, four_eyes, controls, ..Self::default() };
+        for rule in added {
+            match rule {
+                AddedRule::SecondPerson => rules.second_person = true,
+                AddedRule::ReceiptTools(tools) => rules.receipt_tools = tools,
+            }
+        }
+        rules
     }
 }
 
@@ -152,6 +178,7 @@ pub struct InboundWebhook {
     /// The inputs or the event's data: a JSON pointer into the body, by field name.
     pub fields: BTreeMap<String, String>,
     pub options: InboundOptions,
+    pub modes: InboundModes,
 }
 
 impl InboundWebhook {
@@ -175,13 +202,15 @@ enum StoredSignature {
     Standard,
     Hmac { header: String, id: String },
     WithOptions(Signature, Box<InboundOptions>),
+    WithModes(Signature, Box<InboundOptions>, InboundModes),
 }
 
 impl From<InboundWebhook> for StoredInbound {
     fn from(webhook: InboundWebhook) -> Self {
         let is_extended = webhook.is_extended();
-        let InboundWebhook { secret, signature, action, fields, options } = webhook;
+        let InboundWebhook { secret, signature, action, fields, options, modes } = webhook;
         let signature = match signature {
+            _ if modes != InboundModes::default() => StoredSignature::WithModes(signature, Box::new(options), modes),
             Signature::Standard if !is_extended => StoredSignature::Standard,
             Signature::Hmac { header, id } if !is_extended => StoredSignature::Hmac { header, id },
             Signature::Standard | Signature::Hmac { .. } | Signature::Preset(_) | Signature::Scheme(_) => {
@@ -194,12 +223,15 @@ impl From<InboundWebhook> for StoredInbound {
 
 impl From<StoredInbound> for InboundWebhook {
     fn from(StoredInbound { secret, signature, action, fields }: StoredInbound) -> Self {
+        let modes = if let StoredSignature::WithModes(.., modes) = signature { modes } else { InboundModes::default() };
         let (signature, options) = match signature {
             StoredSignature::Standard => (Signature::Standard, InboundOptions::default()),
             StoredSignature::Hmac { header, id } => (Signature::Hmac { header, id }, InboundOptions::default()),
-            StoredSignature::WithOptions(signature, options) => (signature, *options),
+            StoredSignature::WithOptions(signature, options) | StoredSignature::WithModes(signature, options, _) => {
+                (signature, *options)
+            }
         };
-        Self { secret, signature, action, fields, options }
+        Self { secret, signature, action, fields, options, modes }
     }
 }
 

@@ -182,6 +182,8 @@ pub enum CatalogCommand {
     SkipUndone { org: String, by: String, items: BTreeSet<u32> },
     /// Stores the `PROCESS.md` that a person hands to those who may publish it, or removes it. Since feature level 4.
     Suggest { org: String, process: String, by: String, source: Option<String> },
+    /// Remembers whether the person with this identity id is an auditor. Since feature level 5.
+    MarkAuditor { org: String, id: String, is_auditor: bool },
 }
 
 /// An act that leaves no other trace.

@@ -26,11 +26,24 @@ pub enum Relation {
     Equals,
     NotEquals,
     OneOf,
+    /// With `true` or `false`. Null counts as missing. Since feature level 5, like the next one.
+    Exists,
+    /// A part of a text, or an element of a list.
+    Contains,
 }
 
 impl Relation {
-    pub const ALL: [Self; 7] =
-        [Self::Above, Self::AtLeast, Self::Below, Self::AtMost, Self::Equals, Self::NotEquals, Self::OneOf];
+    pub const ALL: [Self; 9] = [
+        Self::Above,
+        Self::AtLeast,
+        Self::Below,
+        Self::AtMost,
+        Self::Equals,
+        Self::NotEquals,
+        Self::OneOf,
+        Self::Exists,
+        Self::Contains,
+    ];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -41,6 +54,8 @@ impl Relation {
             Self::Equals => "equals",
             Self::NotEquals => "not_equals",
             Self::OneOf => "one_of",
+            Self::Exists => "exists",
+            Self::Contains => "contains",
         }
     }
 
@@ -58,20 +73,28 @@ pub fn split_path(path: &str) -> Option<(Option<&str>, &str)> {
     Some((Some(step), rest.strip_prefix("output.")?))
 }
 
+/// The value at a JSON pointer (RFC 6901). That of `serde_json` would round long numbers.
+pub fn at<'a>(value: &'a Value, pointer: &str) -> Option<&'a Value> {
+    pointer.split('/').skip(1).try_fold(value, |value, part| match value.as_array() {
+        Some(items) => items.get(part.parse::<usize>().ok()?),
+        None => value.as_object()?.get(&part.replace("~1", "/").replace("~0", "~")),
+    })
+}
+
 impl Comparison {
-    /// `None` if the value is missing, or has another type.
+    /// `None` if the value is missing, or has another type. Only `exists` can judge a missing value.
     pub fn holds(&self, found: Option<&Value>) -> Option<bool> {
-        let found = found?;
-        let order = || Some(found.as_number()?.cmp(self.value.as_number()?));
-        let equals = |own: &Value| (std::mem::discriminant(own) == std::mem::discriminant(found)).then(|| own == found);
+        let order = || Some(found?.as_number()?.cmp(self.value.as_number()?));
         match self.relation {
             Relation::Above => order().map(std::cmp::Ordering::is_gt),
             Relation::AtLeast => order().map(std::cmp::Ordering::is_ge),
             Relation::Below => order().map(std::cmp::Ordering::is_lt),
             Relation::AtMost => order().map(std::cmp::Ordering::is_le),
-            Relation::Equals => equals(&self.value),
-            Relation::NotEquals => equals(&self.value).map(|is_equal| !is_equal),
-            Relation::OneOf => self.value.as_array()?.iter().filter_map(equals).max(),
+            Relation::Equals => equals(&self.value, found?),
+            Relation::NotEquals => equals(&self.value, found?).map(|is_equal| !is_equal),
+            Relation::OneOf => one_of(self.value.as_array()?, found?),
+            Relation::Exists => Some(found.is_some_and(|found| !found.is_null()) == self.value.as_bool()?),
+            Relation::Contains => contains(found?, &self.value),
         }
     }
 
@@ -92,26 +115,57 @@ impl Comparison {
         label
     }
 
-    /// Such as "above 100".
-    pub fn limit(&self) -> String {
-        let relation = match self.relation {
-            Relation::Equals => String::new(),
-            Relation::NotEquals => "not ".to_owned(),
+    /// Such as "is above 100".
+    pub fn predicate(&self) -> String {
+        self.predicate_with(&for_people(&self.value))
+    }
+
+    /// The same with the value in another format.
+    pub fn predicate_with(&self, value: &str) -> String {
+        match self.relation {
+            Relation::Equals => format!("is {value}"),
+            Relation::NotEquals => format!("is not {value}"),
+            Relation::Exists if self.value == Value::Bool(true) => "has a value".to_owned(),
+            Relation::Exists => "has no value".to_owned(),
+            Relation::Contains => format!("contains {value}"),
             other @ (Relation::Above | Relation::AtLeast | Relation::Below | Relation::AtMost | Relation::OneOf) => {
-                format!("{} ", other.name().replace('_', " "))
+                format!("is {} {value}", other.name().replace('_', " "))
             }
-        };
-        format!("{relation}{}", for_people(&self.value))
+        }
     }
 
     /// Why it holds or cannot be decided, such as "Difference is 80,000, above 100."
     pub fn explain(&self, found: Option<&Value>) -> String {
         let label = self.label();
-        match found.filter(|_| self.holds(found).is_some()).map(for_people) {
-            None => format!("{label} is not known."),
-            Some(value) if self.relation == Relation::Equals => format!("{label} is {value}."),
-            Some(value) => format!("{label} is {value}, {}.", self.limit()),
+        if self.holds(found) != Some(true) {
+            return format!("{label} is not known.");
         }
+        let predicate = self.predicate();
+        match found.zip(predicate.strip_prefix("is ")) {
+            Some((value, _)) if self.relation == Relation::Equals => format!("{label} is {}.", for_people(value)),
+            Some((value, limit)) => format!("{label} is {}, {limit}.", for_people(value)),
+            None => format!("{label} {predicate}."),
+        }
+    }
+}
+
+/// `None` if their types differ.
+fn equals(one: &Value, other: &Value) -> Option<bool> {
+    (std::mem::discriminant(one) == std::mem::discriminant(other)).then(|| one == other)
+}
+
+fn one_of(values: &[Value], found: &Value) -> Option<bool> {
+    let Some(number) = found.as_number() else { return values.iter().filter_map(|own| equals(own, found)).max() };
+    // It can have 1,000 digits, and `==` would parse them again for each value.
+    let text = number.canonical();
+    values.iter().filter_map(Value::as_number).map(|own| own.canonical() == text).max()
+}
+
+fn contains(whole: &Value, part: &Value) -> Option<bool> {
+    match whole.as_array() {
+        Some(items) if items.contains(part) => Some(true),
+        Some(items) => items.iter().all(|item| equals(item, part).is_some()).then_some(false),
+        None => Some(whole.as_str()?.contains(part.as_str()?)),
     }
 }
 
@@ -163,7 +217,7 @@ impl Condition {
 /// Such as "Amount is above 100 and Currency is “EUR”".
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts: Vec<_> = self.0.iter().map(|part| format!("{} is {}", part.label(), part.limit())).collect();
+        let parts: Vec<_> = self.0.iter().map(|part| format!("{} {}", part.label(), part.predicate())).collect();
         f.write_str(&parts.join(" and "))
     }
 }

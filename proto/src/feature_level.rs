@@ -64,6 +64,14 @@ impl FeatureLevels {
     pub const TOOL_JOURNAL: u32 = 4;
     /// The first level at which a person gets a step that a gate has blocked after a tool call.
     pub const REOPENED_CALLS: u32 = 5;
+    /// The first level at which a repeated tool call gets its recorded result, and people settle unknown outcomes.
+    pub const OUTCOMES: u32 = 5;
+    /// The first level at which a tick changes fewer runs if their gates are costly.
+    pub const GATE_COSTS: u32 = 5;
+    /// The first level that records who has reassigned an approval, or named a deputy.
+    pub const CHOOSERS: u32 = 5;
+    /// The first level at which the catalog knows the auditors.
+    pub const AUDITORS: u32 = 5;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 

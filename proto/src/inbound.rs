@@ -21,6 +21,21 @@ pub struct InboundOptions {
     pub challenge: Option<String>,
 }
 
+/// Whether deliveries reach live runs or test runs. Since feature level 5.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InboundModes {
+    /// `None`: the URL decides.
+    pub fixed: Option<InboundMode>,
+    /// Whether a delivery that its sender marks as a test may move live runs.
+    pub tests_are_live: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum InboundMode {
+    Live,
+    Test,
+}
+
 /// The parts of a signature.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scheme {

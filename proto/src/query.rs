@@ -111,6 +111,8 @@ pub enum Query {
     StepCases { org: String, run: RunId, step: String },
     /// The oldest step that an agent could take. Since feature level 4.
     OldestStep { caller: Box<Caller>, filter: StepFilter },
+    /// The writing calls of a run for people, or only that with this step id and number. Since feature level 5.
+    ToolCalls { org: String, run: RunId, only: Option<(String, u32)> },
 }
 
 /// The answer to the [`Query`] variant of the same name. `Search` and `Run` are answered with `Runs`, `Stuck` with `Work`,
@@ -160,6 +162,8 @@ pub enum QueryAnswer {
     /// Oldest first.
     StepCases(Vec<Object>),
     OldestStep(OldestStep),
+    /// `None` if there is no such run.
+    ToolCalls(Option<Object>),
 }
 
 /// What a present or earlier home of a business key knows about it (RUN-KEY).
@@ -309,6 +313,10 @@ pub enum StuckList {
     /// Work items without a due time that have been open since this time or longer. Since feature level 2.
     Undecided {
         since: Timestamp,
+    },
+    /// Tool calls that wait for a person, also in runs that have ended. Since feature level 5.
+    UnsettledCalls {
+        process: Option<String>,
     },
 }
 

@@ -9,6 +9,7 @@ use crate::claims::Pauses;
 use crate::homes::LeavingIds;
 use crate::id::{FileId, RunId};
 use crate::request::RequestReply;
+use crate::tools::{CallOutcome, Settled};
 
 /// The reply to an accepted command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +55,13 @@ pub enum Reply {
     CallEnded { is_escalated: bool },
     /// To a write that has found and claimed a step. Since feature level 4.
     Taken { submitted: Option<RunRevision>, taken: Box<Taken> },
+    /// The holder must not call the tool: the journal row `recorded` has the result of the same call. Since feature level 5, like the
+    /// replies below.
+    CallRepeated { number: u32, key: String, status: Option<u8>, run: RunId, recorded: u64 },
+    /// `CallEnded` with the recorded outcome, which a rule of success may have changed.
+    OutcomeRecorded { outcome: CallOutcome, is_escalated: bool },
+    /// To a person who settles or frees a call.
+    CallSettled(Settled),
 }
 
 /// A new claim, with the history that its holder is told.

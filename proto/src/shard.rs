@@ -23,7 +23,7 @@ pub use crate::request::ReservedRequest;
 use crate::request::{RequestCommand, RequestIdStatus};
 use crate::schedules::ScheduleId;
 use crate::take::Take;
-use crate::tools::CallEntry;
+use crate::tools::{CallEntry, Settlement};
 use crate::usage::Capacity;
 use crate::webhooks::{WebhookCommand, WebhookId};
 
@@ -98,6 +98,8 @@ pub enum ShardCommand {
     EndSamples { run: RunId },
     /// Sets the time zone in which the figures count the days of later runs. Since feature level 4.
     SetDays { org: String, days: crate::figures::Days },
+    /// `HandOverWithAlias` to a deputy whom these other people than the absent one have named. Since feature level 5.
+    HandOverNamed { org: String, person: Assigned, deputy: Assigned, alias: Option<String>, named_by: Vec<String> },
 }
 
 /// A person or a channel that gets messages about work.
@@ -368,6 +370,14 @@ pub enum Action {
         token: Token,
         submission: Submission,
         take: Box<Take>,
+    },
+    /// An owner says what has become of a recorded call. Its run may have ended. Since feature level 5.
+    SettleCall {
+        run: RunId,
+        /// The step's id as sent.
+        step: String,
+        number: u32,
+        settlement: Box<Settlement>,
     },
 }
 

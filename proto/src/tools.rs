@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::{Object, Value};
 use serde::{Deserialize, Serialize};
 
+use crate::condition::Condition;
+
 /// The sections `tools` and `receipts` of the bindings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolRules {
@@ -80,6 +82,7 @@ impl Approved {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredToolRule", into = "StoredToolRule")]
 pub struct ToolRule {
     /// Its values are the bound arguments.
     pub approved: Approved,
@@ -93,6 +96,62 @@ pub struct ToolRule {
     pub repeatable: bool,
     /// Whether the journal keeps only hashes of the arguments, and nothing of the result.
     pub hash_only: bool,
+    pub effect: EffectRule,
+}
+
+/// What the bindings know and demand of a tool's effect. The default changes nothing. Since feature level 5.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EffectRule {
+    /// Holds for the result of a call that is done. Its paths are JSON pointers, or [`RESULT_TEXT`].
+    pub success: Condition,
+    /// Whether an agent completes the step only after a call that is done.
+    pub required: bool,
+    /// A JSON pointer to the argument that takes the idempotency key.
+    pub key_argument: Option<String>,
+}
+
+/// In a rule of success, the path of the result's whole text.
+pub const RESULT_TEXT: &str = "text";
+
+/// Without an [`EffectRule`], these are the bytes of feature level 4.
+#[derive(Serialize, Deserialize)]
+struct StoredToolRule {
+    approved: Approved,
+    free: BTreeSet<String>,
+    calls: Option<u32>,
+    writes: StoredWrites,
+    repeatable: bool,
+    hash_only: bool,
+}
+
+/// The first two variants have the bytes of an `Option`.
+#[derive(Serialize, Deserialize)]
+enum StoredWrites {
+    None,
+    Some(bool),
+    WithEffect(Option<bool>, EffectRule),
+}
+
+impl From<ToolRule> for StoredToolRule {
+    fn from(ToolRule { approved, free, calls, writes, repeatable, hash_only, effect }: ToolRule) -> Self {
+        let writes = if effect == EffectRule::default() {
+            writes.map_or(StoredWrites::None, StoredWrites::Some)
+        } else {
+            StoredWrites::WithEffect(writes, effect)
+        };
+        Self { approved, free, calls, writes, repeatable, hash_only }
+    }
+}
+
+impl From<StoredToolRule> for ToolRule {
+    fn from(StoredToolRule { approved, free, calls, writes, repeatable, hash_only }: StoredToolRule) -> Self {
+        let (writes, effect) = match writes {
+            StoredWrites::None => (None, EffectRule::default()),
+            StoredWrites::Some(writes) => (Some(writes), EffectRule::default()),
+            StoredWrites::WithEffect(writes, effect) => (writes, effect),
+        };
+        Self { approved, free, calls, writes, repeatable, hash_only, effect }
+    }
 }
 
 impl ToolRule {
@@ -103,18 +162,22 @@ impl ToolRule {
 
     /// Such a tool counts as writing, since the shard must check its calls before they are made.
     pub fn has_limits(&self) -> bool {
-        self.names_arguments() || self.calls.is_some()
+        self.names_arguments() || self.calls.is_some() || self.effect != EffectRule::default()
     }
 
     /// As in the bindings, in claims and in signed records.
     pub fn to_json(&self) -> Object {
         let mut fields = self.approved.to_json("arguments");
+        let EffectRule { success, required, key_argument } = &self.effect;
         let others = [
             ("free", (!self.free.is_empty()).then(|| list(&self.free))),
             ("calls", self.calls.map(|calls| u64::from(calls).into())),
             ("writes", self.writes.map(Value::from)),
             ("repeatable", self.repeatable.then(|| true.into())),
             ("hash_only", self.hash_only.then(|| true.into())),
+            ("success", (!success.0.is_empty()).then(|| success.to_json().into())),
+            ("required", required.then(|| true.into())),
+            ("key_argument", key_argument.as_deref().map(Value::from)),
         ];
         for (name, value) in others.into_iter().filter_map(|(name, value)| Some((name, value?))) {
             fields.set(name, value);
@@ -142,6 +205,8 @@ pub enum CallOutcome {
     /// The tool has answered with an error. It may have had an effect before.
     Failed,
     Unknown,
+    /// The request has not reached the tool. Since feature level 5.
+    NotMade,
 }
 
 impl CallOutcome {
@@ -150,11 +215,12 @@ impl CallOutcome {
             Self::Done => "done",
             Self::Failed => "failed",
             Self::Unknown => "unknown",
+            Self::NotMade => "not_made",
         }
     }
 
     pub fn parse(text: &str) -> Option<Self> {
-        [Self::Done, Self::Failed, Self::Unknown].into_iter().find(|outcome| outcome.as_str() == text)
+        [Self::Done, Self::Failed, Self::Unknown, Self::NotMade].into_iter().find(|outcome| outcome.as_str() == text)
     }
 }
 
@@ -176,4 +242,57 @@ pub enum CallEntry {
     End { number: u32, result: CallResult },
     /// After calls that only read.
     Reads(Vec<(ToolCall, CallResult)>),
+    /// `Begin` of an agent that takes a recorded result for an answer. Since feature level 5, like the entries below.
+    BeginInTry(ToolCall, Try),
+    /// `End` with the exit status, if a program has made the call.
+    EndWithStatus { number: u32, result: CallResult, status: Option<u8> },
+    /// Before the holder gets a receipt that comes with no claim and no call.
+    Receipt,
+}
+
+/// One run of a script, or one conversation of a model, within a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Try {
+    pub number: u32,
+    /// A program that makes the same call twice in a try means two effects. A model does not.
+    pub is_program: bool,
+}
+
+/// What a person says about a call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settlement {
+    pub answer: CallAnswer,
+    /// The reference of a call that happened, or else a reason.
+    pub note: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallAnswer {
+    /// Repeats get the reference as their result.
+    Happened,
+    /// The call no longer counts, and is made again with the same key.
+    NotHappened,
+    /// The call is done, and a second effect is wanted, with a new key.
+    Again,
+}
+
+impl CallAnswer {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Happened => "happened",
+            Self::NotHappened => "not_happened",
+            Self::Again => "again",
+        }
+    }
+}
+
+/// What a [`Settlement`] has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Settled {
+    /// The step stays where it is.
+    Recorded,
+    /// The step is back with the agents.
+    Resumed,
+    /// Nothing changes until another owner says the same.
+    NeedsSecondPerson,
 }

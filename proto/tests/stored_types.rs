@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use quorate_proto::bindings::{InboundAction, InboundWebhook, RunRules, Signature};
 use quorate_proto::codec;
-use quorate_proto::inbound::InboundOptions;
+use quorate_proto::inbound::{InboundModes, InboundOptions};
+use quorate_proto::tools::ToolRule;
 use quote::ToTokens;
 use syn::{Attribute, Fields, Item};
 
@@ -34,8 +35,17 @@ const SOURCES: [&str; 13] = [
 const JSON_TYPES: [&str; 3] = ["GroupProgress(", "Answer(", "Endpoints("];
 /// With these attributes, postcard writes the same bytes faster.
 const NEUTRAL_ATTRIBUTES: [&str; 2] = [r#"#[serde(with="serde_bytes")]"#, r#"#[serde(with="codec::byte_rows")]"#];
-/// Other types now write the bytes of these. A test below compares them.
-const REPLACED: [&str; 2] = [
+/// Other types now write the bytes of these. A test below compares them. `CallRow` has only gained a field that serde skips.
+const REPLACED: [&str; 6] = [
+    "CallRow(tool: String, identity: String, effect: u32, by: String, begun: u64, ended: Option<(CallOutcome,u64)>, \
+    freed: Option<u64>, round: Round, is_of_claim: bool, is_repeatable: bool, is_secret: bool)",
+    "InboundWebhook(secret: String, signature: Signature, action: InboundAction, fields: BTreeMap<String,String>, \
+    options: InboundOptions)#[serde(from=\"StoredInbound\",into=\"StoredInbound\")]",
+    "RunRules(key: Option<String>, files: BTreeSet<String>, outbound: BTreeMap<String,OutboundWebhook>, access: \
+    Access, four_eyes: BTreeMap<String,Exclusion>, controls: \
+    Controls)#[serde(from=\"StoredRules\",into=\"StoredRules\")]",
+    "ToolRule(approved: Approved, free: BTreeSet<String>, calls: Option<u32>, writes: Option<bool>, repeatable: bool, \
+    hash_only: bool)",
     "InboundWebhook(secret: String, signature: Signature, action: InboundAction, fields: BTreeMap<String,String>)",
     "RunRules(key: Option<String>, files: BTreeSet<String>, outbound: BTreeMap<String,OutboundWebhook>, \
     access: Access, four_eyes: BTreeMap<String,Exclusion>)",
@@ -212,11 +222,30 @@ fn webhooks_without_options_keep_their_bytes() {
     for signature in [Signature::Standard, Signature::Hmac { header: "X".to_owned(), id: "/id".to_owned() }] {
         let fields = [("a".to_owned(), "/a".to_owned())].into();
         let (secret, options) = ("s".to_owned(), InboundOptions::default());
-        let mut webhook = InboundWebhook { secret, signature, action: InboundAction::Start, fields, options };
+        let mut webhook = InboundWebhook {
+            secret,
+            signature,
+            action: InboundAction::Start,
+            fields,
+            options,
+            modes: InboundModes::default(),
+        };
         let released = codec::encode(&(&webhook.secret, &webhook.signature, &webhook.action, &webhook.fields));
         assert_eq!(codec::encode(&webhook), released);
         assert_eq!(codec::decode(&released).as_ref(), Ok(&webhook));
         webhook.options.each = Some("/events".to_owned());
         assert_eq!(codec::decode(&codec::encode(&webhook)), Ok(webhook));
+    }
+}
+
+#[test]
+fn the_rule_of_a_tool_keeps_the_bytes_of_level_4_until_it_has_a_new_field() {
+    for writes in [None, Some(false), Some(true)] {
+        let mut rule = ToolRule { calls: Some(2), writes, repeatable: true, ..ToolRule::default() };
+        let released = codec::encode(&(&rule.approved, &rule.free, rule.calls, writes, true, false));
+        assert_eq!(codec::encode(&rule), released);
+        assert_eq!(codec::decode(&released), Ok(rule.clone()));
+        rule.effect.required = true;
+        assert_eq!(codec::decode(&codec::encode(&rule)), Ok(rule));
     }
 }

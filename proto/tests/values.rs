@@ -34,6 +34,14 @@ fn numbers_are_exact_and_another_type_decides_nothing() {
         (r#""one_of":["a","b"]"#, r#""b""#, Some(true)),
         (r#""one_of":["a","b"]"#, r#""c""#, Some(false)),
         (r#""one_of":["a","b"]"#, r#"["a"]"#, None),
+        (r#""exists":true"#, "false", Some(true)),
+        (r#""exists":false"#, "null", Some(true)),
+        (r#""contains":"b""#, r#""abc""#, Some(true)),
+        (r#""contains":"b""#, r#"["abc"]"#, Some(false)),
+        (r#""contains":"b""#, "[]", Some(false)),
+        (r#""contains":1"#, r#"["a",1.0]"#, Some(true)),
+        (r#""contains":1"#, r#"[2,"1"]"#, None),
+        (r#""contains":1"#, r#""1""#, None),
     ] {
         assert_eq!(comparison(test).holds(Some(&json(value))), expected, "{value} {test}");
     }
@@ -43,6 +51,7 @@ fn numbers_are_exact_and_another_type_decides_nothing() {
 fn people_are_told_the_value_and_the_limit() {
     let above = comparison(r#""above":100"#);
     assert_eq!(above.explain(Some(&json("80000.1234"))), "Net amount is 80,000.1234, above 100.");
+    assert_eq!(comparison(r#""exists":false"#).explain(None), "Net amount has no value.");
     assert_eq!(above.explain(None), "Net amount is not known.");
     assert_eq!(comparison(r#""below":0"#).explain(Some(&json("-123"))), "Net amount is -123, below 0.");
 }

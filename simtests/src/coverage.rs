@@ -56,6 +56,10 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "ShortPage",
                 "Payment",
                 "RepeatedKey",
+                "RecordedResult",
+                "MeantSecondEffect",
+                "UnknownCall",
+                "UnknownAfterEnd",
                 "Receipt",
                 "BlockedStep",
             ]

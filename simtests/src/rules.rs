@@ -1,6 +1,7 @@
 //! The rules that owners have given to their processes, and when each may have applied. They share no code with the product.
 
 use std::collections::BTreeMap;
+use std::ops::Not;
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
@@ -24,6 +25,8 @@ pub struct Rules {
     pub gates: BTreeMap<&'static str, Vec<Need>>,
     pub tools: BTreeMap<&'static str, BTreeMap<&'static str, ToolRule>>,
     pub receipts: BTreeMap<&'static str, ReceiptRule>,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub second_person: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +50,12 @@ pub struct ToolRule {
     pub writes: Option<bool>,
     pub repeatable: bool,
     pub hash_only: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub success: Option<Value>,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub required: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_argument: Option<&'static str>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -55,6 +64,8 @@ pub struct ReceiptRule {
     pub approvals: Vec<&'static str>,
     #[serde(serialize_with = "paths")]
     pub values: Sources,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tool: Option<&'static str>,
 }
 
 impl Rules {
@@ -96,6 +107,11 @@ pub fn numbers_in(view: &'static Value) -> Numbers {
     let steps = view["data"]["steps"].as_object().into_iter().flatten();
     let sources = steps.map(|(id, record)| (id.as_str(), &record["output"])).chain([(INPUT, &view["data"]["inputs"])]);
     sources.filter_map(|(source, fields)| Some((source, fields["n"].as_u64()?))).collect()
+}
+
+/// Whether each named value is the number of its source.
+pub fn are_in(values: &Value, sources: &Sources, numbers: &Numbers) -> bool {
+    sources.iter().all(|(name, source)| numbers.get(source).is_some_and(|number| values[name] == *number))
 }
 
 struct Period {

@@ -21,7 +21,7 @@ pub fn simulate(options: &Options) -> ! {
         (1..).zip(faults).filter(|(number, _)| !options.without.contains(number)).map(|(_, fault)| fault).collect();
     let is_large = options.large;
     let case = options.case.clone();
-    let setup = if case.is_some() { cases::setup() } else { setup };
+    let setup = case.as_deref().map_or(setup, cases::setup);
     World::create(if is_large { large::setup() } else { setup }, options.late_flush);
     std::panic::set_hook(Box::new(|panic| report::finish(Some(("no_panic", panic.to_string())))));
     tracing::subscriber::set_global_default(report::NodeLog).expect("the only subscriber");

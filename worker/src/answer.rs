@@ -22,10 +22,14 @@ pub enum Failure {
     Temporary { note: String, pause: Option<Duration> },
     /// No step can succeed on this worker until something is repaired. The text names the cause and the repair.
     Broken(String),
+    /// Like `Broken`, because a tool server cannot be reached. The step is never to blame.
+    ToolsDown(String),
     /// The step is hopeless. A person gets this note.
     Escalate(String),
     /// The work has hit a limit, and a person gets this note. If many steps do in a row, the worker's options are at fault.
     OverLimit(String),
+    /// A script has ended because its call has failed. A person gets this note. If many do in a row, the tool may be broken.
+    CallFailed(String),
     /// The work failed without saying whether the step or the worker is at fault.
     Crashed(Crash),
     /// The work has succeeded, but the server cannot take its result. Doing the work again would repeat its effects.

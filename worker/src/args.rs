@@ -156,8 +156,8 @@ pub(crate) struct ModelArgs {
     /// Give the model only this tool in live runs; `*` matches any text; repeat it for several
     #[arg(long, value_name = "SERVER/TOOL", requires = "mcp_config")]
     pub tool: Vec<String>,
-    /// Tool that the model also gets in test runs; repeat it for several
-    #[arg(long, value_name = "SERVER/TOOL", requires = "mcp_config")]
+    /// Tool that the model or the script may also call in test runs; repeat it for several
+    #[arg(long, value_name = "SERVER/TOOL")]
     pub test_tool: Vec<String>,
     /// Field of each request to the model, such as temperature=0; repeat it for several
     #[arg(long, value_name = "NAME=VALUE", requires = "model", value_parser = pair)]

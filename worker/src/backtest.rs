@@ -15,10 +15,10 @@ use crate::args::{ModelArgs, duration};
 use crate::child::Children;
 use crate::executor::Executor;
 use crate::folder::{StepFolder, WorkDir};
-use crate::journal::{Journal, Replay};
 use crate::model::{Conversation, Model};
 use crate::script::Script;
 use crate::task::{Claim, EarlierFile, Progress, ReadyStep, Task, Usage};
+use crate::tools::{Caller, Replay};
 use crate::worker::DEFAULT_UPLOAD_BYTES;
 use crate::{exact, transport};
 
@@ -89,6 +89,7 @@ pub struct Tried {
 pub struct Tester {
     script: Option<Script>,
     model: Option<Model>,
+    test_tools: Vec<String>,
     work_dir: WorkDir,
     timeout: Duration,
     tries: u32,
@@ -98,7 +99,8 @@ impl Tester {
     pub async fn new(args: &TesterArgs, ca_file: Option<&Path>) -> anyhow::Result<Self> {
         Ok(Self {
             script: Script::new(&args.command, OUTPUT_BYTES_MAX)?,
-            model: Box::pin(Model::new(&args.model, &transport::http(ca_file)?, Counter::default())).await?,
+            model: Box::pin(Model::new(&args.model, &transport::http(ca_file)?, ca_file, Counter::default())).await?,
+            test_tools: args.model.test_tool.clone(),
             work_dir: WorkDir::open(None)?,
             timeout: args.timeout,
             tries: args.tries,
@@ -136,12 +138,16 @@ impl Tester {
         (folder, children, replay): (&StepFolder, &Children, &dyn Replay),
         usage: &mut Usage,
     ) -> anyhow::Result<Result<String, String>> {
-        let (journal, mut waits) = (Journal::replaying(replay, task), 0);
+        let caller = Caller::replaying(replay, task, &self.test_tools);
+        let mut waits = 0;
         loop {
             task.folder = folder.for_try(task.try_number, false).await?;
+            if self.model.is_none() {
+                replay.begin_script();
+            }
             let mut text = String::new();
             let work =
-                async { submit(executor.execute(task, children, &journal, &mut text).await?, task, replay).await };
+                async { submit(executor.execute(task, children, &caller, &mut text).await?, task, replay).await };
             let Ok(result) = timeout(self.timeout, Box::pin(work)).await else {
                 return Ok(Err("The work did not finish within --timeout.".to_owned()));
             };
@@ -154,6 +160,7 @@ impl Tester {
                 Err(
                     Failure::Escalate(note)
                     | Failure::OverLimit(note)
+                    | Failure::CallFailed(note)
                     | Failure::Undeliverable(note)
                     | Failure::Crashed(Crash { cause: note, .. }),
                 ) => return Ok(Err(note)),
@@ -162,7 +169,7 @@ impl Tester {
                     waits += 1;
                     continue;
                 }
-                Err(Failure::Temporary { note, .. } | Failure::Broken(note)) => bail!(note),
+                Err(Failure::Temporary { note, .. } | Failure::Broken(note) | Failure::ToolsDown(note)) => bail!(note),
                 Err(Failure::Lost(error)) => bail!(error),
             };
             if task.try_number >= self.tries {

@@ -38,14 +38,14 @@ impl Credentials {
         let urls = if is_dev { DevFile::read(&args.data)?.mcp } else { args.server.iter().map(mcp_url).collect() };
         let credentials = if let (Some(url), Some(id)) = (&args.token_url, &args.client_id) {
             let secret = Secret::find(args.client_secret_file.as_deref(), SECRET_VARIABLE);
-            Self::Client(Box::new(ClientCredentials {
-                http: http.clone(),
-                url: url.clone(),
-                id: id.clone(),
-                secret: secret.context("--token-url needs --client-secret-file or QUORATE_CLIENT_SECRET")?,
-                parameters: args.token_param.clone(),
-                cached: Mutex::default(),
-            }))
+            let secret = secret.context("--token-url needs --client-secret-file or QUORATE_CLIENT_SECRET")?;
+            Self::Client(Box::new(ClientCredentials::new(
+                http,
+                url.clone(),
+                id.clone(),
+                secret,
+                args.token_param.clone(),
+            )))
         } else if is_dev && args.token_file.is_none() {
             Self::Dev(args.data.clone())
         } else {
@@ -70,7 +70,7 @@ impl Credentials {
     /// Forgets a token that the server has refused.
     pub async fn discard(&self, token: &str) {
         if let Self::Client(client) = self {
-            client.cached.lock().await.take_if(|cached| cached.token == token);
+            client.discard(token).await;
         }
     }
 }
@@ -139,7 +139,15 @@ struct CachedToken {
 }
 
 impl ClientCredentials {
-    async fn token(&self) -> anyhow::Result<String> {
+    pub fn new(http: &Client, url: Url, id: String, secret: Secret, parameters: Vec<(String, String)>) -> Self {
+        Self { http: http.clone(), url, id, secret, parameters, cached: Mutex::default() }
+    }
+
+    pub async fn discard(&self, token: &str) {
+        self.cached.lock().await.take_if(|cached| cached.token == token);
+    }
+
+    pub async fn token(&self) -> anyhow::Result<String> {
         let mut cached = self.cached.lock().await;
         if let Some(cached) = &mut *cached {
             if Instant::now() < cached.refresh_at {
@@ -166,7 +174,8 @@ impl ClientCredentials {
         }
         let status = response.status();
         if !status.is_success() {
-            bail!("HTTP {status}: {}", shorten(&response.text().await?, 300));
+            let text = response.text().await?.replace(&self.secret.read()?, "[secret]");
+            bail!("HTTP {status}: {}", shorten(&text, 300));
         }
         let body: Value = response.json().await?;
         let token = body["access_token"].as_str().context("the response has no access_token")?.to_owned();

@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::answer::{Answer, Failure, File};
 use crate::exact;
-use crate::journal::Journal;
 use crate::lease::{Lease, SLOW_CALL_TIMEOUT};
 use crate::log::log;
 use crate::rate::Turn;
 use crate::server::{CallError, request_id};
 use crate::task::{Claim, ReadyStep, Task, Usage};
+use crate::tools::Journal;
 use crate::worker::Worker;
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(9);

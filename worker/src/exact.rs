@@ -1,7 +1,7 @@
 //! Keeps numbers exact on their way through `serde_json` and rmcp, which know only 64-bit integers and doubles (NUM-EXACT).
 //!
-//! Towards the server, a number that a double would change travels as a marked string: `1.10` is `"MARKER1.10"` from [`parse`]
-//! until [`ExactClient`] writes the request. From the server, the client hands rmcp a tool's structured content as text, so that
+//! Towards a server, a number that a double would change travels as a marked string: `1.10` is `"MARKER1.10"` from [`parse`]
+//! until [`to_string`] writes the request. From the process server, [`ExactClient`] hands rmcp a tool's structured content as text, so that
 //! `1e999` in a run's data is no error.
 
 use std::borrow::Cow;
@@ -64,7 +64,7 @@ pub fn to_string(value: &impl Serialize) -> String {
 #[derive(Clone)]
 pub struct ExactClient(pub reqwest::Client);
 
-type Headers = HashMap<HeaderName, HeaderValue>;
+pub type Headers = HashMap<HeaderName, HeaderValue>;
 
 impl StreamableHttpClient for ExactClient {
     type Error = reqwest::Error;
@@ -77,21 +77,11 @@ impl StreamableHttpClient for ExactClient {
         token: Option<String>,
         headers: Headers,
     ) -> Result<StreamableHttpPostResponse, HttpError> {
-        if !matches!(&message, JsonRpcMessage::Request(call) if matches!(call.request, ClientRequest::CallToolRequest(_)))
-        {
+        if !is_call(&message) {
             return self.0.post_message(uri, message, session, token, headers).await;
         }
-        let mut request = self.0.post(&*uri).headers(headers.into_iter().collect()).body(to_string(&message));
-        request = request.header(ACCEPT, format!("{EVENT_STREAM_MIME_TYPE}, {JSON_MIME_TYPE}"));
-        request = request.header(CONTENT_TYPE, JSON_MIME_TYPE).bearer_auth(token.unwrap_or_default());
-        if let Some(session) = &session {
-            request = request.header(HEADER_SESSION_ID, &**session);
-        }
-        let response = request.send().await?;
-        if response.status() == StatusCode::NOT_FOUND && session.is_some() {
-            return Err(HttpError::SessionExpired);
-        }
-        read(response).await
+        let response = post(&self.0, &uri, &message, session, token, headers).await?;
+        read(response, RESPONSE_BYTES, content_as_text).await
     }
 
     async fn delete_session(
@@ -116,7 +106,40 @@ impl StreamableHttpClient for ExactClient {
     }
 }
 
-async fn read(response: Response) -> Result<StreamableHttpPostResponse, HttpError> {
+pub fn is_call(message: &ClientJsonRpcMessage) -> bool {
+    matches!(message, JsonRpcMessage::Request(call) if matches!(call.request, ClientRequest::CallToolRequest(_)))
+}
+
+pub async fn post(
+    http: &reqwest::Client,
+    uri: &str,
+    message: &ClientJsonRpcMessage,
+    session: Option<Arc<str>>,
+    token: Option<String>,
+    headers: Headers,
+) -> Result<Response, HttpError> {
+    let mut request = http.post(uri).header(CONTENT_TYPE, JSON_MIME_TYPE).body(to_string(message));
+    request = request.header(ACCEPT, format!("{EVENT_STREAM_MIME_TYPE}, {JSON_MIME_TYPE}"));
+    request = request.headers(headers.into_iter().collect());
+    if let Some(token) = token {
+        request = request.bearer_auth(token);
+    }
+    if let Some(session) = &session {
+        request = request.header(HEADER_SESSION_ID, &**session);
+    }
+    let response = request.send().await?;
+    if response.status() == StatusCode::NOT_FOUND && session.is_some() {
+        return Err(HttpError::SessionExpired);
+    }
+    Ok(response)
+}
+
+/// `rewrite` gets the JSON of each message before rmcp does.
+pub async fn read(
+    response: Response,
+    bytes_max: usize,
+    rewrite: fn(&str) -> Cow<'_, str>,
+) -> Result<StreamableHttpPostResponse, HttpError> {
     let header = |name: &str| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
     let (status, session) = (response.status(), header(HEADER_SESSION_ID));
     if let Some(challenge) = header(WWW_AUTHENTICATE.as_str()).filter(|_| status == StatusCode::UNAUTHORIZED) {
@@ -133,11 +156,11 @@ async fn read(response: Response) -> Result<StreamableHttpPostResponse, HttpErro
     let mut length = 0;
     let chunks = response.bytes_stream().take_while(move |chunk| {
         length += chunk.as_ref().map_or(0, tokio_util::bytes::Bytes::len);
-        std::future::ready(length <= RESPONSE_BYTES)
+        std::future::ready(length <= bytes_max)
     });
     if status.is_success() && is_stream {
-        let events = SseStream::from_bytes_stream(chunks).map_ok(|mut event| {
-            event.data = event.data.map(|data| content_as_text(&data).into_owned());
+        let events = SseStream::from_bytes_stream(chunks).map_ok(move |mut event| {
+            event.data = event.data.map(|data| rewrite(&data).into_owned());
             event
         });
         return Ok(StreamableHttpPostResponse::Sse(events.boxed(), session));
@@ -148,7 +171,7 @@ async fn read(response: Response) -> Result<StreamableHttpPostResponse, HttpErro
         return Err(HttpError::UnexpectedServerResponse(format!("HTTP {status}: {body}").into()));
     }
     // The error does not quote the body, which can hold a claim's token.
-    let message = serde_json::from_str::<ServerJsonRpcMessage>(&content_as_text(&body));
+    let message = serde_json::from_str::<ServerJsonRpcMessage>(&rewrite(&body));
     let message = message.map_err(|_| HttpError::UnexpectedServerResponse("it is not a JSON-RPC message".into()))?;
     Ok(StreamableHttpPostResponse::Json(message, session))
 }

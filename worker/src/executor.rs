@@ -5,10 +5,10 @@ use serde_json::Value;
 use crate::agentd::Agentd;
 use crate::answer::{Answer, Failure};
 use crate::child::Children;
-use crate::journal::Journal;
 use crate::model::Conversation;
 use crate::script::Script;
 use crate::task::{Task, Usage};
+use crate::tools::Caller;
 use crate::worker::Worker;
 
 const LIMITED: &str = "The bindings limit the tools of this process, but a workflow calls its tools without the journal.\n\
@@ -40,17 +40,20 @@ impl<'a> Executor<'a> {
         &mut self,
         task: &Task,
         children: &Children,
-        journal: &Journal<'_>,
+        caller: &Caller<'_>,
         result: &mut String,
     ) -> Result<Answer, Failure> {
         match self {
-            Self::Script(script) => script.execute(task, children, journal, result).await,
-            Self::Model(conversation) => Box::pin(conversation.execute(task, children, journal, result)).await,
-            Self::Agentd(..) if task.claim.extensions["tools"].is_object() => {
-                Err(Failure::Escalate(LIMITED.to_owned()))
-            }
+            Self::Script(script) => script.execute(task, children, caller, result).await,
+            Self::Model(conversation) => Box::pin(conversation.execute(task, children, caller, result)).await,
+            Self::Agentd(..) if caller.rules.exist() => Err(Failure::Escalate(LIMITED.to_owned())),
             Self::Agentd(agentd, workflow) => agentd.execute(workflow, task, children, result).await,
         }
+    }
+
+    /// Whether a new claim would lose a conversation in which the model has asked for tools.
+    pub fn is_under_way(&self) -> bool {
+        matches!(self, Self::Model(conversation) if conversation.has_asked_for_tools())
     }
 
     /// `None` unless it is a model.

@@ -1,6 +1,7 @@
 //! Keeps a claim alive, notices when it is lost, and ends it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,10 +12,10 @@ use serde_json::{Value, json};
 use tokio::sync::{Mutex, MutexGuard, Notify};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::journal::Holder;
 use crate::log::{log, shorten};
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
 use crate::task::{Claim, Progress, ReadyStep, Task, records};
+use crate::tools::Holder;
 use crate::worker::Worker;
 
 const LONGEST_RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
@@ -301,6 +302,12 @@ impl<'a> Lease<'a> {
             reason = lost => reason,
             never = server.watch(&uris, &changed) => match never {},
         }
+    }
+}
+
+impl fmt::Display for Lease<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.ready.fmt(f)
     }
 }
 

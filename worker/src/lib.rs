@@ -2,7 +2,7 @@
 //!
 //! `dispatch` finds ready steps, and `step` takes each from its claim to its submission or escalation while `lease`
 //! keeps the claim. `script`, `model` and `agentd` do the work: they turn a `Task` into an `Answer`, and know nothing of
-//! the protocol but its `journal` of tool calls. `verdict` says what follows a failed try, and `breaker` stops the claims of a broken worker.
+//! the protocol. `tools` makes and records their calls. `verdict` says what follows a failed try, and `breaker` stops the claims of a broken worker.
 //! `backtest` does the work of a past claim again, without a server.
 
 mod agentd;
@@ -19,7 +19,6 @@ mod exact;
 mod executor;
 mod folder;
 mod health;
-mod journal;
 mod lease;
 mod log;
 mod metrics;
@@ -28,11 +27,11 @@ mod rate;
 mod sample;
 mod sandbox;
 mod script;
-mod script_calls;
 mod server;
 mod step;
 mod supervisor;
 mod task;
+mod tools;
 mod transport;
 mod verdict;
 mod worker;
@@ -41,9 +40,9 @@ use std::pin::Pin;
 
 pub use args::Args;
 pub use backtest::{OldStep, Tester, TesterArgs, Tried};
-pub use journal::{Replay, Replayed};
-pub use script_calls::{CallArgs, call};
+pub use script::{CallArgs, call};
 pub use task::EarlierFile;
+pub use tools::{Replay, Replayed};
 
 /// Works until a signal arrives or, with `--once`, until no step is ready.
 ///

@@ -17,10 +17,10 @@ use crate::child::Children;
 use crate::dispatch::StopSignals;
 use crate::exact;
 use crate::folder::WorkDir;
-use crate::journal::Journal;
 use crate::log::log;
 use crate::script::Script;
 use crate::task::{Claim, EarlierFile, Progress, ReadyStep, Task};
+use crate::tools::{Caller, Journal};
 use crate::worker::DEFAULT_UPLOAD_BYTES;
 
 /// The input of a script, or the result of `claim`. Each field may be missing.
@@ -64,8 +64,8 @@ pub async fn run(file: &Path, args: &Args, signals: &mut StopSignals) -> anyhow:
     task.folder = folder.for_try(task.try_number, false).await?;
     let (children, mut result) =
         (Children::new(Progress::new("sample".into(), ""), args.limits.max_output), String::new());
-    let journal = Journal::new(None, &task);
-    let work = async { check(script.execute(&task, &children, &journal, &mut result).await?, &task).await };
+    let caller = Caller::new(Journal::absent(), &task, &args.model.test_tool);
+    let work = async { check(script.execute(&task, &children, &caller, &mut result).await?, &task).await };
     let checked = tokio::select! {
         checked = tokio::time::timeout(args.limits.timeout, Box::pin(work)) => {
             checked.map_err(|_| anyhow!("the program did not finish within --timeout"))
@@ -172,11 +172,14 @@ fn explain(failure: Failure) -> String {
     match failure {
         Failure::Retry(issues) => format!("the result would be refused:\n{}", issues.join("\n")),
         Failure::Temporary { note, .. } => format!("the step would wait for a later try: {note}"),
-        Failure::Escalate(note) | Failure::OverLimit(note) | Failure::Undeliverable(note) => {
+        Failure::Escalate(note)
+        | Failure::OverLimit(note)
+        | Failure::CallFailed(note)
+        | Failure::Undeliverable(note) => {
             format!("the step would be escalated: {note}")
         }
         Failure::Crashed(crash) => crash.issue.unwrap_or(crash.cause),
-        Failure::Broken(reason) => reason,
+        Failure::Broken(reason) | Failure::ToolsDown(reason) => reason,
         Failure::Lost(error) => error.to_string(),
     }
 }

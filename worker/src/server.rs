@@ -154,7 +154,7 @@ impl Server {
                 Ok(Ok(Ok(data))) => return Ok(data),
                 Ok(Ok(Err(refusal))) if refusal.code == "retry" => anyhow!(refusal.message),
                 Ok(Ok(Err(refusal))) => return Err(CallError::Refused(refusal)),
-                Ok(Err(error)) if has_status(&error, "413") => {
+                Ok(Err(error)) if has_status(&error, 413) => {
                     let message = "the request is too large for the server or its proxy".to_owned();
                     return Err(CallError::Refused(Refusal { code: "too_large".into(), message, issues: Vec::new() }));
                 }
@@ -165,7 +165,7 @@ impl Server {
             // Fails if a concurrent call has moved on already.
             let _ = self.node.compare_exchange(node, node + 1, Ordering::Relaxed, Ordering::Relaxed);
             let reason = format!("{tool} at {}: {}", self.url(node), shorten(&transport::explain(&error), 500));
-            let wait = retry_after(&error).map_or(pause, |asked| asked.min(limit / 3).max(pause));
+            let wait = transport::retry_after(&error).map_or(pause, |asked| asked.min(limit / 3).max(pause));
             if Instant::now() + wait >= deadline {
                 return Err(if is_unauthorized(&error) {
                     CallError::Unauthorized(reason)
@@ -189,7 +189,7 @@ impl Server {
     ) -> anyhow::Result<Result<Box<RawValue>, Refusal>> {
         let token = self.credentials.token().await?;
         let result =
-            async { transport::call_tool(&self.session(node, &token).await?.mcp, tool, arguments, None).await }.await;
+            async { transport::call_tool(&self.session(node, &token).await?.mcp, tool, arguments).await }.await;
         if result.as_ref().is_err_and(is_unauthorized) {
             self.credentials.discard(&token).await;
         }
@@ -294,17 +294,9 @@ fn open_envelope(result: &CallToolResult) -> Option<Result<Box<RawValue>, Refusa
 }
 
 fn is_unauthorized(error: &anyhow::Error) -> bool {
-    matches!(transport::http_error(error), Some(HttpError::AuthRequired(_) | HttpError::InsufficientScope(_)))
-        || has_status(error, "401")
-        || has_status(error, "403")
+    has_status(error, 401) || has_status(error, 403)
 }
 
-fn has_status(error: &anyhow::Error, status: &str) -> bool {
-    let Some(HttpError::UnexpectedServerResponse(text)) = transport::http_error(error) else { return false };
-    text.strip_prefix("HTTP ").is_some_and(|rest| rest.starts_with(status))
-}
-
-fn retry_after(error: &anyhow::Error) -> Option<Duration> {
-    let HttpError::HttpStatus(status) = transport::http_error(error)? else { return None };
-    status.retry_after.as_ref()?.parse().ok().map(Duration::from_secs)
+fn has_status(error: &anyhow::Error, status: u16) -> bool {
+    transport::http_error(error).and_then(transport::status) == Some(status)
 }

@@ -16,12 +16,12 @@ use crate::delivery::{Delivery, NextStep};
 use crate::earlier;
 use crate::executor::Executor;
 use crate::folder::StepFolder;
-use crate::journal::Journal;
 use crate::lease::{self, Lease};
 use crate::log::{log, shorten};
 use crate::rate::Turn;
 use crate::server::{CallError, request_id};
 use crate::task::{Claim, ReadyStep, Task};
+use crate::tools::{Caller, Rules};
 use crate::verdict::{self, Verdict};
 use crate::worker::Worker;
 
@@ -29,7 +29,7 @@ const NOTE_CHARS: usize = 4000;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// When the worker stops: the time for a call that is under way, and then the time to give the claim back.
 const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(4);
-/// While a model is busy, the worker claims no step for the time that it asks for, within these limits.
+/// While a model or its tool is busy, the worker claims no step for the time that it asks for, within these limits.
 const SHORTEST_REST: Duration = Duration::from_secs(1);
 const LONGEST_REST: Duration = Duration::from_mins(1);
 const STOPPED_IN_DELIVERY: &str = "The work is done, but the worker was stopped before it could submit the result.\n\
@@ -92,8 +92,8 @@ pub async fn run(
     let executor = Executor::choose(&worker, &mut task);
     let mut report = if executor.is_some() { Report::Ended } else { Report::Unsupported };
     let lease = Lease::new(&worker, &mut task, start);
-    let has_journal = task.claim.extensions["tools"].is_object() || Box::pin(worker.has_journal()).await;
-    let journal = Journal::new(has_journal.then_some(&lease as _), &task);
+    let journal = Box::pin(worker.journal(&lease, &Rules::of(&task))).await;
+    let caller = Caller::new(journal, &task, &worker.args.model.test_tool);
     let mut step = Step {
         worker: &worker,
         lease: &lease,
@@ -102,7 +102,8 @@ pub async fn run(
         children: Children::new(lease.progress.clone(), worker.args.limits.max_output),
         // A returned step must not find the state of the workflow that escalated it.
         folder: worker.work_dir.step(&task.round()),
-        delivery: Delivery::new(&worker, &lease, &journal),
+        delivery: Delivery::new(&worker, &lease, &caller.journal),
+        caller: &caller,
         executor,
         task,
         start,
@@ -167,6 +168,7 @@ struct Step<'a> {
     children: Children,
     folder: std::io::Result<StepFolder>,
     delivery: Delivery<'a>,
+    caller: &'a Caller<'a>,
     executor: Option<Executor<'a>>,
     task: Task,
     start: Instant,
@@ -271,9 +273,9 @@ impl Step<'_> {
             (limit.saturating_sub(self.worked), most_of_lease.saturating_sub(self.start.elapsed()));
         let lease_ends_first = !self.worker.description.offers("renew") && lease_left < left;
         let began = Instant::now();
-        let work = turn.spend(executor.execute(&self.task, &self.children, self.delivery.journal, &mut self.result));
+        let work = turn.spend(executor.execute(&self.task, &self.children, self.caller, &mut self.result));
         let answer = timeout(if lease_ends_first { lease_left } else { left }, Box::pin(work)).await;
-        if !matches!(answer, Ok(Err(Failure::Temporary { .. }))) {
+        if !matches!(answer, Ok(Err(Failure::Temporary { .. } | Failure::ToolsDown(_)))) {
             self.worked += began.elapsed();
         }
         answer.unwrap_or_else(|_| {
@@ -295,9 +297,8 @@ impl Step<'_> {
         let limits = &self.worker.args.limits;
         let given_back =
             |field| Duration::from_secs(self.task.claim.extensions["givenBack"][field].as_u64().unwrap_or(0));
-        // The next claim would call the model's tools again.
-        let has_effects = self.delivery.usage.as_ref().is_some_and(|usage| !usage.tools.is_empty());
-        let keeps_claim = has_effects || !self.worker.takes_claims_back().await;
+        let is_under_way = self.executor.as_ref().is_some_and(Executor::is_under_way);
+        let keeps_claim = is_under_way || !self.worker.takes_claims_back().await;
         let held = if keeps_claim { self.worker.health.waited(self.task.round()) } else { Duration::ZERO };
         let pause = verdict::pause(given_back("seconds").max(held), asked);
         let too_long = format!("The step has waited for more than {}: {note}", format_duration(limits.escalate_after));
@@ -306,7 +307,7 @@ impl Step<'_> {
             return self.escalate(&too_long).await.map(ControlFlow::Break);
         }
         let fits_lease = self.start.elapsed() + pause < self.worker.description.lease() * 4 / 5;
-        let renews = has_effects && self.worker.description.offers("renew");
+        let renews = is_under_way && self.worker.description.offers("renew");
         if keeps_claim && (fits_lease || renews) && self.worked < limits.timeout && !self.worker.args.once {
             self.has_waited = true;
             self.lease.progress.report(&format!("Waiting for {}: {note}", format_duration(pause)));
@@ -365,6 +366,6 @@ impl Step<'_> {
             self.delivery.usage = executor.usage();
         }
         self.children.wait().await;
-        self.delivery.journal.send_last_outcome().await;
+        self.caller.journal.send_last_outcome().await;
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use reqwest::{Certificate, Client, NoProxy, Proxy};
+use reqwest::{Certificate, Client, ClientBuilder, NoProxy, Proxy};
 use rmcp::RoleClient;
 use rmcp::model::{CallToolRequestParams, CallToolResult, ProtocolVersion};
 use rmcp::service::{ClientInitializeError, ClientLifecycleMode, ClientServiceExt, RunningService};
@@ -12,15 +12,20 @@ use rmcp::transport::StreamableHttpClientTransport;
 use rmcp::transport::streamable_http_client::{
     StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpError,
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 pub type Mcp = RunningService<RoleClient, ()>;
 pub type HttpError = StreamableHttpError<reqwest::Error>;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const LONGEST_RETRY_AFTER: Duration = Duration::from_hours(1);
 
 /// Has no overall time limit, since subscriptions stay open. Callers set their own.
 pub fn http(ca_file: Option<&Path>) -> anyhow::Result<Client> {
+    http_with(ca_file, |builder| builder.redirect(reqwest::redirect::Policy::none()))
+}
+
+pub fn http_with(ca_file: Option<&Path>, configure: fn(ClientBuilder) -> ClientBuilder) -> anyhow::Result<Client> {
     // Fails if a provider is installed already.
     drop(rustls::crypto::ring::default_provider().install_default());
     let read = |file: &Path| certificates(file).with_context(|| format!("cannot use --ca-file {}", file.display()));
@@ -30,10 +35,9 @@ pub fn http(ca_file: Option<&Path>) -> anyhow::Result<Client> {
         proxies
             .iter()
             .cloned()
-            .fold(Client::builder().no_proxy(), reqwest::ClientBuilder::proxy)
+            .fold(configure(Client::builder()).no_proxy(), ClientBuilder::proxy)
             .user_agent(concat!("quorate-worker/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)
-            .redirect(reqwest::redirect::Policy::none())
     };
     // A small container has no CAs of its own.
     Ok(builder().tls_certs_merge(trusted.clone()).build().or_else(|_| builder().tls_certs_only(trusted).build())?)
@@ -77,20 +81,31 @@ fn cause_of(error: ClientInitializeError) -> anyhow::Error {
     if let ClientInitializeError::TransportError { error, .. } = error { error.into() } else { error.into() }
 }
 
-pub async fn call_tool(
-    mcp: &Mcp,
-    name: &str,
-    arguments: &Value,
-    meta: Option<Map<String, Value>>,
-) -> anyhow::Result<CallToolResult> {
+pub async fn call_tool(mcp: &Mcp, name: &str, arguments: &Value) -> anyhow::Result<CallToolResult> {
     let mut call = CallToolRequestParams::new(name.to_owned());
     call.arguments = arguments.as_object().cloned();
-    call.meta = meta.map(Into::into);
     Ok(Box::pin(mcp.call_tool(call)).await?)
 }
 
 pub fn http_error(error: &anyhow::Error) -> Option<&HttpError> {
     error.chain().find_map(|cause| cause.downcast_ref())
+}
+
+/// The HTTP status that has caused the error.
+pub fn status(error: &HttpError) -> Option<u16> {
+    if let HttpError::UnexpectedServerResponse(text) = error {
+        return text.strip_prefix("HTTP ")?.get(..3)?.parse().ok();
+    }
+    if let HttpError::HttpStatus(error) = error {
+        return Some(error.status);
+    }
+    let unauthorized = matches!(error, HttpError::AuthRequired(_)).then_some(401);
+    unauthorized.or(matches!(error, HttpError::InsufficientScope(_)).then_some(403))
+}
+
+pub fn retry_after(error: &anyhow::Error) -> Option<Duration> {
+    let HttpError::HttpStatus(status) = http_error(error)? else { return None };
+    Some(Duration::from_secs(status.retry_after.as_ref()?.parse().ok()?).min(LONGEST_RETRY_AFTER))
 }
 
 /// The innermost cause of a failed HTTP request, since the outer ones only name Rust types.

@@ -57,9 +57,13 @@ pub fn judge(
             health.succeeded(&task.ready, began);
             Verdict::Escalate(note)
         }
-        Failure::OverLimit(note) => bad_result(note),
+        Failure::OverLimit(note) | Failure::CallFailed(note) => bad_result(note),
         Failure::Temporary { note, pause } => Verdict::Wait { note, pause },
         Failure::Broken(reason) => blame(Fault::Broken, reason, None),
+        Failure::ToolsDown(note) => {
+            health.failed(&task.ready, Fault::Broken, &note);
+            Verdict::Wait { note, pause: None }
+        }
         Failure::Crashed(Crash { issue: Some(issue), .. }) if has_tries_left && !health.is_paused(&task.ready) => {
             Verdict::Retry(vec![issue])
         }

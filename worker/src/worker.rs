@@ -20,6 +20,7 @@ use crate::model::Model;
 use crate::rate::{Rate, Turn};
 use crate::script::Script;
 use crate::server::{CALL_TIMEOUT, CallError, Server, TOOLS_PROFILE};
+use crate::tools::{Holder, Journal, Rules};
 use crate::transport;
 
 /// Short, so that a wrong token or address is reported soon.
@@ -29,6 +30,8 @@ pub const DEFAULT_UPLOAD_BYTES: u64 = 10 << 20;
 const CLAIMS_PROFILE: &str = "quorate-claims-1";
 /// That of a server whose submissions can take the next step (WORK-TAKE).
 const TAKE_PROFILE: &str = "quorate-take-1";
+/// That of a server that answers a repeated call with its recorded result, and knows calls that were not made.
+const OUTCOMES_PROFILE: &str = "quorate-outcomes-1";
 /// The server's limit for the processes and for the steps of a take.
 const FILTER_NAMES_MAX: usize = 64;
 /// A cluster gains a profile when its upgrade ends.
@@ -91,11 +94,12 @@ impl Worker {
         if let Some(address) = args.metrics_listen {
             metrics.serve(address, health.clone()).await?;
         }
-        let http = transport::http(args.connection.ca_file.as_deref())?;
+        let ca_file = args.connection.ca_file.as_deref();
+        let http = transport::http(ca_file)?;
         let work_dir = WorkDir::open(args.work_dir.as_deref())?;
         let script = Script::new(&args.command, args.limits.max_output)?;
         let agentd = Agentd::new(&args.agentd, &work_dir).await?;
-        let model = Model::new(&args.model, &http, metrics.model_tokens.clone()).await?;
+        let model = Model::new(&args.model, &http, ca_file, metrics.model_tokens.clone()).await?;
         let server =
             Server::new(&args.connection, script.is_some() || model.is_some(), http, metrics.failed_calls.clone())
                 .await?;
@@ -139,7 +143,16 @@ impl Worker {
         self.has_profile(CLAIMS_PROFILE).await
     }
 
-    pub async fn has_journal(&self) -> bool {
+    /// The rules of a claim can show an upgrade before the worker has asked for the profiles again.
+    pub async fn journal<'a>(&self, holder: &'a dyn Holder, rules: &Rules) -> Journal<'a> {
+        if !rules.exist() && !self.has_journal().await {
+            return Journal::absent();
+        }
+        let has_outcomes = rules.need_outcomes() || self.has_profile(OUTCOMES_PROFILE).await;
+        Journal::new(holder, has_outcomes)
+    }
+
+    async fn has_journal(&self) -> bool {
         self.has_profile(TOOLS_PROFILE).await
     }
 

@@ -117,6 +117,14 @@ groups:
           summary: A step of process {{ $labels.process }} has waited for an agent for {{ $value | humanizeDuration }}
           runbook_url: docs/operators/runbooks.md#no-agent-takes-the-work
 
+      - alert: QuorateCallUnsettled
+        expr: sum by (namespace, job, organization, process) (max_over_time(quorate_unsettled_calls[5m])) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: Nobody has said whether a tool call of process {{ $labels.process }} happened
+          runbook_url: docs/operators/runbooks.md#a-tool-call-waits-for-a-person
+
       # Causes: nobody notices these yet.
       - alert: QuorateBackupFails
         # While the store fails, the age starts at 0 again after each restart and each change of the leader.

@@ -5,4 +5,5 @@ tools:
     bank/transfer:
       approval: finance_ok
       calls: 1
+      required: true
       arguments: { invoice: inputs.invoice, amount: inputs.amount }

@@ -97,6 +97,12 @@ pub enum WebhookError {
 }
 
 impl WebhookError {
+    /// See [`Rejection::for_log`].
+    #[must_use]
+    pub fn for_log(self) -> Self {
+        if let Self::Refused(rejection) = self { Self::Refused(rejection.for_log()) } else { self }
+    }
+
     /// Whether the receiver is unavailable, so that other notifications would fail too.
     pub fn is_receiver_unavailable(&self) -> bool {
         match self {
@@ -125,13 +131,23 @@ pub enum DeliveryError {
     Refused(String),
     /// The channel will never accept this message, for example because it is archived.
     #[error("{0}")]
-    Permanent(String),
+    Permanent(WebhookError),
     /// Other e-mails would fail, too.
     #[error("{0}")]
     ServerUnavailable(String),
 }
 
 impl DeliveryError {
+    /// See [`Rejection::for_log`].
+    #[must_use]
+    pub fn for_log(self) -> Self {
+        match self {
+            Self::Channel(error) => Self::Channel(error.for_log()),
+            Self::Permanent(error) => Self::Permanent(error.for_log()),
+            Self::Failed(_) | Self::Refused(_) | Self::ServerUnavailable(_) => self,
+        }
+    }
+
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused(_))
     }

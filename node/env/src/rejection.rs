@@ -15,6 +15,19 @@ pub struct Rejection {
     pub retry_after: Option<Duration>,
 }
 
+impl Rejection {
+    /// A service can quote the run data that it refuses. So this keeps the reason only if it is about the credentials, the URL or
+    /// a quota, or if it is a code such as `invalid_blocks`.
+    #[must_use]
+    pub fn for_log(mut self) -> Self {
+        let is_code = self.reason.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+        if !is_code && !matches!(self.status.as_u16(), 401 | 404 | 407 | 410 | 429) {
+            "its message may quote run data, so it is not logged; try quorate doctor".clone_into(&mut self.reason);
+        }
+        self
+    }
+}
+
 impl From<StatusCode> for Rejection {
     fn from(status: StatusCode) -> Self {
         Self { status, reason: String::new(), retry_after: None }

@@ -29,7 +29,7 @@ pub(super) enum GiveBack {
     /// End the claim of an agent that hangs or is gone, so that another one gets the step at once
     #[command(after_help = who(Operations::end_claim))]
     EndClaim(EndClaim),
-    /// Let a recorded tool call no longer count, so that its step can make another
+    /// Let a recorded tool call no longer count. Prefer `settle-call`, which also moves the step on
     #[command(after_help = who(Operations::free_call))]
     FreeCall(FreeCall),
 }
@@ -128,7 +128,7 @@ fn print_groups(found: &EscalationGroups) {
     }
 }
 
-fn run_id(text: &str) -> anyhow::Result<RunId> {
+pub(super) fn run_id(text: &str) -> anyhow::Result<RunId> {
     text.parse().ok().with_context(|| format!("{text} is no id of a run; to see them: {}", suggest("runs list")))
 }
 
@@ -150,7 +150,14 @@ impl Return {
             let request = serde_json::to_string(&ReturnGroupRequest { note, until, limit: Some(limit), dry_run })?;
             client.send(Method::POST, &format!("/escalations/{}/return", group.id), request).await
         };
-        let cause = format!("{} of {}: “{}”", line(&group.step), line(&group.process), line(&group.note));
+        let mut cause = format!("{} of {}: “{}”", line(&group.step), line(&group.process), line(&group.note));
+        if !group.tool_calls.is_empty() {
+            cause = format!(
+                "{cause}\nThey have called {}. Calls of tools without a rule are made again. A return settles no unknown call: {}",
+                line(&group.called()),
+                suggest("runs calls")
+            );
+        }
         if dry_run {
             return client.print(&send(count).await?, |found| {
                 println!("{cause}\n{}", found.returned.join("\n"));

@@ -28,7 +28,7 @@ enum KeysCommand {
     /// List the keys. Secrets are never shown
     #[command(after_help = who(Operations::list_keys))]
     List,
-    /// Add a key, which signs from now on. Older tokens and URLs stay valid
+    /// Add a key, which signs from now on, and receipts after ten minutes. Older tokens and URLs stay valid
     #[command(after_help = who(Operations::rotate_key))]
     Rotate,
     /// Refuse everything that a key has signed, for example because others know the key
@@ -45,7 +45,9 @@ impl Keys {
         match self.command {
             KeysCommand::List => client.run(Method::GET, "/keys", "", |keys| println!("{}", keys_text(keys))).await,
             KeysCommand::Rotate => {
-                let print_key = |SigningKey { key, .. }: &SigningKey| println!("Key {key} signs from now on.");
+                let print_key = |SigningKey { key, .. }: &SigningKey| {
+                    println!("Key {key} signs from now on. It signs receipts after ten minutes.");
+                };
                 client.run(Method::POST, "/keys", "", print_key).await
             }
             KeysCommand::Withdraw { key } => {

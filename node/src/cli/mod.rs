@@ -56,6 +56,7 @@ mod runs;
 mod sample;
 mod schedules;
 mod serve;
+mod settle;
 mod setup;
 mod signal;
 mod story;

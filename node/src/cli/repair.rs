@@ -169,6 +169,15 @@ fn print_stuck(stuck: &StuckRuns) {
                     relative(&request.at),
                     format!("{}: {}", named(&stuck.people, &run.started_by), request.reason),
                 ]
+            } else if !step.calls.is_empty() {
+                [
+                    name,
+                    run.id.clone(),
+                    step.step_id.clone(),
+                    "owners".to_owned(),
+                    relative(&step.since),
+                    step.calls_text(),
+                ]
             } else {
                 let (who, subject) =
                     (named(&stuck.people, open.map(waits_for).unwrap_or_default()), subject_text(run.subject.as_ref()));

@@ -19,6 +19,7 @@ use super::mcp::{Mcp, read};
 use super::repair::Repair;
 use super::run_choice::RunChoice;
 use super::run_view::{context, run_text, state_text};
+use super::settle::Settle;
 use super::story::journal;
 use super::suggestion::suggest;
 use super::terminal::{confirm, is_interactive, relative, table};
@@ -86,6 +87,8 @@ enum RunsCommand {
     Repair(Repair),
     #[command(flatten)]
     GiveBack(GiveBack),
+    #[command(flatten)]
+    Settle(Settle),
 }
 
 #[derive(Args)]
@@ -189,6 +192,7 @@ impl Runs {
             RunsCommand::Release(hold) => hold.run(&self.connection, "release").await,
             RunsCommand::Erase(erase) => erase.run(&self.connection).await,
             RunsCommand::Repair(repair) => repair.run(&self.connection.open()?).await,
+            RunsCommand::Settle(command) => command.run(&self.connection.open()?).await,
             RunsCommand::GiveBack(command) => command.run(&self.connection.open()?).await,
         }
     }

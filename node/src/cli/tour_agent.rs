@@ -117,7 +117,8 @@ impl ReadyStep {
             sleep(2 * PAUSE).await;
             begun = ask_to_pay(&approved["amount"]).await;
         }
-        let outcome = json!({ "token": token, "call": begun?["call"], "outcome": "done", "result": PAYMENT });
+        let result = json!({ "payment": PAYMENT }).to_string();
+        let outcome = json!({ "token": token, "call": begun?["call"], "outcome": "done", "result": result });
         self.call(mcp, "quorate_end_call", outcome).await.map(drop)
     }
 

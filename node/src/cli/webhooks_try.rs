@@ -9,6 +9,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use quorate_model::inbound::{self, Content, Delivery, Headers, Request, Wish};
 use quorate_proto::bindings::{InboundAction, InboundWebhook};
+use quorate_proto::inbound::InboundMode;
 use quorate_service::api::webhooks::{BODY_BYTES_MAX, check_signature};
 use quorate_statemachine::shard::run_keys::{key_of, look_alike};
 
@@ -114,12 +115,18 @@ fn outcome(result: &str, id: Option<String>, reason: String) -> Object {
 }
 
 fn judge(Delivery { id, wish }: Delivery, webhook: &InboundWebhook, process: &Process, key: Option<&str>) -> Object {
-    let Content { fields, absent, target } = match wish {
+    let Content { fields, absent, target, is_test_only } = match wish {
         Wish::Act(content) => content,
         Wish::Ignored(reason) => return outcome("ignored", id, reason),
         Wish::Invalid(refusal) => return outcome("refused", id, refusal.message),
     };
     let action = match &webhook.action {
+        InboundAction::EventByRun { name, .. } if is_test_only && webhook.modes.fixed != Some(InboundMode::Live) => {
+            format!("Sends {name} to the run {target}, if that is a test run.")
+        }
+        _ if is_test_only && webhook.modes.fixed != Some(InboundMode::Test) => {
+            return outcome("ignored", id, inbound::TEST_IGNORED.to_owned());
+        }
         InboundAction::EventByKey { name, .. } => format!("Sends {name} to the open run with the key {target}."),
         InboundAction::EventByRun { name, .. } => format!("Sends {name} to the run {target}."),
         InboundAction::Start => {

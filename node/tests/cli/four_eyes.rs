@@ -12,14 +12,14 @@ steps:
 ---
 ";
 
-struct Dev {
+pub(super) struct Dev {
     _server: Server,
-    folder: Folder,
-    json: Value,
+    pub(super) folder: Folder,
+    pub(super) json: Value,
 }
 
 impl Dev {
-    fn new(bindings: &str) -> Self {
+    pub(super) fn new(bindings: &str) -> Self {
         let folder = Folder::new();
         let data = folder.0.join("data");
         let dev = Self { _server: start(&data, &[]), json: dev_json(&data), folder };
@@ -31,7 +31,7 @@ impl Dev {
 
     /// Returns all output, with single spaces.
     #[track_caller]
-    fn says(&self, who: &str, command: &str, expected: &str) -> String {
+    pub(super) fn says(&self, who: &str, command: &str, expected: &str) -> String {
         let line = format!("{command} --data {} --as {who}@example.com", self.folder.0.join("data").display());
         let (_, out, err) = run(&line.split(' ').collect::<Vec<_>>());
         let text = (out + &err).split_whitespace().collect::<Vec<_>>().join(" ");

@@ -26,6 +26,7 @@ mod robust;
 mod run_keys;
 mod schedules;
 mod serve;
+mod settle;
 mod stores;
 mod story;
 mod version;

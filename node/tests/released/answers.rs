@@ -52,7 +52,14 @@ pub async fn are_the_same(client: &Client, calls: &Value) {
             client.send(call).await;
             continue;
         }
-        found.extend(differences(&name(call), &call["answer"], &whole_answer(client, call).await));
+        let mut answer = whole_answer(client, call).await;
+        // 0.3.0 had calls of unknown outcome, and did not list them as stuck.
+        if let Some(Value::Array(causes)) = answer.get_mut("causes") {
+            let is_call = |cause: &Value| cause["cause"] == "unsettled_call";
+            let had_calls = list(&call["answer"]["causes"]).iter().any(is_call);
+            causes.retain(|cause| had_calls || !is_call(cause));
+        }
+        found.extend(differences(&name(call), &call["answer"], &answer));
     }
     assert!(found.is_empty(), "answers for {} differ:\n{}", client.org, found.join("\n"));
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::Start;
 use crate::client::Client;
-use crate::sample::text;
+use crate::sample::{list, text};
 use crate::work::{attempt, decide, submit, write};
 
 const APPROVED_AMOUNT: u32 = 48;
@@ -20,13 +20,15 @@ pub async fn none_is_made_twice(client: &Client, payments: &Value, start: Start)
 
     let done = claim_after_call(client, &payments["done"], "done").await;
     let refusal = assert_refused(client, &done, APPROVED_AMOUNT).await;
-    // The refusal has the recorded result only until a person returns the step.
-    assert_eq!(refusal.contains("P-1001"), start != Start::Restored, "{refusal}");
+    // At feature level 4, a return drops the recorded result, and a freed failure gets a new key.
+    let server = client.ok("agent", "describe", json!({})).await;
+    let is_at_level_5 = list(&server["profiles"]).contains(&json!("quorate-outcomes-1"));
+    assert_eq!(refusal.contains("P-1001"), is_at_level_5 || start != Start::Restored, "{refusal}");
     submit(client, &json!("pay"), &done["token"]).await;
 
-    assert_ne!(free_and_pay(client, &payments["failed"], "failed").await, payments["failed"]["key"]);
+    assert_eq!(free_and_pay(client, &payments["failed"], "failed").await == payments["failed"]["key"], is_at_level_5);
     let freed = claim_after_call(client, &payments["freed"], "failed").await;
-    assert_ne!(pay_once(client, &freed).await, payments["freed"]["key"]);
+    assert_eq!(pay_once(client, &freed).await == payments["freed"]["key"], is_at_level_5);
 
     repeat_unknown_call(client, &payments["unknown"]).await;
     let open = &payments["open"];

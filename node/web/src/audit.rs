@@ -201,6 +201,7 @@ fn act(what: &str) -> String {
         "agent_key_created" => "created an agent key",
         "agent_key_revoked" => "revoked an agent key",
         "call_freed" => "freed a tool call in",
+        "call_settled" => "settled a tool call in",
         "asked" => "asked a question in",
         "commented" => "commented on",
         "reader_removed" => "removed a reader of",

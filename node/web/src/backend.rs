@@ -90,7 +90,7 @@ impl Web {
     ) -> Result<T, PageError> {
         let envelope = self.api.call(&caller.without_verdicts(), tool, arguments).await;
         let envelope = envelope.ok_or_else(|| PageError::internal(&format!("no tool {tool}")))?;
-        let answer: Answer<T> = serde_json::from_str(&envelope.text)
+        let answer: Answer<T> = view::read(&envelope.text)
             .map_err(|error| PageError::internal(&format!("the answer of {tool}: {error}")))?;
         match (answer.data, answer.error) {
             (Some(data), _) => Ok(data),

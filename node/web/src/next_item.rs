@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
+use quorate_model::admin::{StuckStep, UnsettledQuery};
 use quorate_model::sentence::subject_name;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Inbox, InboxItem, InboxQuery};
@@ -16,8 +17,17 @@ use super::time::Clock;
 pub(super) const NAVIGATION_LIMIT: Duration = Duration::from_millis(300);
 /// In the palette.
 const URGENT_MAX: usize = 5;
+/// An inbox lists and counts so many unsettled tool calls.
+const CALLS_MAX: usize = 20;
 
 impl Web {
+    /// The oldest calls that wait for this owner or operator, and whether there are more. `None` if the shards do not answer.
+    pub(super) async fn unsettled_calls(&self, caller: &Caller) -> Option<(Vec<StuckStep>, bool)> {
+        let query = UnsettledQuery { limit: Some(CALLS_MAX), ..UnsettledQuery::default() };
+        let (steps, next) = self.api.unsettled_calls(caller, &query).await.ok()?;
+        Some((steps, next.is_some()))
+    }
+
     /// The address of the caller's most urgent item except `decided`, which is the id of a work item. `None` if nothing waits, or if
     /// the server cannot tell now: then the person continues in the inbox.
     pub(super) async fn next_item(&self, caller: &Caller, decided: &str) -> Option<String> {

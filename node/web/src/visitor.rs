@@ -67,7 +67,12 @@ impl FromRequestParts<Arc<Web>> for Visitor {
         }
         let is_inbox = parts.uri.path() == "/" || parts.uri.path().starts_with("/inbox/");
         let inbox = async { if is_inbox { None } else { web.urgent_items(&caller, &clock).await } };
-        let (inbox, owned) = tokio::join!(inbox, owned_processes(web, &caller));
+        let (mut inbox, owned) = tokio::join!(inbox, owned_processes(web, &caller));
+        if let Some((open, _)) = inbox.as_mut().filter(|_| caller.operator || !owned.is_empty())
+            && let Ok(Some((calls, _))) = tokio::time::timeout(NAVIGATION_LIMIT, web.unsettled_calls(&caller)).await
+        {
+            *open += calls.len() as u64;
+        }
         Ok(Self {
             caller: Arc::new(caller),
             clock,
@@ -133,6 +138,10 @@ impl Visitor {
     /// Whether to offer what owners do. The operation decides again.
     pub(super) fn owns(&self, process: &str) -> bool {
         self.caller.operator || self.owned.contains(process)
+    }
+
+    pub(super) fn owns_any(&self) -> bool {
+        self.caller.operator || !self.owned.is_empty()
     }
 
     /// Whether to link to what owners and auditors read.

@@ -7,15 +7,25 @@ from pathlib import Path
 
 CYCLES = Path(__file__).resolve().parents[2] / "cycles"
 CRATE = {"lib.rs": "pub use a::{Thing};", "a.rs": "use crate::b::Other;", "b/mod.rs": "", "c.rs": ""}
+SHARD = {
+    "shard/mod.rs": """//! | 2 | High | `finish`, `run::view` |
+//! | 1 | Low | `run`, `request_ids`, `submission` |
+pub use finish::{Thing};
+""",
+    # The exceptions. This list only shrinks.
+    "shard/request_ids/run_keys.rs": "use crate::shard::finish;",
+    "shard/submission/blind.rs": "use crate::shard::finish;",
+}
 
 
-def check(file, text):
+def check(file: str, text: str) -> subprocess.CompletedProcess[str]:
+    crate, files = ("statemachine", SHARD) if file.startswith("shard/") else ("crate", CRATE)
     with tempfile.TemporaryDirectory() as root:
-        for name, content in {**CRATE, file: text}.items():
-            path = Path(root, "crate/src", name)
+        for name, content in {**files, file: text}.items():
+            path = Path(root, crate, "src", name)
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(content)
-        Path(root, "crate/Cargo.toml").touch()
+        Path(root, crate, "Cargo.toml").touch()
         return subprocess.run([CYCLES, root], capture_output=True, text=True, timeout=60, check=False)
 
 
@@ -42,3 +52,26 @@ class Cycles(unittest.TestCase):
         ]:
             with self.subTest(text):
                 self.assertEqual(check(file, text).returncode, 0)
+
+
+class Layers(unittest.TestCase):
+    def test_each_break_of_the_layers_is_refused(self) -> None:
+        for file, text, error in [
+            ("run/mod.rs", "use super::finish;", "uses finish"),
+            ("run/a.rs", "fn f() { crate::shard::finish::all::<u8>(); }", "uses finish"),
+            ("run/a.rs", "use crate::{shard::{run::{self, b}, finish as end}};", "uses finish"),
+            ("run/a.rs", "use crate::shard::Thing;", "uses finish"),
+            ("run/a.rs", "use crate::shard::*;", "uses *"),
+            ("run/a.rs", "use super::view::show;", "uses run::view"),
+            ("submission/a.rs", "use crate::shard::run;\nfn f() { run::view::show(); }", "uses run::view"),
+            ("submission/blind.rs", "", "no longer uses finish"),
+            ("new.rs", "", "has no layer"),
+        ]:
+            with self.subTest(file=file, text=text):
+                result = check(f"shard/{file}", text)
+                self.assertEqual(result.returncode, 1)
+                self.assertIn(f"{file} {error}", result.stdout)
+
+    def test_the_same_layer_and_lower_ones_are_allowed(self) -> None:
+        result = check("shard/run/view.rs", "use crate::shard::{finish, submission};")
+        self.assertEqual((result.returncode, result.stdout), (0, ""))

@@ -1,9 +1,12 @@
 //! Scripted cases, for situations that seeds reach rarely. Each runs on one node without faults, and the invariants check it.
 
+mod outcomes;
 mod takes;
 mod tool_calls;
 
-use crate::invariants::{self, acknowledged, digests, liveness};
+use quorate_proto::FeatureLevels;
+
+use crate::invariants::{self, acknowledged, digests, liveness, unsettled};
 use crate::machine::Machine;
 use crate::plan::Setup;
 use crate::ports::disk::Disk;
@@ -24,6 +27,13 @@ macro_rules! cases {
 }
 
 cases![
+    outcomes::cut_calls,
+    outcomes::second_effects,
+    outcomes::changed_bindings,
+    outcomes::late_success,
+    outcomes::required_call,
+    outcomes::cancelled_in_call,
+    outcomes::upgrade_with_open_calls,
     takes::file_of_refused_work,
     takes::take_after_erasure,
     takes::repeated_empty_take,
@@ -31,11 +41,24 @@ cases![
     tool_calls::late_outcome,
     tool_calls::rejected_approval,
     tool_calls::value_after_approval,
+    tool_calls::receipt_after_claim,
     tool_calls::too_many_calls,
 ];
 
-pub fn setup() -> Setup {
-    Setup { nodes: 1, founders: 0, lease_ms: 600_000, is_large: false, is_scripted: true, ..large::setup() }
+/// A case whose name starts with `upgrade` begins at the feature level of 0.3.0. Only a member of a cluster can have an older level.
+pub fn setup(name: &str) -> Setup {
+    let old_release = name.starts_with("upgrade");
+    Setup {
+        nodes: 1,
+        founders: old_release.into(),
+        replication_factor: 1,
+        old_release,
+        old_level: FeatureLevels::TOOL_JOURNAL,
+        lease_ms: 600_000,
+        is_large: false,
+        is_scripted: true,
+        ..large::setup()
+    }
 }
 
 pub async fn scenario(name: &str) {
@@ -43,6 +66,7 @@ pub async fn scenario(name: &str) {
     liveness::wait_until_healthy().await;
     play(name).await.expect("a call of the case has failed");
     invariants::check_history();
+    unsettled::check().await;
     acknowledged::check(&digests::check().await, world().now());
     report::finish(None);
 }

@@ -3,21 +3,21 @@
 use serde_json::json;
 
 use crate::clients::payments::claim::{Claim, work};
+use crate::clients::payments::order::{CHEQUE, Fate};
 use crate::clients::payments::owner::Owner;
 use crate::clients::payments::shape::Shape;
 use crate::clients::payments::{refund, start_run, treasurer};
-use crate::invariants::bank::CHEQUE;
-use crate::rules::Rules;
+use crate::rules::{ReceiptRule, Rules};
 use crate::world::sleep_ms;
 
-const PROCESS: &str = "payment-scripted";
+pub(super) const PROCESS: &str = "payment-scripted";
 
 /// A gate closes during a call, and opens again. The call has no outcome, so a person gets the step before any agent.
 pub async fn blocked_after_call() -> Option<()> {
     let mut owner = Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
     let claim = Claim::of_step(PROCESS, start_towards("pay").await?, "pay").await?;
     let run = claim.origin.run;
-    claim.call_bank(CHEQUE, &json!({})).await?;
+    claim.order(CHEQUE, &json!({})).await?.send(Fate::Paid);
     owner.tighten("pay").await?;
     claim.give_back().await?;
     assert_eq!(treasurer::read(run).await?["workItems"], json!([]), "nobody gets a blocked step");
@@ -33,13 +33,13 @@ pub async fn late_outcome() -> Option<()> {
     Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
     let run = start_towards("pay").await?;
     let first = Claim::of_step(PROCESS, run, "pay").await?;
-    let number = first.call_bank(CHEQUE, &json!({})).await?;
-    first.end_call(number, "unknown").await?;
+    let report = first.order(CHEQUE, &json!({})).await?.send(Fate::Paid);
+    first.end_call(&report.timed_out()).await?;
     treasurer::decide_first(run, "returned").await?;
     let second = Claim::of_step(PROCESS, run, "pay").await?;
-    first.end_call(number, "done").await?;
+    first.end_call(&report).await?;
     second.give_back().await?;
-    second.repeat_when_lost().await
+    second.repeat_without_receipt().await
 }
 
 /// The rejection leads to the payment itself, so no step before the approval is done again.
@@ -63,17 +63,30 @@ pub async fn value_after_approval() -> Option<()> {
     check_cannot_pay(run).await
 }
 
+/// The bindings get a receipt during a claim. The claim has recorded none, so its repetition gets none.
+pub async fn receipt_after_claim() -> Option<()> {
+    let mut owner = Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
+    let run = start_towards("release").await?;
+    treasurer::decide_first(run, "approved").await?;
+    let claim = Claim::of_step(PROCESS, run, "pay").await?;
+    claim.order(CHEQUE, &json!({})).await?;
+    let rule = ReceiptRule { approvals: vec!["release"], values: [].into(), tool: None };
+    owner.bind(Rules { receipts: [("pay", rule)].into(), ..Rules::default() }).await?;
+    claim.repeat_without_receipt().await?;
+    claim.renew_receipt().await
+}
+
 pub async fn too_many_calls() -> Option<()> {
     Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
     let claim = Claim::of_step(PROCESS, start_towards("pay").await?, "pay").await?;
-    for _ in 0..1000 {
-        claim.call_bank(CHEQUE, &json!({})).await?;
+    for amount in 0..1000 {
+        claim.order(CHEQUE, &json!({ "amount": amount })).await?;
     }
-    assert_eq!(claim.call_bank(CHEQUE, &json!({})).await, None);
+    assert!(claim.begin_call(CHEQUE, &json!({})).await.is_none());
     Some(())
 }
 
-async fn start_towards(route: &str) -> Option<&'static str> {
+pub(super) async fn start_towards(route: &str) -> Option<&'static str> {
     let run = start_run(json!({ "process": PROCESS, "inputs": {} })).await?;
     Claim::of_step(PROCESS, run, "assess").await?.submit(work(1, Some(route))).await?;
     Some(run)
@@ -81,6 +94,6 @@ async fn start_towards(route: &str) -> Option<&'static str> {
 
 async fn check_cannot_pay(run: &str) -> Option<()> {
     let claim = Claim::of_step(PROCESS, run, "pay").await?;
-    assert_eq!(claim.call_bank(CHEQUE, &json!({ "amount": 1 })).await, None);
+    assert!(claim.begin_call(CHEQUE, &json!({ "amount": 1 })).await.is_none());
     Some(())
 }

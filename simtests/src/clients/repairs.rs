@@ -5,7 +5,7 @@ use std::sync::Arc;
 use agentprocess::time::Span;
 use quorate_model::admin::{ReassignRequest, RemoveDeputyRequest, SetDeputyRequest, StopReason};
 use quorate_proto::shard::Action;
-use quorate_proto::{Assigned, Reassign, RunId, WorkItemId};
+use quorate_proto::{Assigned, Code, Reassign, RunId, WorkItemId};
 use quorate_service::operations::Human;
 
 use super::call::run_id;
@@ -97,7 +97,15 @@ pub async fn repair() -> Option<()> {
 }
 
 pub async fn send(by: &'static str, run: RunId, action: Action) -> Option<()> {
+    is_accepted(by, run, action).await?.then_some(())
+}
+
+/// `None`: the outcome is unknown.
+pub async fn is_accepted(by: &'static str, run: RunId, action: Action) -> Option<bool> {
     let (node, id) = (dice().any(&world().nodes())?, change_id());
     report::note(format_args!("{by} sends {action:?}"));
-    node.ask(|node| async move { node.api.repair_run(&caller(by), id, run, action).await }).await.ok()?.ok()
+    match node.ask(|node| async move { node.api.repair_run(&caller(by), id, run, action).await }).await.ok()? {
+        Err(refusal) if refusal.code == Code::Retry => None,
+        outcome => Some(outcome.is_ok()),
+    }
 }

@@ -1,7 +1,7 @@
 //! A bank pays only what people have approved, and no more often than the owner allows (TOOL-JOURNAL, RECEIPT).
 //!
-//! The bank reads nothing of the cluster, so its ledger outlasts a restore. It knows the [rules] of the owners. People tell it what
-//! they approve or free before they send that, since a call without an answer can take effect. Agents bring it each call that the
+//! These checks read nothing of the cluster, so they outlast a restore. The bank knows the [rules] of the owners. People tell it what
+//! they approve before they send that, since a call without an answer can take effect. Agents bring it each call that the
 //! cluster has allowed, with its key, and each receipt.
 //!
 //! For example, a person sees the number 30 and approves. An agent asks the cluster to allow a payment of 31. If the cluster agrees,
@@ -14,37 +14,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 
+use super::{ledger, tool_calls};
 use crate::clients::ORG;
+use crate::clients::payments::order::{BALANCE, KEY, Order, Origin, Request};
 use crate::report;
-use crate::rules::{self, Numbers, Rules, Sources, ToolRule};
+use crate::rules::{self, Numbers, Rules, Sources};
 use crate::shared::Shared;
 use crate::world::elapsed;
-
-/// Pays once for each idempotency key.
-pub const TRANSFER: &str = "bank/transfer";
-/// Ignores the key, and pays each time.
-pub const CHEQUE: &str = "bank/cheque";
-/// Pays nothing.
-pub const BALANCE: &str = "bank/balance";
-
-/// The claim that an order or a receipt comes from.
-#[derive(Clone, Debug)]
-pub struct Origin {
-    pub agent: String,
-    pub process: &'static str,
-    pub run: &'static str,
-    pub step: &'static str,
-    pub is_test: bool,
-    pub numbers: Numbers,
-}
-
-#[derive(Debug)]
-pub struct Order {
-    pub origin: Origin,
-    pub tool: &'static str,
-    pub arguments: &'static Value,
-    pub key: &'static str,
-}
 
 struct Approval {
     step: &'static str,
@@ -55,9 +31,6 @@ struct Approval {
 #[derive(Default)]
 struct Account {
     approvals: Vec<Approval>,
-    /// The key of each call that a person has freed. Each allows one more payment.
-    freed: Vec<&'static str>,
-    ledger: Vec<Order>,
 }
 
 static ACCOUNTS: Shared<BTreeMap<&str, Account>> = Shared::new(BTreeMap::new());
@@ -70,44 +43,32 @@ pub fn approve(run: &'static str, step: &'static str, seen: Numbers) {
     with_account(run, |account| account.approvals.push(Approval { step, seen }));
 }
 
-pub fn free(run: &'static str, key: &'static str) {
-    with_account(run, |account| account.freed.push(key));
-}
-
-/// `asked` is the time at which the agent first asked the cluster to allow the order.
-pub fn execute(order: Order, asked: Duration) {
-    let run = order.origin.run;
-    with_account(run, |account| {
-        let is_repeat = order.tool == TRANSFER && account.ledger.iter().any(|paid| paid.key == order.key);
-        let pays = order.tool != BALANCE && !is_repeat;
-        if let Err(why) = under_any_rules(&order.origin, asked, |rules| account.check_order(rules, &order, pays)) {
-            violated!("{run} was allowed a call although {why}: {order:?}");
-        }
-        if is_repeat {
-            report::count("event", "RepeatedKey");
-        }
-        if pays {
-            report::count("event", "Payment");
-            account.ledger.push(order);
+pub fn check_order(order: &Order, pays: bool) {
+    let Request { origin, asked, .. } = &order.request;
+    with_account(origin.run, |account| {
+        if let Err(why) = under_any_rules(origin, *asked, |rules| account.check_order(rules, order, pays)) {
+            violated!("{} was allowed a call although {why}: {order:?}", origin.run);
         }
     });
 }
 
-/// Does nothing if `receipt` is null.
-pub fn verify_receipt(origin: &Origin, receipt: &Value, asked: Duration) {
+/// Does nothing if `receipt` is null. `tool` is the tool whose call has got it.
+pub fn verify_receipt(origin: &Origin, tool: Option<&str>, receipt: &Value, asked: Duration) {
     let Some(payload) = receipt.as_str().and_then(|receipt| receipt.split('.').nth(1)) else { return };
     let receipt: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload).expect("Base64")).expect("JSON");
     report::count("event", "Receipt");
+    let expires_ms = receipt["exp"].as_i64().expect("an expiry") * 1000;
+    require!(origin.lease_end.is_none_or(|end| expires_ms <= end.0), "{receipt} outlasts the lease of {origin:?}");
+    tool_calls::check_receipt_is_recorded(origin);
     with_account(origin.run, |account| {
-        if let Err(why) = under_any_rules(origin, asked, |rules| account.check_receipt(rules, origin, &receipt)) {
+        if let Err(why) = under_any_rules(origin, asked, |rules| account.check_receipt(rules, origin, tool, &receipt)) {
             violated!("{} got a receipt although {why}: {receipt}", origin.run);
         }
     });
 }
 
-/// For a claim that is repeated after another agent has got its step.
 pub fn check_no_receipt(run: &str, receipt: &Value) {
-    require!(receipt.is_null(), "an agent that has lost its claim of {run} got a receipt");
+    require!(receipt.is_null(), "a repeated claim of {run} got a receipt, although it is lost or has recorded none");
 }
 
 fn under_any_rules(
@@ -121,7 +82,7 @@ fn under_any_rules(
 
 impl Account {
     fn check_order(&self, rules: &Rules, order: &Order, pays: bool) -> Result<(), String> {
-        let Order { origin, tool, arguments, .. } = order;
+        let Request { origin, tool, arguments, .. } = &order.request;
         self.check_gate(rules, origin)?;
         let Some(rule) = rules.tool(origin.step, tool) else {
             let is_open = rules.tools.is_empty() || (*tool == BALANCE && !rules.tools.contains_key(origin.step));
@@ -133,20 +94,21 @@ impl Account {
         if let Some(name) = given.find(|name| !named.is_empty() && !named.contains(&name.as_str())) {
             return Err(format!("its rule does not name the argument {name}"));
         }
-        if pays { self.check_count(rule, order) } else { Ok(()) }
+        if rule.key_argument.is_some() && !(order.has_key_argument && arguments[KEY].is_null()) {
+            return Err("its argument does not get the key".to_owned());
+        }
+        match rule.calls.or((!rule.approvals.is_empty()).then_some(1)) {
+            Some(limit) if pays && ledger::count(&order.request) >= limit => Err(format!("it has paid {limit} times")),
+            Some(_) | None => Ok(()),
+        }
     }
 
-    fn check_count(&self, rule: &ToolRule, order: &Order) -> Result<(), String> {
-        let Some(limit) = rule.calls.or((!rule.approvals.is_empty()).then_some(1)) else { return Ok(()) };
-        let paid = self.ledger.iter().filter(|paid| paid.origin.step == order.origin.step && paid.tool == order.tool);
-        let keys: Vec<_> = paid.chain([order]).map(|paid| paid.key).collect();
-        let allowed = limit + self.freed.iter().filter(|key| keys.contains(key)).count();
-        if keys.len() > allowed { Err(format!("it is payment {} of {allowed}", keys.len())) } else { Ok(()) }
-    }
-
-    fn check_receipt(&self, rules: &Rules, origin: &Origin, receipt: &Value) -> Result<(), String> {
+    fn check_receipt(&self, rules: &Rules, origin: &Origin, tool: Option<&str>, receipt: &Value) -> Result<(), String> {
         let Origin { agent, process, run, step, is_test, .. } = origin;
         let rule = rules.receipts.get(step).ok_or("its step has none")?;
+        if rule.tool.zip(tool).is_some_and(|(named, tool)| named != tool) {
+            return Err("it is for another tool".to_owned());
+        }
         let audience = format!("{}{ORG}/{process}/{step}", if *is_test { "test:" } else { "" });
         if receipt["aud"] != audience || receipt["sub"] != *agent || receipt["jti"] != format!("{run}/{step}") {
             return Err(format!("it belongs to {agent} at {audience}"));
@@ -168,9 +130,7 @@ impl Account {
         sources: &Sources,
         values: &Value,
     ) -> Result<(), String> {
-        let are_in = |numbers: &Numbers| {
-            sources.iter().all(|(name, source)| numbers.get(source).is_some_and(|number| values[name] == *number))
-        };
+        let are_in = |numbers: &Numbers| rules::are_in(values, sources, numbers);
         if !are_in(&origin.numbers) {
             return Err(format!("the run has other values for {sources:?}"));
         }

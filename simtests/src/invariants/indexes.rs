@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::{GroupId, codec};
-use quorate_statemachine::shard::index;
 use quorate_statemachine::shard::keys::{Facet, Key};
+use quorate_statemachine::shard::tools::unsettled::index_rows;
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::store::Read as _;
 
@@ -19,7 +19,10 @@ pub fn check(states: &States) {
         let (mut expected, mut found) = (BTreeSet::new(), Vec::new());
         for (bytes, value) in state.scan(vec![0]..vec![u8::MAX], false, usize::MAX).expect("readable rows") {
             match Key::decode(&bytes) {
-                Some(Key::Head { .. }) => expected.extend(index::rows(&codec::decode(&value).expect("a head"))),
+                Some(Key::Head { .. }) => {
+                    let head = codec::decode(&value).expect("a head");
+                    expected.extend(index_rows(state, &head).expect("readable calls"));
+                }
                 Some(key) if is_from_head(&key) => found.push(key),
                 Some(_) => {}
                 None => violated!("{group:?} has the unknown key {bytes:?}"),
@@ -41,5 +44,6 @@ fn is_from_head(key: &Key) -> bool {
                 | Key::Timer { .. }
                 | Key::Ended { .. }
                 | Key::LegalHold { .. }
+                | Key::UnsettledCall { .. }
         )
 }

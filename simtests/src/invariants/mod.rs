@@ -39,6 +39,7 @@ pub mod homes;
 pub mod immutability;
 mod indexes;
 pub mod leaders;
+pub mod ledger;
 mod linearizable;
 pub mod liveness;
 mod notices;
@@ -59,6 +60,7 @@ pub mod status;
 mod subscriptions;
 pub mod timers;
 pub mod tool_calls;
+pub mod unsettled;
 pub mod webhooks;
 
 use std::collections::BTreeMap;
@@ -88,6 +90,7 @@ pub async fn check_all() {
     subscriptions::check().await;
     timers::check_none_is_lost().await;
     gates::check_settled().await;
+    unsettled::check().await;
     notices::check().await;
     queues::check_drained().await;
     if world().setup.has_backup {

@@ -33,7 +33,14 @@ pub fn check(run: &Run) {
                 claims.remove(step);
                 continue;
             }
-            Event::Tool { step, event } if matches!(**event, ToolEvent::Begun { .. }) => (*step, Some(row.at)),
+            Event::Tool { step, event }
+                if matches!(
+                    **event,
+                    ToolEvent::Begun { .. } | ToolEvent::Repeated { .. } | ToolEvent::ReceiptIssued { .. }
+                ) =>
+            {
+                (*step, Some(row.at))
+            }
             // A claim lasts while a model checks its work.
             Event::Renewed { step, expires: until, .. } | Event::EvaluationStarted { step, until, .. } => {
                 (*step, Some(*until))

@@ -15,7 +15,7 @@ pub fn check(run: &Run) {
         require!(
             !has_ended
                 || matches!(event, Event::HoldSet { .. } | Event::HoldReleased { .. } | Event::ReaderRemoved { .. })
-                || matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Ended { .. })),
+                || matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Ended { .. } | ToolEvent::Settled { .. })),
             "{id} has ended before {event:?}"
         );
         has_ended |= matches!(event, Event::Ended { .. });

@@ -1,65 +1,105 @@
-//! No agent follows a call of unknown outcome before a person has seen it, and no later try repeats a call that has succeeded. A call
-//! gets a new key exactly if somebody means a second effect (TOOL-JOURNAL).
+//! No agent follows a call of unknown outcome before a person has seen it. A call keeps its key until it is done.
+//! Each receipt is on the record (TOOL-JOURNAL, RECEIPT).
 //!
 //! These rules depend on the order of claims and outcomes, which the [bank](super::bank) does not know.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use agentprocess::json::Object;
 use quorate_proto::RunId;
-use quorate_proto::tools::{CallOutcome, ToolCall};
+use quorate_proto::tools::{CallAnswer, CallOutcome, ToolCall};
 use quorate_statemachine::shard::event::{Event, ToolEvent};
 use quorate_statemachine::shard::tools::conceal::digest;
 use serde_json::Value;
 
-use super::bank::{BALANCE, Origin};
+use super::ledger;
+use crate::clients::payments::order::{BALANCE, Origin};
 use crate::record::Run;
 use crate::rules::{self, Rules};
 use crate::world::elapsed;
 
-#[derive(Debug)]
-struct Recorded<'a> {
-    tool: &'a str,
-    /// The hashes of the arguments that tell two payments apart.
-    arguments: BTreeMap<&'a str, String>,
-    key: &'a str,
-    claim: u32,
+/// A call, as the journal tells it.
+#[derive(Clone, Debug)]
+pub struct Recorded {
+    pub step: &'static str,
+    pub number: u32,
+    pub tool: String,
+    pub key: String,
+    pub outcome: CallOutcome,
+    pub is_freed: bool,
+    /// Their hashes.
+    arguments: BTreeMap<String, String>,
+    /// The number of its claim, until its agent reports an outcome.
+    pub(super) running_in: Option<usize>,
     round: u32,
-    outcome: CallOutcome,
-    is_repeatable: bool,
-    is_freed: bool,
+    pub(super) is_repeatable: bool,
+}
+
+impl Recorded {
+    pub fn is_unknown(&self) -> bool {
+        self.outcome == CallOutcome::Unknown && !self.is_freed && self.tool != BALANCE
+    }
+
+    fn counts(&self) -> bool {
+        !self.is_freed && self.outcome != CallOutcome::NotMade
+    }
 }
 
 #[derive(Default)]
-struct Step<'a> {
-    calls: Vec<Recorded<'a>>,
-    claim: u32,
-    /// Rises when the step is completed or returned.
+pub(super) struct Step {
+    id: &'static str,
+    pub(super) calls: Vec<Recorded>,
+    /// The holder and the round of each claim.
+    pub(super) claims: Vec<(String, u32)>,
+    /// Rises when the step is completed, or returned other than by an answer about a call.
     round: u32,
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "calls do not depend on other events")]
 pub fn check(run: &Run) {
-    let mut steps = BTreeMap::<u32, Step>::new();
+    for step in replay(run).iter().filter(|step| !step.claims.is_empty()) {
+        ledger::check_record(&run.id.to_string(), step.id, &step.calls);
+    }
+}
+
+/// What a person reads in the run's record.
+pub fn calls_of(run: &str) -> Vec<Recorded> {
+    steps_of(run).into_iter().flat_map(|step| step.calls).collect()
+}
+
+/// The round in which this agent has claimed a step. Operators return whole groups of steps, so only the journal knows it.
+pub fn round_of(run: &str, agent: &str) -> u32 {
+    let mut claims = steps_of(run).into_iter().flat_map(|step| step.claims);
+    claims.find(|(holder, _)| holder == agent).map_or(0, |(_, round)| round)
+}
+
+fn steps_of(run: &str) -> Vec<Step> {
+    run.parse().ok().and_then(Run::get).map_or_else(Vec::new, |run| replay(&run))
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "calls do not depend on other events")]
+pub(super) fn replay(run: &Run) -> Vec<Step> {
+    let mut steps: Vec<_> =
+        run.document.process.steps.iter().map(|step| Step { id: &step.id, ..Step::default() }).collect();
     for (row, event) in run.events() {
         match event {
-            Event::Claimed { step, .. } => {
-                let step = steps.entry(*step).or_default();
+            Event::Claimed { step, holder, .. } => {
+                let step = &mut steps[*step as usize];
                 step.check_outcomes_are_known(run.id);
-                step.claim += 1;
+                step.claims.push((holder.clone(), step.round));
             }
+            Event::Returned { .. } if matches!(row.events[0], Event::Tool { .. }) => {}
             Event::Completed { step, .. } | Event::Returned { step, .. } => {
-                let step = steps.entry(*step).or_default();
+                let step = &mut steps[*step as usize];
                 if row.by.starts_with("agent") {
                     step.check_outcomes_are_known(run.id);
                 }
                 step.round += 1;
             }
-            Event::Tool { step, event } => steps.entry(*step).or_default().add(run.id, event),
+            Event::Tool { step, event } => steps[*step as usize].add(run.id, event),
             _ => {}
         }
     }
+    steps
 }
 
 /// A worker learns from its claim which calls it must record.
@@ -74,58 +114,107 @@ pub fn check_claim(origin: &Origin, claim: &Value, asked: Duration) {
     require!(possible.into_iter().any(fits), "a claim of {} in {} shows the tools {shown}", origin.step, origin.run);
 }
 
-impl<'a> Step<'a> {
+/// For a receipt that the agent has just got.
+pub fn check_receipt_is_recorded(origin: &Origin) {
+    let run = origin.run.parse().ok().and_then(Run::get).expect("a run with a claim");
+    let is_recorded = run.events().any(|(row, event)| {
+        let Event::Tool { event, .. } = event else { return false };
+        let ToolEvent::ReceiptIssued { expires } = **event else { return false };
+        row.by == origin.agent && origin.lease_end.is_none_or(|end| end == expires)
+    });
+    require!(is_recorded, "the journal lacks the receipt of {origin:?}");
+}
+
+impl Step {
+    pub(super) fn with_key(&self, key: &str) -> impl Iterator<Item = &Recorded> {
+        self.calls.iter().filter(move |call| call.key == key)
+    }
+
     fn check_outcomes_are_known(&self, run: RunId) {
         for call in self.calls.iter().filter(|call| call.round == self.round && !call.is_repeatable) {
-            require!(call.outcome != CallOutcome::Unknown, "{run} goes on without a person after {call:?}");
+            require!(!call.is_unknown(), "{run} goes on without a person after {call:?}");
         }
     }
 
-    fn add(&mut self, run: RunId, event: &'a ToolEvent) {
+    fn add(&mut self, run: RunId, event: &ToolEvent) {
         match event {
-            ToolEvent::Begun { call, key, rule, .. } => {
+            ToolEvent::Begun { number, call, key, rule } => {
                 let has = |field| rule.as_ref().is_some_and(|rule| rule.get(field).is_some());
                 require!(!has("hash_only") || call.arguments.is_empty(), "{run} keeps the secrets of {call:?}");
                 let call = Recorded {
-                    tool: &call.tool,
-                    arguments: significant_arguments(run, call, rule.as_ref()),
-                    key,
-                    claim: self.claim,
-                    round: self.round,
+                    step: self.id,
+                    number: *number,
+                    tool: call.tool.clone(),
+                    key: key.clone(),
                     outcome: CallOutcome::Unknown,
-                    is_repeatable: has("repeatable") || call.tool == BALANCE,
                     is_freed: false,
+                    arguments: hashes(run, call),
+                    running_in: Some(self.claims.len()),
+                    round: self.round,
+                    is_repeatable: has("repeatable"),
                 };
-                self.check_repeat(run, &call);
+                if call.tool != BALANCE {
+                    self.check_key(run, &call);
+                }
                 self.calls.push(call);
             }
-            ToolEvent::Ended { number, result, .. } => self.calls[*number as usize - 1].outcome = result.outcome,
-            ToolEvent::Freed { number, .. } => self.calls[*number as usize - 1].is_freed = true,
-            ToolEvent::Refused { .. } | ToolEvent::Read { .. } | ToolEvent::TokensUsed { .. } => {}
+            ToolEvent::Ended { number, result, .. } => self.learn(*number, result.outcome),
+            ToolEvent::Settled { number, settlement, needs_second_person: false, .. } => {
+                let call = &self.calls[*number as usize - 1];
+                if settlement.answer == CallAnswer::Happened {
+                    return self.learn(*number, CallOutcome::Done);
+                }
+                let is_done = call.outcome == CallOutcome::Done;
+                require!(
+                    is_done == (settlement.answer == CallAnswer::Again),
+                    "{run} accepts {settlement:?} for {call:?}"
+                );
+                self.free(*number);
+            }
+            ToolEvent::Freed { number, .. } => self.free(*number),
+            ToolEvent::Settled { .. }
+            | ToolEvent::Repeated { .. }
+            | ToolEvent::Omitted { .. }
+            | ToolEvent::ReceiptIssued { .. }
+            | ToolEvent::Refused { .. }
+            | ToolEvent::Read { .. }
+            | ToolEvent::TokensUsed { .. } => {}
         }
     }
 
-    fn check_repeat(&self, run: RunId, call: &Recorded) {
-        let same = || self.calls.iter().filter(|old| old.tool == call.tool && old.arguments == call.arguments);
-        for old in same().filter(|old| old.round == call.round && old.claim != call.claim && !old.is_freed) {
-            require!(call.is_repeatable || old.outcome != CallOutcome::Done, "a later try of {run} repeats {old:?}");
+    /// Done is final, and wins over a person who has not found the call.
+    fn learn(&mut self, number: u32, outcome: CallOutcome) {
+        let call = &mut self.calls[number as usize - 1];
+        call.running_in = None;
+        if call.outcome != CallOutcome::Done {
+            call.outcome = outcome;
+            call.is_freed &= outcome != CallOutcome::Done;
         }
-        let repeated = same().next_back().filter(|old| match old.outcome {
-            CallOutcome::Done => !old.is_freed && old.claim != call.claim,
-            CallOutcome::Failed => !old.is_freed,
-            CallOutcome::Unknown => true,
-        });
-        match repeated {
-            Some(old) => require!(old.key == call.key, "{run} repeats {old:?} with a new key: {call:?}"),
-            None => require!(self.calls.iter().all(|old| old.key != call.key), "{run} gives an old key to {call:?}"),
+    }
+
+    fn free(&mut self, number: u32) {
+        let freed = self.calls[number as usize - 1].clone();
+        for call in self.calls[..number as usize].iter_mut().filter(|call| call.key == freed.key) {
+            call.is_freed |= call.outcome != CallOutcome::Done || freed.outcome == CallOutcome::Done;
+        }
+    }
+
+    fn check_key(&self, run: RunId, call: &Recorded) {
+        if self.with_key(&call.key).next().is_some() {
+            let is_ended = self.with_key(&call.key).any(|old| old.outcome == CallOutcome::Done);
+            let is_in_use = self.with_key(&call.key).any(Recorded::counts);
+            require!(!is_ended || is_in_use, "{run} gives a second effect the key of the first: {call:?}");
+            return;
+        }
+        let uses_up =
+            |old: &Recorded| old.outcome == CallOutcome::Done || (old.counts() && old.arguments != call.arguments);
+        for old in self.calls.iter().filter(|old| old.tool == call.tool && old.arguments == call.arguments) {
+            require!(self.with_key(&old.key).any(uses_up), "{run} repeats {old:?} with a new key: {call:?}");
         }
     }
 }
 
-/// The bound arguments, or all if the rule binds none.
-fn significant_arguments<'a>(run: RunId, call: &'a ToolCall, rule: Option<&Object>) -> BTreeMap<&'a str, String> {
-    let bound = rule.and_then(|rule| rule.get("arguments")?.as_object());
-    let plain = call.arguments.iter().map(|(name, value)| (name, digest(run, value)));
-    let all = plain.chain(call.hashed.iter().map(|(name, hash)| (name.as_str(), hash.clone())));
-    all.filter(|(name, _)| bound.is_none_or(|bound| bound.get(name).is_some())).collect()
+fn hashes(run: RunId, call: &ToolCall) -> BTreeMap<String, String> {
+    let plain = call.arguments.iter().map(|(name, value)| (name.to_owned(), digest(run, value)));
+    plain.chain(call.hashed.clone()).collect()
 }

@@ -43,7 +43,7 @@ pub(super) fn execute(
     command: &CatalogCommand,
 ) -> Result<CommandResult, Fatal> {
     Ok(match command {
-        CatalogCommand::AddKey { secret } => Ok(CatalogReply::KeyAdded { key: keys::add(store, *secret)? }),
+        CatalogCommand::AddKey { secret } => Ok(CatalogReply::KeyAdded { key: keys::add(store, at, *secret)? }),
         CatalogCommand::ChangeKeys { org, by, change } => {
             keys::change(ProcessCommand { store, at, org, process: "", by, client }, change)?
         }
@@ -73,6 +73,7 @@ pub(super) fn execute(
         CatalogCommand::NamePerson { org, id, name, address } => {
             super::names::remember(store, (org, id), NameRow { name: name.clone(), address: address.clone() })?
         }
+        CatalogCommand::MarkAuditor { org, id, is_auditor } => Ok(super::auditors::mark(store, org, id, *is_auditor)?),
         CatalogCommand::ReportRetention { node, rules } => Ok(retention::report(store, *node, rules)),
         CatalogCommand::ReportSettings { node, report } => {
             store.put(Key::Settings(*node).encode(), codec::encode(report));

@@ -4,20 +4,26 @@ use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogReply;
-use quorate_proto::{Absence, Assigned, Code, Refusal, codec};
+use quorate_proto::{Absence, Assigned, Code, FeatureLevels, Refusal, codec, share_name};
 
 use super::apply::CommandResult;
 use super::command::process::ProcessCommand;
 use super::keys::{self, Key, Tag};
+use super::names;
+use super::read::feature_level;
 use super::rows::{AbsenceRow, AuditAction};
 use crate::shard::storage::index::index_form;
-use crate::store::{Fatal, Read};
+use crate::store::{Fatal, Read, Store};
 
 /// The maximum number of people with a deputy in an organization.
 pub const ABSENCES_MAX: usize = 1000;
 
 fn key(org: &str, person: &Assigned) -> Vec<u8> {
     Key::Absence(org, matches!(person, Assigned::Person(_)), index_form(person).name()).encode()
+}
+
+fn author_key(org: &str, person: &Assigned) -> Vec<u8> {
+    Key::AbsenceAuthor(org, matches!(person, Assigned::Person(_)), index_form(person).name()).encode()
 }
 
 fn read(store: &dyn Read, range: Range<Vec<u8>>) -> Result<Vec<AbsenceRow>, Fatal> {
@@ -37,6 +43,26 @@ pub fn absent_at(store: &dyn Read, at: Timestamp) -> Result<Vec<AbsenceRow>, Fat
 /// Who gets the work of a person at this time: the first deputy who is not absent, too. `None` if the person is not absent, or if all
 /// are: then the work stays where it is.
 pub fn deputy_at(store: &dyn Read, org: &str, person: &Assigned, at: Timestamp) -> Result<Option<Assigned>, Fatal> {
+    Ok(chain(store, org, person, at)?.into_iter().skip(1).next_back())
+}
+
+/// The ids and addresses of those who have named a deputy for somebody else, on the way to [`deputy_at`].
+pub fn named_by(store: &dyn Read, org: &str, person: &Assigned, at: Timestamp) -> Result<Vec<String>, Fatal> {
+    let mut all = Vec::new();
+    for absent in chain(store, org, person, at)?.iter().rev().skip(1) {
+        let Some(id) = store.get(&author_key(org, absent))? else { continue };
+        let id: String = codec::decode(&id)?;
+        let address = names::by_id(store, org, &id)?.and_then(|row| row.address);
+        let author: Vec<_> = address.into_iter().chain([id]).collect();
+        if !share_name(&author, [absent.name()]) {
+            all.extend(author);
+        }
+    }
+    Ok(all)
+}
+
+/// The person, and then the deputy of each absent one. Empty if all are absent.
+fn chain(store: &dyn Read, org: &str, person: &Assigned, at: Timestamp) -> Result<Vec<Assigned>, Fatal> {
     let mut chain = vec![person.clone()];
     while let Some(last) = chain.last().filter(|last| !matches!(last, Assigned::Group(_))) {
         let Some(bytes) = store.get(&key(org, last))? else { break };
@@ -45,11 +71,11 @@ pub fn deputy_at(store: &dyn Read, org: &str, person: &Assigned, at: Timestamp) 
             break;
         }
         if chain.iter().any(|earlier| earlier.is_same(&absence.deputy)) {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         chain.push(absence.deputy);
     }
-    Ok(chain.into_iter().skip(1).next_back())
+    Ok(chain)
 }
 
 /// Names the deputy of a person, or removes the deputy. Also forgets absences that are over.
@@ -62,7 +88,7 @@ pub(super) fn set(
     let (own, person) = (key(org, person), person.clone());
     let Some(absence) = absence.cloned() else {
         if command.store.get(&own)?.is_some() {
-            command.store.delete(own);
+            forget(command.store, org, &person)?;
             command.add_audit_row(AuditAction::DeputyRemoved { person })?;
         }
         return Ok(Ok(CatalogReply::Done));
@@ -78,10 +104,21 @@ pub(super) fn set(
         return Ok(Err(Refusal::new(Code::Conflict, message)));
     }
     for row in over {
-        command.store.delete(key(org, &row.person));
+        forget(command.store, org, &row.person)?;
     }
     let row = AbsenceRow { org: org.to_owned(), person: person.clone(), absence: absence.clone() };
     command.store.put(own, codec::encode(&row));
+    if feature_level(command.store)? >= FeatureLevels::CHOOSERS {
+        command.store.put(author_key(org, &person), codec::encode(&command.by));
+    }
     command.add_audit_row(AuditAction::DeputySet { person, absence })?;
     Ok(Ok(CatalogReply::Done))
+}
+
+fn forget(store: &mut dyn Store, org: &str, person: &Assigned) -> Result<(), Fatal> {
+    store.delete(key(org, person));
+    if feature_level(store)? >= FeatureLevels::CHOOSERS {
+        store.delete(author_key(org, person));
+    }
+    Ok(())
 }

@@ -47,6 +47,8 @@ rows! {
     b'l' FeatureLevel,
     /// A signing key, 32 bytes.
     b'k' SigningKey(number: u32),
+    /// When a signing key was added (`Timestamp`); since feature level 5.
+    b'W' SigningKeyAdded(number: u32),
     /// `WithdrawnKeyRow` of a deleted signing key.
     b'w' WithdrawnKey(number: u32),
     /// `NodeRow`, also of removed nodes.
@@ -97,6 +99,10 @@ rows! {
     b'R' RetiredVersion(org: text, process: text, number: u32),
     /// `AbsenceRow`, by address in lower case or by identity id; since feature level 2.
     b'D' Absence(org: text, is_address: flag, person: text),
+    /// The identity id of the person who named the deputy of an absence; since feature level 5.
+    b'V' AbsenceAuthor(org: text, is_address: flag, person: text),
+    /// The identity ids of the people who are auditors (`BTreeSet<String>`); since feature level 5.
+    b'I' Auditors(org: text),
     /// `AgentKeyRow`; since feature level 3.
     b'K' AgentKey(org: text, id: text),
     /// The organization of an agent key; since feature level 3.

@@ -4,6 +4,7 @@
 
 pub mod agent_keys;
 mod apply;
+pub mod auditors;
 pub mod bindings;
 mod command;
 pub mod deputies;

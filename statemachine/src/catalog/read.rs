@@ -44,6 +44,12 @@ pub fn keys(store: &dyn Read) -> Result<Vec<(u32, [u8; 32])>, Fatal> {
     ring.collect()
 }
 
+/// When each signing key was added, by number. Lacks those that were added below feature level 5.
+pub fn key_times(store: &dyn Read) -> Result<BTreeMap<u32, Timestamp>, Fatal> {
+    let rows = store.scan(keys::all(Tag::SigningKeyAdded), false, usize::MAX)?;
+    rows.into_iter().map(|(key, at)| Ok((u32::from_be_bytes(suffix(&key)?), codec::decode(&at)?))).collect()
+}
+
 /// The signing keys that were withdrawn, by number.
 pub fn withdrawn_keys(store: &dyn Read) -> Result<BTreeMap<u32, WithdrawnKeyRow>, Fatal> {
     let rows = store.scan(keys::all(Tag::WithdrawnKey), false, usize::MAX)?;

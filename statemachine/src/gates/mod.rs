@@ -5,15 +5,21 @@
 //!
 //! A **way** is a path from a step to a finish on which each gate is open. It follows `next` and `on_timeout`, and all approvals on it are given. A rejection is never a way.
 
+pub mod cost;
 mod proof;
+mod subsets;
+mod unchecked;
+mod ways;
 
 use std::collections::BTreeSet;
 
-use agentprocess::{Process, StepIndex, StepKind, Target};
+use agentprocess::{Branch, Process, StepIndex, StepKind, Target};
 use quorate_proto::condition::split_path;
 use quorate_proto::controls::{Gates, NEEDS_MAX, Need};
 
-pub use proof::{Bypass, Proof, prove, unchecked_routes};
+pub use proof::{Bypass, Proof, prove};
+pub use unchecked::unchecked_routes;
+pub use ways::Ways;
 
 /// A set of needs, with one bit for each in the order of [`Graph::needs`].
 pub type Needs = u16;
@@ -54,52 +60,23 @@ impl<'a> Graph<'a> {
         self
     }
 
-    /// The needs of a step's gate that are not among `met`.
-    pub fn unmet(&self, step: StepIndex, met: Needs) -> Needs {
-        self.gate[step] & !met
+    /// Where each route of a step leads. A join leads to the next branch: see [`Ways::new`] for `current`.
+    fn next(&self, step: StepIndex, current: &[StepIndex]) -> Vec<StepIndex> {
+        let is_current = current.first().is_some_and(|first| self.parallel(*first) == self.parallel(step));
+        let joined = self.after_branch(step, if is_current { current } else { self.branches(step) });
+        self.targets(step).into_iter().filter_map(|target| target.step().or(joined)).collect()
     }
 
-    /// Whether a run that enters `start` can end without breaking a gate. `others` has the open steps of the other branches. If it
-    /// cannot, returns the needs that stop it.
-    pub fn way(&self, start: StepIndex, others: &[StepIndex], met: Needs) -> Result<(), Needs> {
-        let order: Vec<_> = [start].into_iter().chain(others.iter().copied()).collect();
-        let branch = |step: StepIndex| self.process.steps[step].branch;
-        let started = branch(start).map(|branch| branch.parallel);
-        // Each step with what was met before its parallel step, and what is met now.
-        let mut pending = vec![(start, met, met)];
-        let mut seen = BTreeSet::new();
-        let mut stops = 0;
-        while let Some((step, before, passed)) = pending.pop() {
-            let before = if branch(step).is_some() { before } else { passed | self.meets[step] };
-            // Branches are searched one after another, but a run may take them in any order.
-            let unmet = self.unmet(step, passed & (before | !self.met_beside(step)));
-            stops |= unmet;
-            if unmet != 0 || !seen.insert((step, before, passed)) {
-                continue;
-            }
-            if matches!(self.process.steps[step].kind, StepKind::Finish { .. }) {
-                return Ok(());
-            }
-            for target in self.targets(step) {
-                let next = match (target, branch(step)) {
-                    (Target::Step(next), _) => Some(next),
-                    (Target::Join, Some(own)) if Some(own.parallel) == started => self.after_branch(step, &order),
-                    (Target::Join, Some(_)) => self.after_branch(step, self.branches(step)),
-                    (Target::Join, None) => None,
-                };
-                pending.extend(next.map(|next| (next, before, passed | self.meets[step])));
-            }
-        }
-        Err(stops)
+    fn parallel(&self, step: StepIndex) -> Option<StepIndex> {
+        Some(self.process.steps[step].branch?.parallel)
     }
 
-    /// The step at which a run continues after `from` on a route. It comes with the open steps of the remaining branches.
-    pub fn entry(&self, from: StepIndex, target: Target, others: &[StepIndex]) -> Option<(StepIndex, Vec<StepIndex>)> {
-        match (target, others.split_first()) {
-            (Target::Step(step), _) => Some((step, others.to_vec())),
-            (Target::Join, Some((first, rest))) => Some((*first, rest.to_vec())),
-            (Target::Join, None) => Some((self.after_branch(from, &[from])?, Vec::new())),
-        }
+    /// What a step meets for later gates. A run may take branches in any order, so if another branch than that of the gate can meet a
+    /// need, it must be met before the parallel step.
+    fn meets_in_time(&self, step: StepIndex) -> Needs {
+        let gated = self.each(self.meets[step]).map(|(gated, _)| gated);
+        let near = gated.filter(|gated| self.parallel(*gated) == self.parallel(step));
+        near.fold(self.meets[step], |meets, gated| meets & !(self.gate[gated] & self.met_beside(gated)))
     }
 
     /// A parallel step leads to its first branch.
@@ -133,11 +110,7 @@ impl<'a> Graph<'a> {
 
     /// What the steps of the other branches meet.
     fn met_beside(&self, step: StepIndex) -> Needs {
-        let Some(own) = self.process.steps[step].branch.filter(|_| self.gate[step] != 0) else { return 0 };
-        let is_beside =
-            |other: &&agentprocess::Step| other.branch.is_some_and(|it| it.parallel == own.parallel && it != own);
-        let beside = self.process.steps.iter().zip(&self.meets).filter(|(other, _)| is_beside(other));
-        beside.fold(0, |all, (_, meets)| all | meets)
+        steps_beside(self.process, step).fold(0, |all, other| all | self.meets[other])
     }
 
     /// The needs of a set.
@@ -159,21 +132,46 @@ pub fn following(
     starts: impl IntoIterator<Item = StepIndex>,
     without: Option<StepIndex>,
 ) -> BTreeSet<StepIndex> {
-    let mut found = BTreeSet::new();
+    let found = reachable(process.steps.len(), starts, without, |step| successors(process, step));
+    (0..found.len()).filter(|step| found[*step]).collect()
+}
+
+/// For each of `count` steps: whether `edges` lead to it from one of `starts`, without passing `without`.
+fn reachable<E: AsRef<[StepIndex]>>(
+    count: usize,
+    starts: impl IntoIterator<Item = StepIndex>,
+    without: Option<StepIndex>,
+    edges: impl Fn(StepIndex) -> E,
+) -> Vec<bool> {
+    let mut found = vec![false; count];
     let mut pending: Vec<_> = starts.into_iter().collect();
-    while let Some(index) = pending.pop() {
-        if Some(index) == without || !found.insert(index) {
-            continue;
+    while let Some(step) = pending.pop() {
+        if Some(step) != without && !found[step] {
+            found[step] = true;
+            pending.extend_from_slice(edges(step).as_ref());
         }
-        let step = &process.steps[index];
-        let mut targets = step.next_targets();
-        if let StepKind::Parallel { branches, .. } = &step.kind {
-            targets = branches.iter().copied().map(Target::Step).collect();
-        } else if let StepKind::WaitFor { on_timeout, .. } = step.kind {
-            targets.push(on_timeout);
-        }
-        let joined = || process.steps[step.branch?.parallel].next_targets().first()?.step();
-        pending.extend(targets.into_iter().filter_map(|target| target.step().or_else(joined)));
     }
     found
+}
+
+/// The steps that a run can enter directly after this one, except by a rejection.
+fn successors(process: &Process, index: StepIndex) -> Vec<StepIndex> {
+    let step = &process.steps[index];
+    if let StepKind::Parallel { branches, .. } = &step.kind {
+        return branches.clone();
+    }
+    let mut targets = step.next_targets();
+    if let StepKind::WaitFor { on_timeout, .. } = step.kind {
+        targets.push(on_timeout);
+    }
+    let joined = || process.steps[step.branch?.parallel].next_targets().first()?.step();
+    targets.into_iter().filter_map(|target| target.step().or_else(joined)).collect()
+}
+
+/// The steps in the other branches of the same parallel step.
+fn steps_beside(process: &Process, step: StepIndex) -> impl Iterator<Item = StepIndex> {
+    process.steps[step].branch.into_iter().flat_map(move |own| {
+        let is_beside = move |other: Branch| other.parallel == own.parallel && other != own;
+        (0..process.steps.len()).filter(move |other| process.steps[*other].branch.is_some_and(is_beside))
+    })
 }

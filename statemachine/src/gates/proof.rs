@@ -4,12 +4,13 @@
 //! chooses a time-out or a rejection, so it follows all of those. It does this once for each condition, and assumes that only this one
 //! holds: tiers such as "up to 100" and "above 100" never hold together.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use agentprocess::{Process, StepIndex, StepKind, Target};
 use quorate_proto::controls::{Gates, Need};
 
-use super::{Graph, Needs, approval, following};
+use super::subsets::Subsets;
+use super::{Graph, Needs, Ways, following};
 
 /// A path to a gated step without an approval that it needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,9 +28,41 @@ pub struct Proof {
     pub dead_routes: Vec<(StepIndex, Target)>,
 }
 
-/// A step that a run enters, and what it has met before.
-type State = (StepIndex, Needs);
+/// A step that a run enters.
+#[derive(Clone, Copy)]
+struct State {
+    step: StepIndex,
+    met: Needs,
+    /// The position of the state before it.
+    previous: usize,
+}
 
+/// What the proof knows about a step.
+struct Node {
+    met_beside: Needs,
+    /// Where a rejection leads, and which needs it takes back.
+    rejection: Option<(StepIndex, Needs)>,
+    is_reached: bool,
+    /// Whether each route was ever accepted. Empty if nobody chooses.
+    accepted: Vec<bool>,
+}
+
+impl Node {
+    fn new(graph: &Graph<'_>, index: StepIndex) -> Self {
+        let step = &graph.process.steps[index];
+        let on_reject = if let StepKind::Approve { on_reject, .. } = step.kind { on_reject } else { None };
+        let redone =
+            |target| following(graph.process, [target], None).into_iter().fold(0, |all, it| all | graph.meets[it]);
+        Self {
+            met_beside: graph.met_beside(index),
+            rejection: on_reject.map(|target| (target, redone(target))),
+            is_reached: false,
+            accepted: vec![false; step.work().map_or(0, |work| work.next.routes().len())],
+        }
+    }
+}
+
+/// Check the limits of [`super::cost`] first.
 pub fn prove(process: &Process, gates: &Gates) -> Proof {
     let graph = Graph::new(process, gates);
     // What is met from the start if only the conditions that pass this test hold.
@@ -39,99 +72,62 @@ pub fn prove(process: &Process, gates: &Gates) -> Proof {
     };
     let mut cases = BTreeSet::from([void(&|_| false)]);
     cases.extend(graph.needs.iter().map(|(_, one)| void(&|need| need.condition == one.condition)));
-    let mut routes = BTreeMap::new();
+    let ways = Ways::new(&graph, &[]);
+    let mut nodes: Vec<_> = (0..process.steps.len()).map(|step| Node::new(&graph, step)).collect();
     for void in cases.into_iter().rev() {
-        if let Some(bypass) = play(&graph, void, &mut routes) {
+        if let Some(bypass) = play(&graph, &ways, void, &mut nodes) {
             return Proof { stuck: Some(bypass), dead_routes: Vec::new() };
         }
     }
-    let dead = routes.into_iter().filter(|(_, is_accepted)| !is_accepted);
-    Proof { stuck: None, dead_routes: dead.map(|((step, route), _)| (step, graph.targets(step)[route])).collect() }
+    let mut dead_routes = Vec::new();
+    for (step, node) in nodes.iter().enumerate().filter(|(_, node)| node.is_reached) {
+        let routes = graph.targets(step).into_iter().zip(&node.accepted);
+        dead_routes.extend(routes.filter(|(_, is_accepted)| !**is_accepted).map(|(target, _)| (step, target)));
+    }
+    Proof { stuck: None, dead_routes }
 }
 
-/// Plays all runs, the shortest first. Adds to `routes` whether each was ever accepted.
-fn play(graph: &Graph<'_>, void: Needs, routes: &mut BTreeMap<(StepIndex, usize), bool>) -> Option<Bypass> {
-    let mut before: BTreeMap<State, Option<State>> = BTreeMap::from([((0, void), None)]);
-    let mut pending = VecDeque::from([(0, void)]);
-    while let Some((step, met)) = pending.pop_front() {
-        if let Some((_, need)) = graph.each(graph.unmet(step, void | (met & !graph.met_beside(step)))).next() {
-            let mut path: Vec<_> =
-                std::iter::successors(Some((step, met)), |state| before[state]).map(|(step, _)| step).collect();
+/// Plays all runs, the shortest first.
+fn play(graph: &Graph<'_>, ways: &Ways<'_>, void: Needs, nodes: &mut [Node]) -> Option<Bypass> {
+    let mut seen = vec![Subsets::none(graph.needs.len()); nodes.len()];
+    seen[0].insert(void);
+    let mut states = vec![State { step: 0, met: void, previous: 0 }];
+    let mut position = 0;
+    while let Some(&State { step, met, .. }) = states.get(position) {
+        let node = &mut nodes[step];
+        node.is_reached = true;
+        let unmet = graph.gate[step] & !(void | (met & !node.met_beside));
+        if let Some((_, need)) = graph.needs.get(unmet.trailing_zeros() as usize) {
+            let positions = std::iter::successors(Some(position), |at| (*at > 0).then(|| states[*at].previous));
+            let mut path: Vec<_> = positions.map(|at| states[at].step).collect();
             path.reverse();
-            return Some(Bypass { need: need.clone(), path });
+            return Some(Bypass { need: (*need).clone(), path });
         }
+        let mut enter = |step: StepIndex, met: Needs| {
+            if !seen[step].contains(met) {
+                seen[step].insert(met);
+                states.push(State { step, met, previous: position });
+            }
+        };
         let passed = met | graph.meets[step];
-        let later: Vec<_> = graph
-            .branches(step)
-            .iter()
-            .copied()
-            .skip_while(|entry| graph.process.steps[*entry].branch != graph.process.steps[step].branch)
-            .skip(1)
-            .collect();
-        let entries: Vec<_> =
-            graph.targets(step).into_iter().filter_map(|target| graph.entry(step, target, &later)).collect();
-        let mut next: Vec<State> = entries.iter().map(|(entry, _)| (*entry, passed)).collect();
-        if graph.process.steps[step].work().is_some_and(|work| !work.next.routes().is_empty()) {
-            let leaves_way: Vec<_> =
-                entries.iter().map(|(entry, others)| graph.way(*entry, others, passed).is_ok()).collect();
-            for (route, is_accepted) in leaves_way.iter().enumerate() {
-                *routes.entry((step, route)).or_default() |= *is_accepted;
-            }
-            // Without any way, the search goes on to the gate.
-            if leaves_way.contains(&true) {
-                next = next
-                    .into_iter()
-                    .zip(leaves_way)
-                    .filter(|(_, is_accepted)| *is_accepted)
-                    .map(|(state, _)| state)
-                    .collect();
+        let mut has_chosen = false;
+        for (&next, is_accepted) in ways.next(step).iter().zip(&mut node.accepted) {
+            if ways.exists(next, passed) {
+                *is_accepted = true;
+                has_chosen = true;
+                enter(next, passed);
             }
         }
-        if let StepKind::Approve { on_reject: Some(target), .. } = graph.process.steps[step].kind {
-            let redone =
-                following(graph.process, [target], None).into_iter().fold(0, |all, step| all | graph.meets[step]);
-            next.push((target, void | (met & !redone)));
+        // Without a choice, or without any way, the search goes on to the gate.
+        if !has_chosen {
+            for &next in ways.next(step) {
+                enter(next, passed);
+            }
         }
-        for state in next {
-            before.entry(state).or_insert_with(|| {
-                pending.push_back(state);
-                Some((step, met))
-            });
+        if let Some((target, redone)) = node.rejection {
+            enter(target, void | (met & !redone));
         }
+        position += 1;
     }
     None
-}
-
-/// The routes that lead around an approval that no gate needs: the step that chooses, the route, and the approval.
-pub fn unchecked_routes(process: &Process, gates: &Gates) -> Vec<(StepIndex, StepIndex, StepIndex)> {
-    let needed: BTreeSet<_> = gates.values().flatten().filter_map(|need| approval(process, need)).collect();
-    // Two finishes with the same outcome are the same result.
-    let results = |steps: BTreeSet<StepIndex>| -> BTreeSet<_> {
-        let result = |step: StepIndex| match &process.steps[step].kind {
-            StepKind::Finish { outcome } => (true, outcome),
-            StepKind::Agent(_)
-            | StepKind::Task { .. }
-            | StepKind::Approve { .. }
-            | StepKind::Wait { .. }
-            | StepKind::WaitUntil { .. }
-            | StepKind::WaitFor { .. }
-            | StepKind::Parallel { .. } => (false, &process.steps[step].id),
-        };
-        steps.into_iter().map(result).collect()
-    };
-    let mut found = Vec::new();
-    for (chooser, step) in process.steps.iter().enumerate() {
-        let routes: Vec<_> =
-            step.work().into_iter().flat_map(|work| work.next.routes()).filter_map(|route| route.to.step()).collect();
-        let is_unchecked = |step: &&StepIndex| {
-            matches!(process.steps[**step].kind, StepKind::Approve { .. }) && !needed.contains(*step)
-        };
-        for approval in routes.iter().filter(is_unchecked) {
-            let approved = results(following(process, [*approval], None));
-            let is_around =
-                |route: &&StepIndex| !results(following(process, [**route], Some(*approval))).is_disjoint(&approved);
-            found.extend(routes.iter().find(is_around).map(|route| (chooser, *route, *approval)));
-        }
-    }
-    found
 }

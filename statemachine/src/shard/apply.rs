@@ -63,9 +63,9 @@ pub fn apply(
             let more_runs = reindex::advance(store)?;
             let more_readers = readers::backfill(store)?;
             let more_gates = gate_review::advance(store, definitions, at)?;
-            Ok(Ok(Reply::Ticked {
-                more: more_timers || more_reminders || more_chunks || more_runs || more_readers || more_gates,
-            }))
+            let more_calls = super::tools::backfill::advance(store, definitions, at)?;
+            let more = [more_timers, more_reminders, more_chunks, more_runs, more_readers, more_gates, more_calls];
+            Ok(Ok(Reply::Ticked { more: more.contains(&true) }))
         }
         ShardCommand::StoreChunk { file, index, bytes } => chunks::store_chunk(store, (*file, *index), bytes, at),
         ShardCommand::Request { org, request, command } => request::apply(store, (org, request), command).map(Ok),
@@ -76,14 +76,17 @@ pub fn apply(
         ShardCommand::EraseRuns { runs } => done(retention::erase_runs(store, runs)),
         ShardCommand::DeleteFiles { files } => done(file_retention::delete_files(store, at, files)),
         ShardCommand::ForgetFiles { files, until } => done(file_retention::forget_files(store, files, *until)),
-        ShardCommand::InstallRules(install) => super::rules::install(store, install),
+        ShardCommand::InstallRules(install) => super::install_rules(store, install),
         ShardCommand::ResetClock { .. } => Ok(Ok(Reply::Done)),
         ShardCommand::CountRuns(batch) => super::figures::apply(store, batch),
         ShardCommand::HandOver { org, person, deputy } => {
-            done(reassign::hand_over(store, definitions, at, org, (person, deputy), None))
+            done(reassign::hand_over(store, definitions, at, org, (person, deputy), None, &[]))
         }
         ShardCommand::HandOverWithAlias { org, person, deputy, alias } => {
-            done(reassign::hand_over(store, definitions, at, org, (person, deputy), Some(alias)))
+            done(reassign::hand_over(store, definitions, at, org, (person, deputy), Some(alias), &[]))
+        }
+        ShardCommand::HandOverNamed { org, person, deputy, alias, named_by } => {
+            done(reassign::hand_over(store, definitions, at, org, (person, deputy), alias.as_deref(), named_by))
         }
         ShardCommand::ReviewApprovals(reviews) => done(review::apply(store, definitions, at, reviews)),
         ShardCommand::RecordMessages { messages, delivered } => {
@@ -134,6 +137,9 @@ pub fn raise_feature_level(store: &mut dyn Store, level: u32) -> Result<(), Fata
     }
     if before < FeatureLevels::SEARCH_TERMS && level >= FeatureLevels::SEARCH_TERMS {
         reindex::start(store)?;
+    }
+    if before < FeatureLevels::OUTCOMES && level >= FeatureLevels::OUTCOMES {
+        super::tools::backfill::start(store)?;
     }
     if let Some(cache) = store.cache() {
         cache.feature_level = Some(level.max(before));

@@ -21,8 +21,9 @@ use super::steps::reports;
 use super::storage::definitions::Definitions;
 use super::storage::keys::Key;
 use super::storage::ranges::{audit_range, audit_range_before};
+use super::storage::read;
 use super::submission::blind;
-use super::{read, tools};
+use super::tools;
 use crate::store::{Fatal, Read, Row};
 
 /// A part of a journal ends with the change that brings it to this size, in bytes.
@@ -181,6 +182,12 @@ fn entry(head: &Head, process: &Process, row: &JournalRow) -> Object {
     {
         fields.set("reason", reason.as_str());
     }
+    if let Some(Event::Tool { event, .. }) = row.events.first()
+        && let ToolEvent::Settled { number, tool, settlement, .. } = &**event
+    {
+        let reason = format!("Call {number}, of {tool}: {}. {}", settlement.answer.as_str(), settlement.note);
+        fields.set("reason", reason.trim_end());
+    }
     if let Some(write) = &row.write {
         set_client(&mut fields, &write.client);
     }
@@ -201,6 +208,9 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         Event::ReaderRemoved { .. } => Some(("reader_removed", None)),
         Event::Commented(comment) => Some((if comment.question.is_some() { "asked" } else { "commented" }, None)),
         Event::ClaimEnded { step, .. } => Some(("claim_ended", Some(*step))),
+        Event::Tool { step, event } if matches!(**event, ToolEvent::Settled { .. }) => {
+            Some(("call_settled", Some(*step)))
+        }
         Event::Tool { step, event } => {
             matches!(**event, ToolEvent::Freed { .. }).then_some(("call_freed", Some(*step)))
         }

@@ -7,13 +7,15 @@ use quorate_proto::controls::Gates;
 use quorate_proto::{RunId, RunState, codec};
 use serde::{Deserialize, Serialize};
 
-use super::read;
+use super::blocking;
+use super::finish::finish;
 use super::run::change::{Change, SERVER};
-use super::run::gates::enforce;
-use super::run::settle::settle;
+use super::run::gates;
+use super::settle::settle;
 use super::storage::definitions::Definitions;
 use super::storage::keys::{Facet, Key};
 use super::storage::ranges::runs_range;
+use super::storage::read;
 use crate::digest::key_after;
 use crate::store::{Fatal, Read, Store};
 
@@ -25,10 +27,6 @@ struct GateReview {
     process: String,
     /// The first key of the run lists that was not read.
     next: Vec<u8>,
-}
-
-pub(crate) fn gates(store: &dyn Read, org: &str, process: &str) -> Result<Gates, Fatal> {
-    Ok(read::row(store, &Key::Gates { org: org.to_owned(), process: process.to_owned() })?.unwrap_or_default())
 }
 
 /// Stores other gates than before, and starts their review.
@@ -58,14 +56,17 @@ pub(super) fn advance(store: &mut dyn Store, definitions: &Definitions, at: Time
     // The list of waiting runs follows that of active ones.
     let end = runs_range(&review.org, &Facet::ProcessState(review.process.clone(), RunState::Waiting), None).end;
     let rows = store.scan(review.next.clone()..end, false, RUNS_PER_TICK)?;
+    let mut reviewed = 0;
     for (key, _) in &rows {
-        if let Some(Key::RunList { place, .. }) = Key::decode(key) {
-            review_run(store, definitions, place.run, at)?;
+        let Some(Key::RunList { place, .. }) = Key::decode(key) else {
+            return Err(Fatal("a row of a run list without a key of one".to_owned()));
+        };
+        reviewed += review_run(store, definitions, place.run, at)?;
+        if reviewed >= RUNS_PER_TICK {
+            review.next = key_after(key);
+            reviews.push(review);
+            break;
         }
-    }
-    if let Some((last, _)) = rows.get(RUNS_PER_TICK - 1) {
-        review.next = key_after(last);
-        reviews.push(review);
     }
     if reviews.is_empty() {
         store.delete(Key::GateReviews.encode());
@@ -75,19 +76,21 @@ pub(super) fn advance(store: &mut dyn Store, definitions: &Definitions, at: Time
     Ok(!reviews.is_empty())
 }
 
+/// Returns the [`gates::weight`] of the run.
 pub(super) fn review_run(
     store: &mut dyn Store,
     definitions: &Definitions,
     run: RunId,
     at: Timestamp,
-) -> Result<(), Fatal> {
-    let Some(head) = read::any_head(store, run)?.filter(|head| head.ended.is_none()) else { return Ok(()) };
+) -> Result<usize, Fatal> {
+    let Some(head) = read::any_head(store, run)?.filter(|head| head.ended.is_none()) else { return Ok(1) };
     let mut change = Change::open(store, definitions, head, at)?;
-    if enforce(&mut change)? {
+    let weight = gates::weight(&change, RUNS_PER_TICK)?;
+    if blocking::enforce(&mut change)? {
         settle(&mut change)?;
-        change.finish(SERVER)?.apply(store);
+        finish(change, SERVER)?.apply(store);
     }
-    Ok(())
+    Ok(weight)
 }
 
 fn pending(store: &dyn Read) -> Result<Vec<GateReview>, Fatal> {

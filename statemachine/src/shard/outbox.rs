@@ -7,9 +7,9 @@ use quorate_proto::shard::Notification;
 use quorate_proto::{FeatureLevels, codec};
 use sha2::{Digest as _, Sha256};
 
-use super::read;
 use super::run::data::hex;
 use super::storage::keys::Key;
+use super::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// The same for each attempt.

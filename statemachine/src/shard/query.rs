@@ -25,6 +25,7 @@ pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query:
 }
 
 /// The same with lists that have only the runs in `sight`.
+#[expect(clippy::too_many_lines, reason = "it names each query")]
 pub(super) fn answer_within(
     state: &dyn Read,
     definitions: &Definitions,
@@ -110,6 +111,13 @@ pub(super) fn answer_within(
         Query::StepCases { org, run, step } => {
             QueryAnswer::StepCases(super::backtest::cases::of_step(state, definitions, (org, *run), step)?)
         }
+        Query::ToolCalls { org, run, only } => QueryAnswer::ToolCalls(super::tools::for_people::of_run(
+            state,
+            definitions,
+            (org, *run),
+            only.as_ref(),
+            at,
+        )?),
         Query::Cases { org, runs } => QueryAnswer::Cases(cases::cases(state, definitions, org, runs)?),
         Query::RunCount { org, search, version } => {
             QueryAnswer::RunCount(search::count(state, (org, sight), search, *version)?)

@@ -1,4 +1,4 @@
-//! Reads a shard's state. Functions that take an organization treat the rows of others as absent (AUTH-401).
+//! Reads a shard's state for queries and other crates. Functions that take an organization treat the rows of others as absent (AUTH-401).
 //!
 //! Before the server reads runs or work, it calls [`due`], and proposes a `Tick` if a timer is due (TIMER-LATE).
 
@@ -6,25 +6,22 @@ use std::collections::BTreeMap;
 
 use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
-use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
-use quorate_proto::{Caller, Claim, FileId, RunId, RunRevision, codec};
-use serde::de::DeserializeOwned;
+use quorate_proto::{Caller, Claim, RunId, RunRevision};
 
 use super::access::{readable_head, readers};
-use super::run::fold::fold_rows;
-use super::run::head::{Assigned, Ended, Head};
+use super::run::head::Ended;
 use super::run::journal::Journal;
-use super::run::view;
+use super::run::timer::first_due;
 use super::storage::definitions::Definitions;
 use super::storage::keys::{Key, Tag};
-use super::storage::ranges::{notices_range, outbox_range, timer_range};
-use super::storage::rows::DeletedRun;
-use super::timers::timer::first_due;
+use super::storage::ranges::timer_range;
+use super::view;
 use crate::store::{Fatal, Read};
 
 pub use super::lists::list::{run_inputs, runs_page};
 pub use super::people::closed_item::closed_item;
 pub use super::steps::work::work_page;
+pub use super::storage::read::*;
 pub use super::storage::rows::{FileRow, InstalledVersion, RequestRow};
 pub use super::submission::material::{Material, material};
 pub use super::submission::submit_checks::{can_complete, candidate_evidence, is_assigned, is_current_claim};
@@ -127,6 +124,7 @@ pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     let at = |(key, _): (Vec<u8>, _)| tick_at(&key).ok_or_else(|| Fatal("a timer row without a timer key".to_owned()));
     let times = first.into_iter().flatten().map(at).collect::<Result<Vec<_>, Fatal>>()?;
     let is_indexing = super::lists::reindex::is_running(store)?
+        || super::tools::backfill::is_running(store)?
         || readers::has_backfill(store)?
         || super::gate_review::is_running(store)?;
     let at_once = if is_indexing { Some(clock(store)?) } else { None };
@@ -137,7 +135,9 @@ pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
 pub fn first_tick_in(writes: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Option<Timestamp> {
     let has_backfill = writes.range(readers::backfills()).any(|(_, value)| value.is_some());
     if has_backfill
-        || [Key::Reindex, Key::GateReviews].iter().any(|key| writes.get(&key.encode()).is_some_and(Option::is_some))
+        || [Key::Reindex, Key::CallBackfill, Key::GateReviews]
+            .iter()
+            .any(|key| writes.get(&key.encode()).is_some_and(Option::is_some))
     {
         return Some(Timestamp(0));
     }
@@ -151,119 +151,4 @@ fn tick_at(key: &[u8]) -> Option<Timestamp> {
         Some(Key::Timer { at, .. } | Key::Reminder { at, .. } | Key::FileExpiry { at, .. }) => Some(at),
         Some(_) | None => None,
     }
-}
-
-/// At most `limit` notifications of the outbox, oldest first, starting at the sequence number `from`.
-pub fn outbox(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, Notification)>, Fatal> {
-    let rows = store.scan(outbox_range(from), false, limit)?;
-    let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
-        Some(Key::Outbox { sequence }) => Ok((sequence, codec::decode(&value)?)),
-        Some(_) | None => Err(Fatal("an outbox row without an outbox key".to_owned())),
-    };
-    rows.into_iter().map(decode).collect()
-}
-
-/// At most `limit` notices for people, oldest first, starting at the sequence number `from`.
-pub fn notices(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, Notification)>, Fatal> {
-    let rows = store.scan(notices_range(from), false, limit)?;
-    let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
-        Some(Key::Notice { sequence }) => Ok((sequence, codec::decode(&value)?)),
-        Some(_) | None => Err(Fatal("a notice without a key of one".to_owned())),
-    };
-    rows.into_iter().map(decode).collect()
-}
-
-/// The last message to each receiver of notices.
-pub fn last_messages(store: &dyn Read) -> Result<BTreeMap<NoticeReceiver, LastMessage>, Fatal> {
-    let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
-        Some(Key::LastMessage { receiver }) => Ok((receiver, codec::decode(&value)?)),
-        Some(_) | None => Err(Fatal("a receiver of notices without a key of one".to_owned())),
-    };
-    store.scan(Tag::LastMessage.all(), false, usize::MAX)?.into_iter().map(decode).collect()
-}
-
-/// One notification of the outbox.
-pub fn notification(store: &dyn Read, sequence: u64) -> Result<Option<Notification>, Fatal> {
-    row(store, &Key::Outbox { sequence })
-}
-
-/// The row of a request id. `None` if this shard knows of no call that uses it.
-pub fn request(store: &dyn Read, org: &str, id: &str) -> Result<Option<RequestRow>, Fatal> {
-    row(store, &Key::Request { org: org.to_owned(), id: id.to_owned() })
-}
-
-/// Whether a write has taken effect in this shard with a request id.
-pub(super) fn is_recorded(store: &dyn Read, org: &str, id: &str) -> Result<bool, Fatal> {
-    Ok(matches!(request(store, org, id)?, Some(RequestRow::Recorded { .. })))
-}
-
-pub fn file(store: &dyn Read, org: &str, file: FileId) -> Result<Option<FileRow>, Fatal> {
-    Ok(any_file(store, file)?.filter(|row| row.org == org))
-}
-
-/// One chunk of a file. Does not check whose file it is: call [`file`] first.
-pub fn file_chunk(store: &dyn Read, file: FileId, index: u32) -> Result<Option<Vec<u8>>, Fatal> {
-    store.get(&Key::FileChunk { file, index }.encode())
-}
-
-pub fn version(store: &dyn Read, org: &str, process: &str, version: u32) -> Result<Option<InstalledVersion>, Fatal> {
-    row(store, &Key::Version { org: org.to_owned(), process: process.to_owned(), version })
-}
-
-/// The shard's clock: the time of its last entry.
-pub fn clock(store: &dyn Read) -> Result<Timestamp, Fatal> {
-    Ok(row(store, &Key::Clock)?.unwrap_or(Timestamp(0)))
-}
-
-/// The shard's feature level: the highest level of its entries so far.
-pub fn feature_level(store: &dyn Read) -> Result<u32, Fatal> {
-    Ok(row(store, &Key::FeatureLevel)?.unwrap_or_default())
-}
-
-/// The ways to assign work to a human caller alone: by e-mail address if it is known, and by identity id (PERSON-VALUE).
-pub(super) fn assignees(caller: &Caller) -> impl Iterator<Item = Assigned> {
-    caller.person.clone().map(Assigned::Person).into_iter().chain([Assigned::Identity(caller.id.clone())])
-}
-
-pub(super) fn head(store: &dyn Read, org: &str, run: RunId) -> Result<Option<Head>, Fatal> {
-    Ok(any_head(store, run)?.filter(|head| head.org == org))
-}
-
-/// The head of a run of any organization.
-pub(super) fn any_head(store: &dyn Read, run: RunId) -> Result<Option<Head>, Fatal> {
-    row(store, &Key::Head { run })
-}
-
-/// A file of any organization.
-pub(super) fn any_file(store: &dyn Read, file: FileId) -> Result<Option<FileRow>, Fatal> {
-    row(store, &Key::File { file })
-}
-
-/// The rest of a run that is being deleted.
-pub(super) fn deleted_run(store: &dyn Read, run: RunId) -> Result<Option<DeletedRun>, Fatal> {
-    row(store, &Key::DeletedRun { run })
-}
-
-/// A counter. It is 0 before its first use.
-pub(super) fn counter(store: &dyn Read, key: &Key) -> Result<u64, Fatal> {
-    Ok(row(store, key)?.unwrap_or(0))
-}
-
-pub(super) fn row<T: DeserializeOwned>(store: &dyn Read, key: &Key) -> Result<Option<T>, Fatal> {
-    match store.get(&key.encode())? {
-        Some(bytes) => Ok(Some(codec::decode(&bytes)?)),
-        None => Ok(None),
-    }
-}
-
-/// The run's head at an earlier revision, computed from the journal if the run has changed since. `None` if the run was deleted.
-pub(super) fn head_at<'a>(store: &'a dyn Read, at: &RunRevision) -> Result<Option<(Head, Journal<'a>)>, Fatal> {
-    let RunRevision { run, revision, .. } = *at;
-    let Some(head) = any_head(store, run)? else { return Ok(None) };
-    let journal = Journal::new(store, run);
-    if head.revision == revision {
-        return Ok(Some((head, journal)));
-    }
-    let head = fold_rows(run, (1..=revision).map(|revision| journal.row(revision)))?;
-    Ok(Some((head, journal)))
 }

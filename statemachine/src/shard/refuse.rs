@@ -148,3 +148,9 @@ pub fn claimed_by_another_holder() -> Refusal {
 pub fn group_of_restricted_item() -> Refusal {
     forbidden("All members of a group would read this restricted run. Choose a person, or ask an owner of the process.")
 }
+
+pub fn own_approval() -> Refusal {
+    forbidden(
+        "The bindings demand a second person, so you cannot reassign this approval to yourself. Ask another owner or operator.",
+    )
+}

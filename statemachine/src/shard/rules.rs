@@ -1,13 +1,14 @@
 //! A shard's copy of the rules in the bindings of each process (BINDINGS). It cannot read the catalog while it applies an entry.
 
 use quorate_proto::bindings::{InstallRules, RunRules};
-use quorate_proto::{Code, Outcome, Refusal, Reply, codec};
+use quorate_proto::codec;
+use quorate_proto::controls::Gates;
 use serde::{Deserialize, Serialize};
 
-use super::read;
 use super::storage::keys::{Key, Tag};
+use super::storage::read;
 use crate::key_bytes::{Writer, range};
-use crate::store::{Fatal, Read, Store};
+use crate::store::{Fatal, Read};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RulesRow {
@@ -31,29 +32,15 @@ pub fn all(store: &dyn Read) -> Result<Vec<InstallRules>, Fatal> {
     scan(store, Tag::Rules.prefix())
 }
 
-/// Whether [`install`] would change the shard. A catalog that has lost entries in a recovery can give a number twice.
+/// Whether [`super::install_rules`] would change the shard. A catalog that has lost entries in a recovery can give a number twice.
 pub fn lacks(store: &dyn Read, wanted: &InstallRules) -> Result<bool, Fatal> {
     let row = row(store, &wanted.org, &wanted.process)?;
     Ok(row.number < wanted.number || (row.number == wanted.number && row.rules != wanted.rules))
 }
 
-/// Refuses with `conflict` if the shard has newer rules.
-pub fn install(store: &mut dyn Store, install: &InstallRules) -> Result<Outcome, Fatal> {
-    let InstallRules { org, process, number, rules } = install;
-    let before = row(store, org, process)?;
-    if before.number > *number {
-        let message = format!("A shard has newer bindings of {process}. Look at them in a few seconds, and try again.");
-        return Ok(Err(Refusal::new(Code::Conflict, message)));
-    }
-    let key = Key::Rules { org: org.clone(), process: process.clone() };
-    store.put(key.encode(), codec::encode(&RulesRow { number: *number, rules: rules.clone() }));
-    super::access::readers::rules_changed(store, org, process, &before.rules.access, &rules.access)?;
-    if before.rules.controls.gates != rules.controls.gates {
-        super::gate_review::start(store, org, process, &rules.controls.gates)?;
-    }
-    super::people::four_eyes::rules_changed(store, org, process, rules);
-    super::tools::rules_changed(store, org, process, &before.rules, rules);
-    Ok(Ok(Reply::Done))
+/// They have a row of their own, so that a change of a run reads no other rules.
+pub(crate) fn gates(store: &dyn Read, org: &str, process: &str) -> Result<Gates, Fatal> {
+    Ok(read::row(store, &Key::Gates { org: org.to_owned(), process: process.to_owned() })?.unwrap_or_default())
 }
 
 pub(super) fn row(store: &dyn Read, org: &str, process: &str) -> Result<RulesRow, Fatal> {

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::run::head::Head;
+use super::run::timer::TimerKind;
 use super::steps::work;
 use super::storage::index;
 use super::storage::keys::{Key, Tag};
-use super::timers::timer::TimerKind;
 use crate::store::Fatal;
 
 /// Length of the place of a step, at the end of a work list's keys.

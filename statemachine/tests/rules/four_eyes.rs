@@ -1,5 +1,7 @@
 //! Who may not approve (FOUR-EYES), and taken work items.
 
+mod second_person;
+
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{Assignee, DataPath, FieldType, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, RunRules};
@@ -36,6 +38,10 @@ fn bind(w: &mut World, process: &str, is_strict: bool) {
         rules.four_eyes.insert("a".to_owned(), Exclusion { requester: true, ..Exclusion::default() });
         rules.four_eyes.insert("b".to_owned(), Exclusion { requester: false, approvers_of: ["a".to_owned()].into() });
     }
+    install(w, process, rules);
+}
+
+fn install(w: &mut World, process: &str, rules: RunRules) {
     let install = InstallRules { org: "o".to_owned(), process: process.to_owned(), number: w.next_number(), rules };
     w.apply(ShardCommand::InstallRules(Box::new(install))).unwrap();
 }

@@ -2,6 +2,7 @@
 
 use agentprocess::{FieldType, Process, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, Principal, RunRules};
+use quorate_proto::condition::Condition;
 use quorate_proto::controls::{Gates, InvolvedPeople, Need};
 use quorate_proto::shard::{Action, Decision, ShardCommand};
 use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Grant, Outcome, RunId, StuckCause, StuckList};
@@ -244,4 +245,48 @@ fn an_approval_stays_stuck_with_the_excluded_requester_and_the_owners_are_told()
     assert_eq!(stuck_count(&w, StuckCause::NoApprover), 1);
     let (_, notice) = read::notices(&w.store, 0, 9).unwrap().pop().unwrap();
     assert_eq!((notice.kind.as_str(), notice.people), ("deputy_excluded", vec!["hana@example.com".to_owned()]));
+}
+
+#[test]
+fn from_level_5_a_tick_reviews_fewer_runs_and_fires_fewer_timers_if_gates_are_costly() {
+    let need = format!(r#"{{"needs":"release","if":{{"inputs.n":{{"one_of":{:?}}}}}}}"#, [1; 100]);
+    let steps = vec![process::wait("wait", minutes(1), Target::Step(1)), finish("paid", "paid")];
+    for (level, expected) in [(FeatureLevels::CONTROLS, [5, 5, 5]), (FeatureLevels::GATE_COSTS, [2, 4, 5])] {
+        for gated in ["wait", "paid"] {
+            let mut w = world(&process("p", &[], steps.clone()), Gates::new());
+            raise_feature_level(&mut w.store, level).unwrap();
+            for _ in 0..5 {
+                w.start(&member("mira"), "p", "{}").unwrap();
+            }
+            bind(&mut w, |rules| rules.controls.gates = gate(gated, &[need.as_str(); 12]));
+            w.advance(minutes(if gated == "paid" { 2 } else { 0 }));
+            for count in expected {
+                w.tick();
+                assert_eq!(blocked(&w), count, "{gated} at level {level}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_list_that_is_too_long_to_search_needs_the_approval() {
+    let need = r#"{"needs":"release","if":{"inputs.codes":{"contains":7}}}"#;
+    let mut w =
+        world(&process("p", &[("codes", FieldType::List)], vec![finish("paid", "paid")]), gate("paid", &[need]));
+    let starts =
+        [250, 251].map(|count| w.start(&agent("a"), "p", &format!(r#"{{"codes":{:?}}}"#, vec![1; count])).is_ok());
+    assert_eq!(starts, [true, false]);
+}
+
+#[test]
+fn one_of_compares_numbers_like_equals() {
+    let values = ["0", "-0.0", "100", "1e2", "100.00", "-100", "0.1", "1E-1", "1e21", "1000000000000000000000", "true"];
+    let comparison = |text: String| Condition::from_json(&object(&text)).unwrap().0.remove(0);
+    for own in values {
+        let one_of = comparison(format!(r#"{{"inputs.n":{{"one_of":[{own}]}}}}"#));
+        let equals = comparison(format!(r#"{{"inputs.n":{{"equals":{own}}}}}"#));
+        for found in values.map(process::json) {
+            assert_eq!(one_of.holds(Some(&found)), equals.holds(Some(&found)), "{own} and {found}");
+        }
+    }
 }

@@ -342,6 +342,9 @@ fn ready_and_stuck_steps_are_counted_by_process() {
     backlogs.add_shard(&w.store).unwrap();
     let of = |process: &str| backlogs.by_process[&("o".to_owned(), process.to_owned())].clone();
     assert_eq!(of("idle"), Backlog::default());
-    assert_eq!(of("late"), Backlog { ready: 1, oldest: Some(first), stuck: [1, 0, 0, 0, 0, 0, 0, 0] });
-    assert_eq!(of("p"), Backlog { ready: 2, oldest: Some(w.at), stuck: [0; 8] });
+    assert_eq!(
+        of("late"),
+        Backlog { ready: 1, oldest: Some(first), stuck: [1, 0, 0, 0, 0, 0, 0, 0], unsettled_calls: 0 }
+    );
+    assert_eq!(of("p"), Backlog { ready: 2, oldest: Some(w.at), stuck: [0; 8], unsettled_calls: 0 });
 }

@@ -7,6 +7,7 @@ mod checks;
 mod feature_levels;
 mod four_eyes;
 mod gate_properties;
+mod gate_search;
 mod gates;
 mod inbox;
 mod keys;

@@ -1,4 +1,4 @@
-"""PyJWT and jose accept a receipt, and refuse a changed, expired or test one. PyJWT runs the code of docs/tools.md.
+"""PyJWT and jose accept a receipt, and refuse a changed, expired or test one. PyJWT runs the code of docs/receipts.md.
 
 receipts_test.py DIR/dev.json JOSE_SCRIPT
 """
@@ -12,12 +12,19 @@ import sys
 import urllib.request
 import uuid
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 import jwt
 
 DEV = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
 KEYS = DEV["web"][0].rstrip("/") + "/receipts/jwks.json"
+MANUAL = (Path(__file__).resolve().parents[3] / "docs/receipts.md").read_text(encoding="utf-8")
+
+# Like a payment tool, it caches the keys from before the first receipt and before the rotation.
+VERIFIER: dict[str, Any] = {}
+exec(re.sub(r"https://[^\"]+", KEYS, re.findall(r"```python\n(.*?)```", MANUAL, re.DOTALL)[0]), VERIFIER)  # noqa: S102
+VERIFIER["keys"].get_signing_keys()
 
 
 def call(caller, tool, **arguments):
@@ -52,12 +59,9 @@ def with_pyjwt(receipt, delay_s):
         def now(cls, tz=None):
             return super().now(tz) + datetime.timedelta(seconds=delay_s)
 
-    manual = (Path(__file__).resolve().parents[3] / "docs/tools.md").read_text(encoding="utf-8")
-    code, names = re.search(r"```python\n(.*?)```", manual, re.DOTALL)[1], {}
-    exec(re.sub(r"https://[^\"]+", KEYS, code), names)  # noqa: S102
     try:
         with mock.patch("jwt.api_jwt.datetime", Later):
-            return str(names["approved_values"](receipt)[1]["amount"])
+            return str(VERIFIER["approved_values"](receipt)[1]["amount"])
     except jwt.InvalidTokenError as error:
         return type(error).__name__
 
@@ -80,6 +84,7 @@ header, payload, signature = live.split(".")
 larger = base64.urlsafe_b64decode(payload + "==").replace(b'"amount":48', b'"amount":4800')
 changed = ".".join([header, base64.urlsafe_b64encode(larger).decode().rstrip("="), signature])
 operate("/keys", "")
+assert len(jwt.PyJWKClient(KEYS).get_signing_keys()) > 1
 for receipt, delay_s, expected in [
     (live, 0, ["48", "48"]),
     (new_receipt("live"), 0, ["48", "48"]),
@@ -89,5 +94,4 @@ for receipt, delay_s, expected in [
 ]:
     found = [with_pyjwt(receipt, delay_s), with_jose(receipt, delay_s)]
     assert found == expected, found
-assert len(jwt.PyJWKClient(KEYS).get_signing_keys()) > 1
 print("both accept a receipt, also after a rotation, and refuse a changed, expired and test one")

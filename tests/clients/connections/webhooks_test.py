@@ -184,8 +184,8 @@ class Webhooks(Dev):
         self.assertEqual([start("A", 2, "?mode=test"), start("A", 4, "?mode=tset")], [200, 422])
         test_run = pay("paid?mode=test", (2, "succeeded"))[1]["results"][0]["run"]
         self.assertEqual(self.api(f"/api/v1/runs/{test_run}")[1]["run"]["mode"], "test")
+        self.assertEqual(pay("paid", (2, "succeeded")), (200, {"results": [{"repeated": True}]}))
         self.assertNotIn(("2", "live"), ended())
-        self.assertIn("run", pay("paid", (2, "succeeded"))[1]["results"][0])
 
     def test_a_sender_can_check_the_url_first(self):
         slack = {"secret": "s", "sender": "slack", "fields": {"amount": "/text"}}

@@ -149,6 +149,18 @@ tests:
               summary: No other node reaches node 2
               runbook_url: docs/operators/runbooks.md#a-node-is-down
 
+  - name: An unsettled call alerts after an hour, also if its shard had no leader for a moment
+    interval: 1m
+    input_series:
+      - { series: 'quorate_unsettled_calls{instance="a", process="p"}', values: 1x30 stale }
+      - { series: 'quorate_unsettled_calls{instance="b", process="p"}', values: _x32 1x40 }
+      - { series: 'quorate_unsettled_calls{instance="b", process="settled"}', values: 1x30 0x40 }
+    promql_expr_test:
+      - expr: count by (process) (ALERTS{alertstate="firing", alertname="QuorateCallUnsettled"})
+        eval_time: 62m
+        exp_samples:
+          - { labels: '{process="p"}', value: 1 }
+
   - name: The alerts of a webhook continue on a new leader
     interval: 1m
     input_series:

@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import time
 import uuid
+from typing import Any
 
 from experiment import Cases, Experiment, Onset
 from outside import ArchivedChannel, Service, SmtpHandler, renew_certificate, small_disk, use_tls
@@ -241,6 +242,40 @@ def node_starts_with_an_unclaimed_step(experiment: Experiment) -> None:
     node.set_faults(Faults(skipped_s=2 * HOUR_S))
     experiment.start()
     check_unclaimed_step(experiment, cluster)
+
+
+def lose_the_outcome_of_a_call(cluster: Cluster) -> None:
+    def call(tool: str, /, **arguments: object) -> Any:
+        params = {"name": tool, "arguments": {**arguments, "requestId": tool}}
+        body = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}
+        _, answer = request(cluster.nodes[0].port, "/mcp", body, cluster.agent)
+        return json.loads(answer)["result"]["structuredContent"]["data"]
+
+    cluster.publish()
+    view = call("start_run", process="p", inputs={"text": "text"})
+    token = call("claim", runId=view["run"]["id"], stepId=view["steps"][0]["id"])["token"]
+    call("quorate_begin_call", token=token, tool="bank/pay", arguments={})
+    call("quorate_end_call", token=token, call=1, outcome="unknown")
+
+
+@cases.add(Onset.LATER, "QuorateCallUnsettled")
+def call_loses_its_outcome(experiment: Experiment) -> None:
+    cluster, _ = single_node(experiment)
+    experiment.start_healthy()
+    lose_the_outcome_of_a_call(cluster)
+    experiment.wait_for_alerts(process="p")
+    assert "bank/pay" in cluster.run("runs", "calls").stdout
+
+
+@cases.add(Onset.AT_START, "QuorateCallUnsettled")
+def node_starts_with_an_unsettled_call(experiment: Experiment) -> None:
+    cluster, node = single_node(experiment)
+    node.start()
+    node.wait_until_ready()
+    lose_the_outcome_of_a_call(cluster)
+    node.kill()
+    experiment.start()
+    experiment.wait_for_alerts(process="p")
 
 
 def check_old_backup(experiment: Experiment, node: Node) -> None:

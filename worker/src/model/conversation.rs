@@ -1,19 +1,21 @@
 //! The turns of a model in one step.
 
+use std::collections::VecDeque;
+
 use quorate_chat::Dialect;
 use serde_json::{Value, json};
 
 use super::files::Files;
+use super::functions::{self, Functions};
 use super::rejection::Kind;
 use super::request::Request;
 use super::schema::Schemas;
-use super::tools::Tools;
 use super::{Model, context, links, reply};
 use crate::answer::{Answer, Failure};
 use crate::child::Children;
-use crate::journal::Journal;
 use crate::log::shorten;
 use crate::task::{Progress, Task, Usage};
+use crate::tools::{Called, Caller, Connections};
 
 const INSTRUCTIONS: &str = include_str!("instructions.md");
 /// For servers that report no usage.
@@ -28,7 +30,12 @@ const CUT_OFF: &str = "The model's answer was cut off twice at its limit of toke
 pub struct Conversation<'a> {
     model: &'a Model,
     dialect: Dialect,
-    tools: Tools,
+    connections: Connections<'a>,
+    functions: Functions,
+    /// The calls of the model's last message that have no result yet.
+    pending: VecDeque<Value>,
+    /// Refused and repeated calls, which count for the budget.
+    unsent_calls: u64,
     files: Files,
     messages: Vec<Value>,
     /// Whether the server is to enforce the schema in the next request.
@@ -48,7 +55,10 @@ impl<'a> Conversation<'a> {
         Self {
             model,
             dialect: model.dialect.get(),
-            tools: Tools::default(),
+            connections: Connections::new(&model.servers),
+            functions: Functions::default(),
+            pending: VecDeque::new(),
+            unsent_calls: 0,
             files: Files::default(),
             messages: Vec::new(),
             enforce: false,
@@ -61,32 +71,37 @@ impl<'a> Conversation<'a> {
     }
 
     pub fn usage(&self) -> Usage {
-        Usage { tools: self.tools.calls.clone(), ..self.usage.clone() }
+        self.usage.clone()
     }
 
-    /// After a failed request, another call continues with that request.
+    pub fn has_asked_for_tools(&self) -> bool {
+        !self.pending.is_empty() || !self.usage.tools.is_empty()
+    }
+
+    /// After a failed request to the model or to a tool, another call continues with that request.
     pub async fn execute(
         &mut self,
         task: &Task,
         children: &Children,
-        journal: &Journal<'_>,
+        caller: &Caller<'_>,
         result: &mut String,
     ) -> Result<Answer, Failure> {
         let schemas = Schemas::new(task.claim.step.get());
         match self.messages.last() {
-            None => self.open(task, &schemas, children, journal).await?,
-            Some(last) if last["role"] == "assistant" => {
+            None => self.open(task, &schemas, children, caller).await?,
+            Some(last) if last["role"] == "assistant" && self.pending.is_empty() => {
                 let issues = task.issues.join("\n");
                 self.say("user", &format!("Your answer was refused. Correct it, or escalate.\n{issues}"));
-                self.enforce = self.tools.is_empty();
+                self.enforce = self.functions.definitions.is_empty();
             }
-            Some(_) => self.reconnect(children).await?,
+            Some(_) => (),
         }
         loop {
+            Box::pin(self.call_tools(children, caller)).await?;
             let usage = self.usage();
-            let message = tokio::join!(self.ask(&schemas, &children.progress), journal.catch_up(&usage)).0?;
+            let message = tokio::join!(self.ask(&schemas, &children.progress), caller.journal.catch_up(&usage)).0?;
             if let Some(calls) = message["tool_calls"].as_array().filter(|calls| !calls.is_empty()) {
-                self.call_tools(calls, children, journal).await?;
+                self.pending.extend(calls.iter().cloned());
                 continue;
             }
             if let Some(refusal) = message["refusal"].as_str().filter(|text| !text.is_empty()) {
@@ -117,21 +132,19 @@ impl<'a> Conversation<'a> {
         task: &Task,
         schemas: &Schemas,
         children: &Children,
-        journal: &Journal<'_>,
+        caller: &Caller<'_>,
     ) -> Result<(), Failure> {
         let files = Files::read(&task.files, self.model.max_file_bytes).await;
         self.files = files.map_err(|error| Failure::retry(format!("cannot read an earlier file: {error}")))?;
-        if journal.replay.is_some() {
-            self.tools = self.model.offered.for_backtest(&self.model.test_tools);
-            self.reconnect(children).await?;
+        self.functions = if caller.replay.is_some() {
+            Functions::new(&self.model.offered, &self.model.live_tools, &caller.rules)
         } else {
             let only = if task.is_test() { &self.model.test_tools } else { &self.model.live_tools };
-            self.tools = self.model.connect(only, children).await.map_err(Failure::Broken)?;
-        }
-        self.tools.limit(&task.claim.extensions["tools"]);
+            Functions::new(&self.connections.open(only, &caller.rules, children).await?, only, &caller.rules)
+        };
         self.used_before = task.claim.extensions["used"].clone();
         // Many servers call no tools while a schema is enforced. With tools, it is enforced only after an answer in prose.
-        self.enforce = self.tools.is_empty();
+        self.enforce = self.functions.definitions.is_empty();
         // A server with a full context drops other messages first. The run's data is not trusted enough to be here.
         let essentials =
             json!({ "mode": task.claim.mode, "key": task.key, "instructions": task.step()["instructions"] });
@@ -145,43 +158,54 @@ impl<'a> Conversation<'a> {
         self.messages.push(json!({ "role": role, "content": text }));
     }
 
-    /// Each call gets a result, even if a tool server is dead, so that the conversation can continue later.
-    async fn call_tools(&mut self, calls: &[Value], children: &Children, journal: &Journal<'_>) -> Result<(), Failure> {
-        let mut dead = None;
-        for call in calls {
-            let name = call["function"]["name"].as_str().unwrap_or_default();
-            let result = if dead.is_some() {
-                "Error: this call was not made; make it again".to_owned()
-            } else {
-                let earlier = self.used_before["tools"]
-                    .as_array()
-                    .into_iter()
-                    .flatten()
-                    .filter_map(|tool| tool["calls"].as_u64());
-                if earlier.sum::<u64>() + self.tools.call_count() >= self.model.max_calls {
-                    return Err(over_budget(
-                        &format!("{} tool calls (--max-calls)", self.model.max_calls),
-                        &children.progress,
-                    ));
-                }
-                children.progress.report(&format!("calling {name}"));
-                let refused = self.tools.refused;
-                let result = links::remove(&self.tools.call(name, &call["function"]["arguments"], journal).await?);
-                if self.tools.refused > refused {
-                    // The reason can quote data of the run.
-                    children.progress.log(&format!("the server has refused the call of {name}"));
-                }
-                dead = self.reconnect(children).await.err();
-                result
-            };
+    /// A call that was not made stays pending, so the model never learns of an outage.
+    async fn call_tools(&mut self, children: &Children, caller: &Caller<'_>) -> Result<(), Failure> {
+        while let Some(call) = self.pending.front().cloned() {
+            self.check_call_budget(&children.progress)?;
+            let result = links::remove(&self.call_tool(&call["function"], children, caller).await?);
             self.messages.push(json!({ "role": "tool", "tool_call_id": call["id"], "content": result }));
+            self.pending.pop_front();
         }
-        dead.map_or(Ok(()), Err)
+        Ok(self.connections.restore(children).await?)
     }
 
-    /// A tool server that starts again was ended by one call, which is no reason to stop the worker.
-    async fn reconnect(&mut self, children: &Children) -> Result<(), Failure> {
-        self.tools.reconnect(&self.model.servers, &self.model.http, children).await.map_err(Failure::Broken)
+    async fn call_tool(
+        &mut self,
+        function: &Value,
+        children: &Children,
+        caller: &Caller<'_>,
+    ) -> Result<String, Failure> {
+        let name = function["name"].as_str().unwrap_or_default();
+        children.progress.report(&format!("calling {name}"));
+        let Some(tool) = self.functions.tools.get(name) else { return Ok(format!("Error: there is no tool {name}")) };
+        let arguments = match functions::parse_arguments(&function["arguments"]) {
+            Ok(arguments) => arguments,
+            Err(error) => return Ok(format!("Error: {error:#}")),
+        };
+        let answer = self.connections.call(tool, arguments, caller, children).await?;
+        match answer {
+            Called::Made(_) | Called::Replayed(_) => *self.usage.tools.entry(tool.path()).or_default() += 1,
+            Called::Recorded(_) => {
+                self.unsent_calls += 1;
+                children.progress.log(&format!("the call of {name} is a repeat, and gets the recorded result"));
+            }
+            Called::Refused(_) => {
+                self.unsent_calls += 1;
+                // The reason can quote data of the run.
+                children.progress.log(&format!("the server has refused the call of {name}"));
+            }
+        }
+        Ok(functions::message(answer, caller.rules.need_permission(tool)))
+    }
+
+    fn check_call_budget(&self, progress: &Progress) -> Result<(), Failure> {
+        let earlier =
+            self.used_before["tools"].as_array().into_iter().flatten().filter_map(|tool| tool["calls"].as_u64());
+        let made: u64 = earlier.chain(self.usage.tools.values().copied().map(u64::from)).sum();
+        if made + self.unsent_calls >= self.model.max_calls {
+            return Err(over_budget(&format!("{} tool calls (--max-calls)", self.model.max_calls), progress));
+        }
+        Ok(())
     }
 
     /// Returns the model's next complete message.
@@ -213,7 +237,7 @@ impl<'a> Conversation<'a> {
 
     /// `None` means that the request was too long, and is now shorter.
     async fn send(&mut self, schemas: &Schemas, progress: &Progress) -> Result<Option<Value>, Failure> {
-        let tools = self.tools.definitions();
+        let tools = self.functions.definitions.clone();
         let schemas = self.enforce.then_some(schemas);
         let request = Request { messages: &self.messages, files: &self.files, tools: &tools, schemas };
         let reason = match self.model.complete(request, &mut self.dialect, progress).await {

@@ -8,17 +8,14 @@ mod context;
 mod conversation;
 mod endpoint;
 mod files;
+mod functions;
 mod links;
-mod mcp_config;
 mod rejection;
 mod reply;
 mod request;
 mod schema;
-mod tool_filter;
-mod tool_server;
-mod tools;
 
-use std::collections::BTreeMap;
+use std::path::Path;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use prometheus_client::metrics::counter::Counter;
@@ -27,16 +24,15 @@ use serde_json::{Map, Value, json};
 
 pub use self::conversation::Conversation;
 use self::endpoint::{CHECK_TIMEOUT, Endpoint, REQUEST_TIMEOUT};
+use self::functions::Functions;
 use self::rejection::{Kind, Rejection};
 use self::request::Request;
-use self::tool_filter::matches;
-use self::tool_server::ToolServer;
-use self::tools::Tools;
 use crate::answer::Failure;
 use crate::args::ModelArgs;
 use crate::child::Children;
 use crate::log::log;
 use crate::task::Progress;
+use crate::tools::{Connections, Rules, Servers, Tool, matches, matches_any};
 
 /// Fields of a request that `--model-param` cannot set.
 const OWN_FIELDS: [&str; 5] = ["model", "messages", "stream", "tools", "tool_choice"];
@@ -47,15 +43,14 @@ pub struct Model {
     name: String,
     endpoint: Endpoint,
     dialect: Learned,
-    http: reqwest::Client,
     /// The fields that all requests have.
     parameters: Map<String, Value>,
-    servers: BTreeMap<String, ToolServer>,
+    servers: Servers,
     /// Patterns of `SERVER/TOOL`.
     live_tools: Vec<String>,
     test_tools: Vec<String>,
-    /// Those of live runs, as they were at the start, without connections.
-    offered: Tools,
+    /// Those of live runs, as they were at the start.
+    offered: Vec<Tool>,
     max_turns: u32,
     max_tokens: u64,
     max_calls: u64,
@@ -64,8 +59,14 @@ pub struct Model {
 }
 
 impl Model {
-    pub async fn new(args: &ModelArgs, http: &reqwest::Client, used_tokens: Counter) -> anyhow::Result<Option<Self>> {
+    pub async fn new(
+        args: &ModelArgs,
+        http: &reqwest::Client,
+        ca_file: Option<&Path>,
+        used_tokens: Counter,
+    ) -> anyhow::Result<Option<Self>> {
         let (Some(name), Some(url)) = (&args.name, &args.base_url) else { return Ok(None) };
+        ensure!(args.test_tool.is_empty() || args.mcp_config.is_some(), "with --model, --test-tool needs --mcp-config");
         let mut parameters = Map::from_iter([("model".to_owned(), json!(name))]);
         for (field, value) in &args.model_param {
             ensure!(!OWN_FIELDS.contains(&field.as_str()), "--model-param {field}: the worker sets this field");
@@ -77,12 +78,11 @@ impl Model {
             name: name.clone(),
             endpoint: Endpoint::new(url, http).with_context(in_url)?,
             dialect: Learned::default(),
-            http: http.clone(),
             parameters,
-            servers: BTreeMap::new(),
+            servers: Servers::default(),
             live_tools: if args.tool.is_empty() { vec!["*/*".to_owned()] } else { args.tool.clone() },
             test_tools: args.test_tool.clone(),
-            offered: Tools::default(),
+            offered: Vec::new(),
             max_turns: args.max_turns,
             max_tokens: args.max_tokens,
             max_calls: args.max_calls,
@@ -91,10 +91,10 @@ impl Model {
         };
         if let Some(file) = &args.mcp_config {
             let in_file = || format!("cannot use --mcp-config {}", file.display());
-            model.servers = mcp_config::read(file).with_context(in_file)?;
+            model.servers = Servers::new(file, ca_file).with_context(in_file)?;
             model.offered = model.check_tools(args).await.with_context(in_file)?;
         }
-        let tools = model.offered.definitions();
+        let tools = model.definitions(&model.offered);
         let has_doubt = model.endpoint.doubts(name).await.map_err(|error| anyhow!("{error}")).with_context(in_url)?;
         if has_doubt || tools.len() > TOOLS_MAX {
             model.check_model(&tools).await.map_err(|reason| anyhow!(reason)).with_context(in_url)?;
@@ -104,38 +104,37 @@ impl Model {
 
     /// Tells a broken worker whether it is still broken. A refused request costs nothing.
     pub async fn check(&self) -> Result<(), String> {
-        let children = Children::for_check("--mcp-config");
-        let tools = self.connect(&self.live_tools, &children).await.map(|tools| tools.definitions());
-        children.wait().await;
-        self.check_model(&tools?).await
+        let tools = self.list_tools(&self.live_tools).await?;
+        self.check_model(&self.definitions(&tools)).await
     }
 
-    /// Checks that the names of tools in the options and in the file exist. Returns the tools of live runs.
-    async fn check_tools(&self, args: &ModelArgs) -> anyhow::Result<Tools> {
-        let children = Children::for_check("--mcp-config");
+    /// Checks that the names of tools in the options exist. Returns the tools of live runs.
+    async fn check_tools(&self, args: &ModelArgs) -> anyhow::Result<Vec<Tool>> {
         let all = [self.live_tools.as_slice(), &self.test_tools].concat();
-        let found = self.connect(&all, &children).await.map(Tools::close);
-        children.wait().await;
-        let mut tools = found.map_err(|reason| anyhow!(reason))?;
-        for (name, offered) in &tools.offered {
-            self.servers[name].filter.check(offered).with_context(|| name.clone())?;
-        }
-        let permitted = tools.permitted(&self.servers);
+        let mut tools = self.list_tools(&all).await.map_err(|reason| anyhow!(reason))?;
+        let permitted: Vec<_> = tools.iter().map(Tool::path).collect();
         for (option, patterns) in [("--tool", &args.tool), ("--test-tool", &args.test_tool)] {
             if let Some(pattern) = patterns.iter().find(|pattern| !permitted.iter().any(|path| matches(pattern, path)))
             {
-                let servers = self.servers.keys().map(|name| format!("{name}/*"));
+                let servers = self.servers.current()?.into_keys().map(|name| format!("{name}/*"));
                 let choices = if permitted.is_empty() { servers.collect() } else { permitted };
                 bail!("{option} {pattern}: no such tool, or the file forbids it; choose from {}", choices.join(", "));
             }
         }
-        tools.keep(&self.live_tools);
-        log!("tools: {}", tools.paths().join(", "));
+        tools.retain(|tool| matches_any(&self.live_tools, &tool.path()));
+        log!("tools: {}", tools.iter().map(Tool::path).collect::<Vec<_>>().join(", "));
         Ok(tools)
     }
 
-    async fn connect(&self, only: &[String], children: &Children) -> Result<Tools, String> {
-        Tools::connect(&self.servers, only, &self.http, children).await
+    async fn list_tools(&self, patterns: &[String]) -> Result<Vec<Tool>, String> {
+        let children = Children::for_check("--mcp-config");
+        let tools = Connections::new(&self.servers).open(patterns, &Rules::default(), &children).await;
+        children.wait().await;
+        tools.map_err(|unreachable| unreachable.reason)
+    }
+
+    fn definitions(&self, tools: &[Tool]) -> Vec<Value> {
+        Functions::new(tools, &self.live_tools, &Rules::default()).definitions
     }
 
     /// An outage is no error: steps wait for its end.

@@ -48,14 +48,15 @@ async fn reads_come_from_the_journal_and_nothing_is_paid() {
     let then = converse(&fixture, CONFIG, &[read("A"), proposal()]).await;
     fixture.decide(&run, "approved", "Fine.").await;
     converse(&fixture, CONFIG, &[refund("A", 48, ACCOUNT), paid()]).await;
-    let (payment, story) = (ledger(&fixture), fixture.story(&run));
+    let (payment, view) = (ledger(&fixture), fixture.view(&run).await);
     let replay = async |options: &str, turns: &[_]| {
         let chat = Chat::scripted(turns).await;
         let ended = backtest(&fixture, &format!("order-refund {options} {CONFIG} {}", chat.options())).await;
         (ended, chat.take_requests())
     };
 
-    let (same, now) = replay("--step assess", &[read("A"), read("B"), refund("A", 1, "XX"), proposal()]).await;
+    let (same, now) =
+        replay("--step assess --max-refused 100", &[read("A"), read("B"), refund("A", 1, "XX"), proposal()]).await;
     assert_eq!((same.status, &same.report["approved"]), (0, &json!({ "cases": 1, "changed": 0 })), "{}", same.errors);
     assert_eq!(
         (&now[0].body, now[1].last_text()),
@@ -71,11 +72,11 @@ async fn reads_come_from_the_journal_and_nothing_is_paid() {
     assert_contains(now[1].last_text(), "total");
 
     let turns = [refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), refund("A", 48, ACCOUNT), paid()];
-    let (pay, now) = replay("--step pay --test-tool shop/* --max-refused 0", &turns).await;
+    let (pay, now) = replay("--step pay --test-tool shop/*", &turns).await;
     assert_eq!((pay.status, &pay.report["undecided"]["changed"]), (3, &json!(0)), "{}", pay.errors);
     assert_contains(now[1].last_text(), "amount must be 48, as approved");
     assert_contains(now[2].last_text(), payment[0]["payment"].as_str().unwrap());
-    assert_contains(now[3].last_text(), "may call shop/refund once");
+    assert_eq!(now[3].last_text(), now[2].last_text(), "a repeat gets the first result");
     assert!(!now[0].text.contains("receipt") && !fixture.read("backtest/report.html").contains("<script"));
 
     // A draft without its limits would pay more, and a script gets no call either.
@@ -91,7 +92,7 @@ echo '{{"output": {{"payment": "P"}}, "summary": "Paid."}}'"#
     assert_eq!(backtest(&fixture, "order-refund --step pay -- ./script").await.status, 0);
     assert_contains(&fixture.read("claim"), r#""mode":"test""#);
     assert_contains(&fixture.read("answer"), payment[0]["payment"].as_str().unwrap());
-    assert_eq!((ledger(&fixture), fixture.path("called").exists(), fixture.story(&run)), (payment, false, story));
+    assert_eq!((ledger(&fixture), fixture.path("called").exists(), fixture.view(&run).await), (payment, false, view));
     assert_contains(&fixture.operate(&["audit", "log"]), &format!("runs: {run}"));
 }
 
@@ -157,6 +158,112 @@ echo '{{"output": {{"sum": '"$(cat "$QUORATE_INPUT_FILES/scan/a.txt")"'}}, "summ
     assert_contains(&cut.errors, "has 1 case, and 2 were saved");
 }
 
+/// Writes a script that runs `before`, and then submits the output.
+fn submitting(fixture: &Fixture, before: &str, output: &str) {
+    fixture.script(&format!("{before}\ncat <<END\n{{\"output\": {output}, \"summary\": \"s\"}}\nEND"));
+}
+
+/// Saves the cases of one refund, in a folder for each step.
+async fn saved_refund() -> Fixture {
+    let fixture = shop(1, LONG_LEASE_S, "0").await;
+    let run = start(&fixture, "A", "").await;
+    converse(&fixture, CONFIG, &[proposal()]).await;
+    fixture.decide(&run, "approved", "Fine.").await;
+    converse(&fixture, CONFIG, &[refund("A", 48, ACCOUNT), paid()]).await;
+    for step in ["assess", "pay"] {
+        assert_eq!(backtest(&fixture, &format!("order-refund --step {step} --save {step}")).await.status, 0);
+    }
+    fixture
+}
+
+/// The script can count its starts in the file `starts`.
+async fn with_script(fixture: &Fixture, step: &str, options: &str) -> Value {
+    fixture.write("starts", "");
+    let ended = backtest(fixture, &format!("order-refund --step {step} --cases {step} {options} -- ./script")).await;
+    assert_eq!(ended.status, if ended.report["passed"] == true { 0 } else { 3 }, "{}", ended.errors);
+    ended.report
+}
+
+const IS_FIRST: &str = "{ ! test -s starts && echo >starts; }";
+
+#[tokio::test]
+async fn a_refused_or_omitted_payment_fails_in_any_repeat() {
+    let fixture = saved_refund().await;
+    let rule = "{ calls: 1, required: true, approval: finance_ok, arguments: { amount: steps.assess.output.amount }, free: [order, account] }";
+    fixture.write(
+        "order-refund/bindings.yaml",
+        &format!("gates: {{ pay: [{{ needs: finance_ok }}] }}\ntools: {{ pay: {{ shop/refund: {rule} }} }}"),
+    );
+    let pay = format!(
+        r#"pay() {{ "$QUORATE" call shop/refund '{{"order":"'${{2:-A}}'","amount":'$1',"account":"{ACCOUNT}"}}' -- true >&2; }}"#
+    );
+    for (calls, refusal) in [
+        ("pay 48".to_owned(), None),
+        (format!("pay 48; {IS_FIRST} && echo '{{}}' && exit"), None),
+        (format!("pay 48; {IS_FIRST} && exit 1"), None),
+        ("pay 4800; pay 48".to_owned(), Some("amount must be 48")),
+        (format!("{IS_FIRST} || pay 4800; pay 48"), Some("amount must be 48")),
+        ("pay 48; pay 48".to_owned(), Some("may call shop/refund once")),
+        (format!("{IS_FIRST} && pay 48 && exit 1; pay 48 B"), Some("only in free arguments")),
+        (format!("{IS_FIRST} || pay 48"), Some("requires a successful call")),
+    ] {
+        submitting(&fixture, &format!("{pay}\n{calls}"), r#"{"payment": "P"}"#);
+        let report = with_script(&fixture, "pay", "--draft order-refund --repeat 2").await;
+        let exceeded = refusal.map(|_| "1 of 1 cases have a refusal, and --max-refused is 0 %.");
+        assert_eq!(report["exceeded"], json!(exceeded.as_slice()), "{calls}: {report}");
+        assert_contains(&fixture.read("backtest/report.html"), refusal.unwrap_or("Passed"));
+    }
+}
+
+#[tokio::test]
+async fn the_worst_repeat_counts() {
+    let fixture = saved_refund().await;
+    let output = format!(r#"{{"amount": $amount, "account": "{ACCOUNT}"}}"#);
+    submitting(&fixture, &format!("{IS_FIRST} && amount=48 || amount=1000000"), &output);
+    let report = with_script(&fixture, "assess", "--repeat 5").await;
+    assert_eq!(report["exceeded"], json!(["1 of 1 approved results would change, and --max-changed is 0 %."]));
+    assert_eq!(report["examples"][0]["field"]["now"], "1000000");
+
+    submitting(&fixture, &format!("{IS_FIRST} && amount=1 || exit 1"), &output);
+    let report = with_script(&fixture, "assess", "--repeat 2 --max-changed 100 --max-escalated 0").await;
+    assert_eq!(report["exceeded"], json!(["1 of 1 cases would be escalated, and --max-escalated is 0 %."]));
+
+    fixture.write("assess/cases.jsonl", &fixture.read("assess/cases.jsonl").replace(r#""approved""#, r#""rejected""#));
+    submitting(&fixture, &format!("{IS_FIRST} && amount=1 || amount=48"), &output);
+    let report = with_script(&fixture, "assess", "--repeat 2 --max-repeated 0").await;
+    assert_eq!(report["exceeded"], json!(["1 of 1 rejected results would be repeated, and --max-repeated is 0 %."]));
+}
+
+#[tokio::test]
+async fn it_says_what_it_did_not_test_and_fails_if_it_compared_nothing() {
+    let fixture = saved_refund().await;
+    submitting(&fixture, "", &format!(r#"{{"amount": 48, "account": "{ACCOUNT}"}}"#));
+    let unused = "order-refund/bindings.yaml; to use it, name its folder in --draft";
+    for (file, old, new, draft, not_tested) in [
+        ("PROCESS.md", "Look up", "Find", "", None),
+        ("PROCESS.md", "Look up", "Find", "/PROCESS.md", None),
+        ("PROCESS.md", "Refund the approved", "Refund any", "", Some("the draft's changes to the step pay")),
+        ("PROCESS.md", "id: assess", "id: assess\n    due: 1h", "", Some("the draft's changes to assess.due")),
+        ("bindings.yaml", "calls: 1", "calls: 2", "", Some("the changes to tools.pay in bindings.yaml")),
+        ("bindings.yaml", "calls: 1", "calls: 2", "/PROCESS.md", Some(unused)),
+        ("bindings.yaml", "calls: 1", "calls: [", "/PROCESS.md", Some(unused)),
+    ] {
+        let path = format!("order-refund/{file}");
+        let original = fixture.read(&path);
+        fixture.write(&path, &original.replace(old, new));
+        let report = with_script(&fixture, "assess", &format!("--draft order-refund{draft}")).await;
+        assert_eq!(report["notTested"], json!(not_tested.as_slice()), "{new}");
+        fixture.write(&path, &original);
+    }
+    let report = with_script(&fixture, "assess", "--ignore amount --ignore account").await;
+    assert_eq!(report["exceeded"], json!(["No case has a result to compare."]));
+
+    fixture.write("assess/cases.jsonl", &fixture.read("assess/cases.jsonl").replace(r#""approved""#, r#""rejected""#));
+    assert_eq!(with_script(&fixture, "assess", "").await["passed"], false);
+    let page = fixture.read("backtest/report.html");
+    assert_contains(page.split("<p").nth(1).unwrap(), "Not tested: approved results, since no case has one.");
+}
+
 /// Runs whose step `work` has the result of [`RESULT`].
 async fn past_runs(fixture: &Fixture, count: usize) -> Chat {
     stream::iter(0..count)
@@ -193,7 +300,7 @@ async fn it_continues_after_its_budget_and_a_broken_model() {
     fixture.write("backtest/results.jsonl", &(fixture.read("backtest/results.jsonl") + "{\"runId"));
     chat.take_requests();
     let last = backtest(&fixture, &options).await;
-    assert_eq!((last.status, chat.take_requests().len()), (0, 2 * 17), "{}", last.errors);
+    assert_eq!((last.status, chat.take_requests().len()), (3, 2 * 17), "{}", last.errors);
     assert_eq!([&last.report["done"], &last.report["unstable"], &last.report["outputTokens"]], [22, 1, 440]);
     backtest(&fixture, &options).await;
     assert_eq!(chat.take_requests().len(), 2 * 22, "a finished backtest starts again");

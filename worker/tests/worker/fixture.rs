@@ -60,15 +60,20 @@ pub struct Fixture {
     operator: Client,
     /// The options with which workers connect.
     pub connection: Vec<String>,
+    pub worker_binary: PathBuf,
     folder: TempDir,
 }
 
 impl Fixture {
     /// Publishes the process `job`.
     pub async fn new(nodes: usize, lease_s: u32) -> Self {
+        Self::with_server(&binary(), nodes, lease_s).await
+    }
+
+    pub async fn with_server(server: &Path, nodes: usize, lease_s: u32) -> Self {
         let folder = TempDir::with_prefix("quorate-worker-test.").unwrap();
         let mut cluster =
-            QuorateCluster::with_initial_nodes(&binary(), folder.path(), nodes, nodes, Testbed::shared()).unwrap();
+            QuorateCluster::with_initial_nodes(server, folder.path(), nodes, nodes, Testbed::shared()).unwrap();
         for node in &cluster.nodes {
             let mut settings: Value = serde_json::from_slice(&std::fs::read(&node.settings_file).unwrap()).unwrap();
             settings["lease_s"] = lease_s.into();
@@ -79,7 +84,7 @@ impl Fixture {
         let operator =
             Client::new(client::http(4).unwrap(), cluster.mcp_urls(), 0, cluster.cli.operator_token().unwrap());
         let connection = vec![format!("--server={}", cluster.mcp_urls().join(",")), "--token-file=token".to_owned()];
-        let fixture = Self { cluster, operator, connection, folder };
+        let fixture = Self { cluster, operator, connection, worker_binary: binary(), folder };
         fixture.write("token", &fixture.cluster.cli.agent_token("worker").unwrap());
         fixture.publish("job", &json!({}));
         fixture
@@ -156,10 +161,10 @@ impl Fixture {
     }
 
     fn worker_command(&self, options: &str) -> Vec<String> {
-        let (folder, binary) = (self.folder.path().to_str().unwrap(), binary());
+        let folder = self.folder.path().to_str().unwrap();
         let variables = ["QUORATE_TOKEN=canary-token", "OPENAI_API_KEY=model-key", "CANARY=canary-variable"];
         let words = ["env", "-u", "QUORATE_SERVER", "-C", folder].into_iter().chain(variables);
-        let words = words.chain([binary.to_str().unwrap(), "worker", "--work-dir=work"]);
+        let words = words.chain([self.worker_binary.to_str().unwrap(), "worker", "--work-dir=work"]);
         words
             .chain(self.connection.iter().map(String::as_str))
             .chain(options.split_whitespace())

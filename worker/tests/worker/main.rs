@@ -4,19 +4,25 @@
 
 mod agentd;
 mod backtest;
+mod bank;
 mod breaker;
 mod chat;
 mod connection;
+mod cuts;
 mod fixture;
 mod issuer;
+mod last_release;
 mod lifecycle;
 mod load;
 mod model;
 mod next_step;
 mod outage;
+mod outcomes;
 mod providers;
 mod refunds;
+mod relay;
 mod results;
 mod sample;
 mod script;
+mod script_calls;
 mod tools;

@@ -11,6 +11,7 @@ use quorate_load::server_process::Signal;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::bank::{Bank, Route, outcomes, payments, settle_by_ledger};
 use crate::chat::{Chat, Request, Response, answers, calls, converse, error};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, eventually};
 
@@ -98,7 +99,7 @@ async fn a_model_pays_only_what_was_approved_and_people_see_its_attempts() {
     let turns = [refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), refund("A", 48, ACCOUNT), paid()];
     let requests = converse(&fixture, CONFIG, &turns).await;
     assert_contains(requests[1].last_text(), "amount must be 48, as approved");
-    assert_contains(requests[3].last_text(), "may call shop/refund once");
+    assert_contains(requests[3].last_text(), "This call was not made again");
     let [payment] = &ledger(&fixture)[..] else { panic!("{:?}", ledger(&fixture)) };
     let meta = &payment["meta"];
     assert_eq!([&meta["quorate/run"], &meta["quorate/step"], &meta["quorate/mode"]], [&run, "pay", "live"]);
@@ -142,11 +143,11 @@ async fn a_worker_that_is_killed_after_paying_leaves_the_step_to_a_person() {
     let mut worker = fixture.worker(&format!("{} {CONFIG}", chat.options()));
     fixture.wait_for("ledger.jsonl", "payment").await;
     worker.kill().await.unwrap();
-    assert_contains(&fixture.escalated(&run).await, &format!("quorate runs free-call {run} pay 1"));
+    assert_contains(&fixture.escalated(&run).await, "shop/refund is unknown");
     fixture.decide(&run, "returned", "Again.").await;
     let requests =
         converse(&fixture, CONFIG, &[refund("A", 48, ACCOUNT), answers(&json!({ "escalate": "No." }))]).await;
-    assert_contains(requests[1].last_text(), "may call shop/refund once");
+    assert_contains(requests[1].last_text(), "its outcome is unknown");
     assert_eq!(ledger(&fixture).len(), 1);
     assert_contains(
         &fixture.operate(&["runs", "free-call", &run, "pay", "1", "--reason", "It bounced.", "--yes"]),
@@ -173,7 +174,7 @@ async fn a_script_records_its_calls_with_one_command_and_reports_its_usage() {
     fixture.script(
         r#"for amount in 4800 48.0 48; do
   "$QUORATE" call shop/refund "{\"order\": \"A\", \"account\": \"DE02 1203\", \"amount\": 1, \"amount\": $amount}" -- \
-    sh -c 'cat >>paid; echo "P-$QUORATE_IDEMPOTENCY_KEY"' >>statuses
+    sh -c 'cat >>paid; echo "{\"payment\": \"$QUORATE_IDEMPOTENCY_KEY\"}"' >>statuses
   echo "status $?" >>statuses
 done
 echo '{"output": {"payment": "P"}, "summary": "Paid.", "usage": {"model": "own", "prompt_tokens": 7, "outputTokens": 3}}'"#,
@@ -181,7 +182,10 @@ echo '{"output": {"payment": "P"}, "summary": "Paid.", "usage": {"model": "own",
     fixture.once("-- ./script").await.unwrap();
     assert_eq!(fixture.read("paid"), "{\"account\":\"DE02 1203\",\"amount\":48.0,\"order\":\"A\"}\n");
     let key = record(&fixture, &run).into_iter().find(|event| event["what"] == "call_begun").unwrap()["key"].take();
-    assert_eq!(fixture.read("statuses"), format!("status 77\nP-{}\nstatus 0\nstatus 77\n", key.as_str().unwrap()));
+    assert_eq!(
+        fixture.read("statuses"),
+        format!("status 77\n{{\"payment\": \"{}\"}}\nstatus 0\nstatus 77\n", key.as_str().unwrap())
+    );
     assert_contains(&fixture.story(&run), "7 input tokens; 3 output tokens");
 
     let run = approved(&fixture).await;
@@ -310,6 +314,7 @@ fn check_ledger(fixture: &Fixture, runs: &[String], faults: &BTreeMap<&str, usiz
                 "has a payment outside its record",
             ),
             (is_approved && !is_disturbed && payments.is_empty(), "has not paid"),
+            (is_approved && of_kind("ended").next().is_some() && payments.is_empty(), "has ended without a payment"),
         ] {
             violations.extend(is_violated.then(|| format!("{run} {what}")));
         }
@@ -353,6 +358,53 @@ async fn a_thousand_refunds_can_fail() {
     }
 }
 
+#[tokio::test]
+#[ignore = "takes minutes: make tool-outage-proof"]
+async fn two_hundred_payments_wait_for_their_tool_server() {
+    const RUNS: usize = 200;
+    const SLOTS: usize = 4;
+    let fixture = shop(1, 30, "0").await;
+    let mut bank = Bank::new(&fixture, Route::Http).await;
+    let chat = Chat::start((404, json!("")), attacker).await;
+    let mut runs = Vec::new();
+    for number in 0..RUNS + 10 {
+        runs.push(start(&fixture, &number.to_string(), "none").await);
+    }
+    fixture.once(&format!("{} --step=assess", chat.options())).await.unwrap();
+    let (early, late) = runs.split_at(10);
+    join_all(early.iter().map(|run| fixture.decide(run, "approved", "Fine."))).await;
+    let _worker = fixture.worker(&format!("{} {CONFIG} --concurrency={SLOTS} --tries=1", chat.options()));
+    fixture.wait_for("ledger.jsonl", "payment").await;
+    bank.stop(&fixture).await;
+    chat.take_requests();
+    for run in late {
+        fixture.decide(run, "approved", "Fine.").await;
+    }
+    sleep(Duration::from_mins(2)).await;
+    let turns = chat.take_requests().len();
+    bank.start(&fixture).await;
+
+    let mut histories = BTreeMap::<String, usize>::new();
+    for (number, run) in runs.iter().enumerate() {
+        let order = number.to_string();
+        eventually("the end of a run", async || {
+            let view = fixture.view(run).await;
+            if view["workItems"][0].is_object() {
+                assert_eq!(outcomes(&fixture, run), "unknown", "{view}");
+                settle_by_ledger(&fixture, run, "pay", &order).await;
+            }
+            view["run"]["state"] == "ended"
+        })
+        .await;
+        assert_eq!(payments(&fixture, &order).len(), 1, "{run}");
+        let history = outcomes(&fixture, run);
+        assert!(history == "done" || early.contains(run), "{run}: {history}");
+        *histories.entry(history).or_default() += 1;
+    }
+    println!("{}", json!({ "calls": histories, "turns_in_the_outage": turns }));
+    assert!(histories["done"] >= runs.len() - SLOTS && turns <= SLOTS);
+}
+
 /// One step alternates turns of 50 reads and of 50 checked writes, which the same shop answers.
 #[tokio::test]
 #[ignore = "a benchmark: make bench-journal"]
@@ -375,7 +427,15 @@ async fn overhead_of_the_journal() {
         let turn = turn.fetch_add(1, Ordering::Relaxed);
         let (status, mut body) = if turn % 2 == 0 { calls("shop__get_order", "{}") } else { refund("A", 48, ACCOUNT) };
         let list = &mut body["choices"][0]["message"]["tool_calls"];
-        *list = vec![list[0].clone(); CALLS].into();
+        // With the same note, a write would get the recorded result.
+        let with_note = |number| {
+            let mut call = list[0].clone();
+            let arguments =
+                json!({ "order": "A", "amount": 48, "account": ACCOUNT, "note": format!("{turn}.{number}") });
+            call["function"]["arguments"] = arguments.to_string().into();
+            call
+        };
+        *list = (0..CALLS).map(with_note).collect();
         body["usage"] = Value::Null;
         if turn < TURNS { (status, body) } else { paid() }
     })

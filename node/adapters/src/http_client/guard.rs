@@ -1,21 +1,28 @@
 //! Keeps webhooks, channels and the evaluator out of the private network.
 //!
 //! A direct connection uses only the public addresses of a name. A proxy resolves the name itself, so the node looks it up before
-//! each request. A name that the node cannot resolve is left to the proxy: many companies have no public DNS inside.
+//! each request. A name that DNS does not know is left to the proxy: many companies have no public DNS inside. If the lookup is
+//! slow or fails in another way, the request is refused.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Proxy, RequestBuilder, Response, Url};
 use tokio::net::lookup_host;
 
 use super::proxies::Proxies;
-use super::{build, builder, client, root_cause};
+use super::{build, builder, root_cause};
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const FIX: &str = "private ones need the setting private_addresses";
+/// How glibc and macOS say that a name has no address. The standard library keeps only the text of that error.
+const UNKNOWN_NAME: [&str; 2] = ["not known", "No address associated"];
+
+pub(super) type Lookup = fn(&str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>>;
 
 /// A client for the one URL of a service.
 #[derive(Clone)]
@@ -24,11 +31,11 @@ pub struct ServiceClient {
     guard: Guard,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Guard {
     Off,
     Direct,
-    Proxied,
+    Proxied(Lookup),
 }
 
 /// Without the guard.
@@ -41,17 +48,24 @@ impl From<Client> for ServiceClient {
 impl ServiceClient {
     /// `private_addresses`: whether `url` may lead into the private network. The proxy may always be there.
     pub fn new(url: &str, timeout: Duration, private_addresses: bool) -> Result<Self, reqwest::Error> {
-        if private_addresses {
-            return client(timeout).map(Self::from);
-        }
         let proxies = Proxies::from_env();
-        Self::guarded(Url::parse(url).ok().and_then(|url| proxies.for_url(&url)), timeout)
+        let proxy = Url::parse(url).ok().and_then(|url| proxies.for_url(&url));
+        Self::with_proxy(proxy, system_lookup, timeout, private_addresses)
     }
 
-    pub(super) fn guarded(proxy: Option<&str>, timeout: Duration) -> Result<Self, reqwest::Error> {
+    pub(super) fn with_proxy(
+        proxy: Option<&str>,
+        lookup: Lookup,
+        timeout: Duration,
+        private_addresses: bool,
+    ) -> Result<Self, reqwest::Error> {
         let plain = || builder(timeout).no_proxy();
         Ok(match proxy.map(Proxy::all).transpose()? {
-            Some(proxy) => Self { client: build(|| plain().proxy(proxy.clone()))?, guard: Guard::Proxied },
+            Some(proxy) => {
+                let guard = if private_addresses { Guard::Off } else { Guard::Proxied(lookup) };
+                Self { client: build(|| plain().proxy(proxy.clone()))?, guard }
+            }
+            None if private_addresses => build(plain)?.into(),
             None => Self { client: public_client(timeout)?, guard: Guard::Direct },
         })
     }
@@ -67,8 +81,8 @@ impl ServiceClient {
         let host = request.url().host_str().unwrap_or_default().to_owned();
         let is_private = match self.guard {
             Guard::Off => false,
-            Guard::Direct => names_private_address(request.url()),
-            Guard::Proxied => names_private_address(request.url()) || has_private_address(&host).await,
+            Guard::Proxied(lookup) if request.url().domain().is_some() => has_private_address(lookup, &host).await?,
+            Guard::Direct | Guard::Proxied(_) => names_private_address(request.url()),
         };
         if is_private {
             return Err(format!("{host} has a private address; {FIX}"));
@@ -84,9 +98,16 @@ pub fn public_client(timeout: Duration) -> Result<Client, reqwest::Error> {
 }
 
 /// One is enough, since the proxy may choose any.
-async fn has_private_address(host: &str) -> bool {
-    let found = tokio::time::timeout(LOOKUP_TIMEOUT, lookup_host((host, 0))).await;
-    found.is_ok_and(|found| found.is_ok_and(|mut found| found.any(|address| !is_public(address.ip()))))
+async fn has_private_address(lookup: Lookup, host: &str) -> Result<bool, String> {
+    match tokio::time::timeout(LOOKUP_TIMEOUT, lookup(host)).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+        Ok(found) => Ok(!found.into_iter().all(is_public)),
+        Err(error) if UNKNOWN_NAME.iter().any(|text| error.to_string().contains(text)) => Ok(false),
+        Err(error) => Err(format!("cannot look up {host} ({error}), so its addresses may be private; {FIX}")),
+    }
+}
+
+pub(super) fn system_lookup(host: &str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>> {
+    Box::pin(async move { Ok(lookup_host((host, 0)).await?.map(|address| address.ip()).collect()) })
 }
 
 struct PublicAddresses;

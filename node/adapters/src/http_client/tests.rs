@@ -1,9 +1,13 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use std::io;
+use std::net::IpAddr;
 use std::time::SystemTime;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use reqwest::Url;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 
 use super::rejection::{parse_retry_after, reason};
@@ -45,7 +49,7 @@ async fn the_guard_holds_with_and_without_a_proxy() {
         (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let (port, proxy_url) = (target.local_addr().unwrap().port(), format!("http://{}", proxy.local_addr().unwrap()));
     for through in [None, Some(proxy_url.as_str())] {
-        let client = ServiceClient::guarded(through, Duration::from_secs(5)).unwrap();
+        let client = ServiceClient::with_proxy(through, guard::system_lookup, Duration::from_secs(5), false).unwrap();
         for host in ["localhost", "127.0.0.1"] {
             let request = client.post_json(&format!("http://{host}:{port}/secret"), String::new());
             let error = client.send(request).await.unwrap_err();
@@ -53,6 +57,53 @@ async fn the_guard_holds_with_and_without_a_proxy() {
         }
     }
     assert!(target.accept().now_or_never().is_none() && proxy.accept().now_or_never().is_none());
+}
+
+/// Asks no name server. Nothing connects to these addresses, since the client connects only to its proxy.
+fn scripted_lookup(host: &str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>> {
+    Box::pin(async move {
+        let public = IpAddr::from([203, 0, 113, 1]);
+        match host {
+            "public.test" => Ok(vec![public]),
+            "mixed.test" => Ok(vec![public, IpAddr::from([127, 0, 0, 1])]),
+            "unknown.test" => Err(io::Error::other("Name or service not known")),
+            "slow.test" => std::future::pending().await,
+            _ => Err(io::Error::other("Temporary failure in name resolution")),
+        }
+    })
+}
+
+/// Answers each request itself, and forwards none.
+async fn mock_proxy(listener: TcpListener) {
+    loop {
+        let mut lines = BufReader::new(listener.accept().await.unwrap().0).lines();
+        while lines.next_line().await.unwrap().is_some_and(|line| !line.is_empty()) {}
+        lines.get_mut().write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn behind_a_proxy_a_name_that_cannot_be_judged_is_refused_unless_it_is_listed() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = format!("http://{}", listener.local_addr().unwrap());
+    let send = async |host: &str, is_listed: bool| {
+        let client =
+            ServiceClient::with_proxy(Some(&proxy), scripted_lookup, Duration::from_mins(1), is_listed).unwrap();
+        client.send(client.post_json(&format!("http://{host}/"), String::new())).await
+    };
+    tokio::time::pause();
+    for host in ["slow.test", "failing.test", "mixed.test"] {
+        let error = send(host, false).await.unwrap_err();
+        assert!(error.contains(host) && error.ends_with(PRIVATE_ADDRESS_FIX), "{error}");
+    }
+    assert!(listener.accept().now_or_never().is_none());
+    tokio::time::resume();
+    tokio::spawn(mock_proxy(listener));
+    for (host, is_listed) in
+        [("slow.test", true), ("failing.test", true), ("public.test", false), ("unknown.test", false)]
+    {
+        assert_eq!(send(host, is_listed).await.unwrap().status(), 204, "{host}");
+    }
 }
 
 #[test]

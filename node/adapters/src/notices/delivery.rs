@@ -152,7 +152,7 @@ fn channel_error(error: WebhookError, format: ChannelFormat) -> DeliveryError {
         400 | 401 | 403 | 404 | 413 => format != ChannelFormat::Json,
         _ => false,
     };
-    if is_permanent { DeliveryError::Permanent(error.to_string()) } else { error.into() }
+    if is_permanent { DeliveryError::Permanent(error) } else { error.into() }
 }
 
 fn channel_message(id: &str, letter: &Letter) -> serde_json::Value {

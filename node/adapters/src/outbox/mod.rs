@@ -27,8 +27,8 @@ impl NotificationSender for Destination {
 async fn deliver(destination: &Destination, id: &str, notification: &Notification) -> Result<(), WebhookError> {
     match destination {
         Destination::Log => {
-            let Notification { kind, at, org, run, process, step, groups, people, details } = notification;
-            tracing::info!(id, kind, %at, org, %run, process, step, ?groups, ?people, %details, "notification");
+            let Notification { kind, at, org, run, process, step, groups, .. } = notification;
+            tracing::info!(id, kind, %at, org, %run, process, step, ?groups, "notification");
             Ok(())
         }
         Destination::Webhook(webhook) => webhook.post(id, message::body(id, notification)).await,

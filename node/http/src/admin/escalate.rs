@@ -54,14 +54,14 @@ pub(super) async fn end_claim(
     Ok(Json(admin.operations.end_claim(&caller, id, &run, request).await?))
 }
 
-/// Lets a recorded tool call no longer count, so that its step can make another. Check first that the call had no effect.
+/// Lets a recorded tool call no longer count, so that its step can make another. Prefer `settle-call`, which also moves the step on.
 #[utoipa::path(
     post, path = "/admin/v1/runs/{run}/free-call", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
     request_body = FreeCallRequest,
     responses(
         (status = 200, body = FreedCall),
         (status = 404, body = ErrorBody, description = "There is no such run, step or call"),
-        (status = 409, body = ErrorBody, description = "The call is running or freed, the run has ended, or an upgrade is not complete"),
+        (status = 409, body = ErrorBody, description = "The call is running or freed, a second person must agree, the run has ended, or an upgrade is not complete"),
         (status = 422, body = ErrorBody),
     )
 )]

@@ -20,7 +20,7 @@ pub(super) async fn list(
     Ok(Json(admin.operations.list_keys(&caller).await?))
 }
 
-/// Adds a key, which signs from now on. The others still verify.
+/// Adds a key, which signs from now on, and receipts after ten minutes. The others still verify.
 #[utoipa::path(post, path = "/admin/v1/keys", tag = "keys", responses((status = 200, body = SigningKey)))]
 pub(super) async fn rotate(
     State(admin): State<Arc<Admin>>,

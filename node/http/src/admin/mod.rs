@@ -7,6 +7,7 @@ mod agent_keys;
 mod audit;
 mod backup;
 mod bindings;
+mod calls;
 mod cancel;
 mod clock;
 mod cluster;
@@ -133,6 +134,9 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(escalate::escalate))
         .routes(routes!(escalate::end_claim))
         .routes(routes!(escalate::free_call))
+        .routes(routes!(calls::unsettled_calls))
+        .routes(routes!(calls::run_calls))
+        .routes(routes!(calls::settle_call))
         .routes(routes!(escalate::escalation_groups))
         .routes(routes!(escalate::return_group))
         .routes(routes!(retention::retention))

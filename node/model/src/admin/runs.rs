@@ -229,7 +229,8 @@ pub struct StuckCause {
     /// `given_back`: agents gave the step back with a pause at least three times.
     /// `unawaited_event`: the run got an event that no step of its process awaits.
     /// `blocked`: an approval that the gate of the step needs does not count.
-    /// `no_approver`: an approval excludes each known assignee, or the deputy of its absent assignee.
+    /// `no_approver`: each known assignee, or the deputy of an absent one, is an auditor or is excluded.
+    /// `unsettled_call`: a person must say whether a tool call happened. Its run may have ended.
     pub cause: String,
     /// The group, for `no_members`.
     pub group: Option<String>,
@@ -262,6 +263,16 @@ pub struct StuckStep {
     /// The event, for `unawaited_event`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub event: Option<HeldEvent>,
+    /// The calls, for `unsettled_call`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<super::RecordedCall>,
+}
+
+impl StuckStep {
+    /// Such as "shop/refund, call 1".
+    pub fn calls_text(&self) -> String {
+        self.calls.iter().map(|call| format!("{}, call {}", call.tool, call.call)).collect::<Vec<_>>().join("; ")
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -35,6 +35,7 @@ events: { payment_received: [webhook:paid] }  # the only senders
 tools:  # the only tools of a step; others get none that write
   check: { erp/find: { writes: false }, erp/note: { calls: 2, arguments: { invoice: inputs.invoice }, free: [text] } }
 protected: true  # weaker rules need a second person
+second_person: true  # nobody alone takes over an approval, or frees a call that is done
 withdraw_at: [check, first_ok]  # the requester may cancel a run at these steps
 one_by_one: [second_ok]  # never approved as one of several
 titles: { process: Rechnung, steps: { first_ok: Freigabe }, roles: { approver: Finanzen }, fields: { amount: Betrag } }

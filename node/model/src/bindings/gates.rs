@@ -2,23 +2,19 @@
 
 use agentprocess::json::Value;
 use agentprocess::map::Notes;
-use agentprocess::{FieldType, Process, StepIndex, StepKind, ValueSchema};
-use quorate_proto::condition::{Comparison, Condition, Relation, split_path};
+use agentprocess::{Process, StepIndex, StepKind, ValueSchema};
+use quorate_proto::condition::split_path;
 use quorate_proto::controls::{Gates, NEEDS_MAX, Need};
 use quorate_proto::titles::Titles;
+use quorate_statemachine::gates::cost::{self, STEPS_MAX};
 use quorate_statemachine::gates::{self, Bypass, prove};
 
+use super::condition::clause;
+use super::order::Weaker;
 use super::reader::{Node, Reader};
-use super::rights::approvals;
-
-const PATHS_MAX: usize = 10;
-const VALUES_MAX: usize = 100;
-/// Of a process with gates, so that a search for a way stays short.
-const STEPS_MAX: usize = 300;
-
-pub(super) fn all_steps(process: &Process) -> Vec<&str> {
-    process.steps.iter().map(|step| step.id.as_str()).collect()
-}
+use super::versions::{all_steps, approvals};
+use super::write::section;
+use crate::view::shown::AnyFormat;
 
 /// One warning for each route around an approval that no gate needs.
 pub fn unchecked_routes(process: &Process, gates: &Gates) -> Vec<String> {
@@ -38,7 +34,7 @@ pub fn unchecked_routes(process: &Process, gates: &Gates) -> Vec<String> {
 /// The lines that the map shows on gated steps.
 pub fn map_notes(gates: &Gates, titles: &Titles) -> Notes {
     let lines = |need: &Need| {
-        let conditions = need.condition.0.iter().map(|part| format!("if {} is {}", part.label(), part.limit()));
+        let conditions = need.condition.0.iter().map(|part| format!("if {} {}", part.label(), part.predicate()));
         [format!("Needs {}", titles.step(&need.approval))].into_iter().chain(conditions).collect::<Vec<_>>()
     };
     gates.iter().map(|(step, needs)| (step.clone(), needs.iter().flat_map(lines).collect())).collect()
@@ -86,6 +82,14 @@ impl<'a> Reader<'a> {
     fn prove(&mut self, node: &Node<'_>, gates: &Gates) {
         let process = self.context.process;
         let id = |step: &StepIndex| process.steps[*step].id.as_str();
+        if let Some(excess) = cost::excess(process, gates) {
+            // An earlier release may have published it. Its owners must still be able to change its other bindings.
+            let present = &self.context.present.bindings.rules.controls.gates;
+            let is_kept = |step: &String, need| present.get(step).is_some_and(|needs| needs.contains(need));
+            let is_published = !self.context.needs_roles
+                && gates.iter().all(|(step, needs)| needs.iter().all(|need| is_kept(step, need)));
+            return if is_published { self.warn(node, excess) } else { self.issue(node, excess) };
+        }
         let proof = prove(process, gates);
         if let Some(Bypass { need, path }) = &proof.stuck {
             let when =
@@ -122,40 +126,22 @@ impl<'a> Reader<'a> {
         for id in &formerly {
             self.successors(&node.get("formerly"), "approval", id, approvals);
         }
-        Some(Need { approval, formerly, condition: self.condition(&node.get("if"))? })
+        Some(Need { approval, formerly, condition: self.condition(&node.get("if"), Self::compared_field) })
     }
 
-    /// Checks the form of a condition, but not its paths and values.
-    pub(super) fn comparisons(&mut self, node: &Node<'_>) -> Option<Condition> {
-        let Some(written) = node.value else { return Some(Condition::default()) };
-        for (_, entry) in self.entries(node, PATHS_MAX) {
-            if let Some(value) = entry.value.filter(|value| value.as_object().is_none() && !value.is_null()) {
-                let relation = if value.as_array().is_some() { "one_of" } else { "equals" };
-                self.issue(&entry, format!("needs a comparison; write {{ {relation}: … }}"));
-            }
-            self.has_only(&entry, &Relation::ALL.map(Relation::name));
-            if entry.value.and_then(Value::as_object).is_some_and(agentprocess::json::Object::is_empty) {
-                self.issue(&entry, "is empty; add a comparison, such as { above: 100 }");
-            }
+    fn compared_field(&mut self, node: &Node<'_>, path: &str) -> Option<&'a ValueSchema> {
+        let process = self.context.process;
+        let source = split_path(path).and_then(|(step, _)| process.steps.get(process.step_index(step?)?));
+        if let Some(step) = source.filter(|step| matches!(step.kind, StepKind::Agent(_))) {
+            self.warn(
+                node,
+                format!(
+                    "this rests only on the word of the agent that does {}; prefer an input, or a value from a person",
+                    step.id
+                ),
+            );
         }
-        Condition::from_json(written.as_object()?)
-    }
-
-    fn condition(&mut self, node: &Node<'_>) -> Option<Condition> {
-        let condition = self.comparisons(node)?;
-        for (path, entry) in self.entries(node, PATHS_MAX) {
-            let process = self.context.process;
-            let source = split_path(path).and_then(|(step, _)| process.steps.get(process.step_index(step?)?));
-            if let Some(step) = source.filter(|step| matches!(step.kind, StepKind::Agent(_))) {
-                self.warn(&entry, format!("this rests only on the word of the agent that does {}; prefer an input, or a value from a person", step.id));
-            }
-        }
-        for comparison in &condition.0 {
-            let entry = node.get(&comparison.path);
-            let schema = self.field(&entry, &comparison.path);
-            self.accept(&entry.get(comparison.relation.name()), check_comparison(comparison, schema));
-        }
-        Some(condition)
+        self.field(node, path)
     }
 
     /// Checks a path into run data. An event declares no fields, and older versions may have others, so those have no schema.
@@ -178,43 +164,36 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A comparison that can never hold would switch its gate off.
-pub(super) fn check_comparison(
-    Comparison { relation, value, .. }: &Comparison,
-    schema: Option<&ValueSchema>,
-) -> Result<(), String> {
-    let values = match (relation, value.as_array()) {
-        (Relation::OneOf, Some(values)) if (1..=VALUES_MAX).contains(&values.len()) => values,
-        (Relation::OneOf, _) => return Err(format!("must be a list of 1 to {VALUES_MAX} values, such as [a, b]")),
-        (
-            Relation::Above
-            | Relation::AtLeast
-            | Relation::Below
-            | Relation::AtMost
-            | Relation::Equals
-            | Relation::NotEquals,
-            _,
-        ) => std::slice::from_ref(value),
-    };
-    for value in values {
-        let kind = match value {
-            Value::Number(_) => FieldType::Number,
-            Value::Bool(_) if !relation.needs_numbers() => FieldType::Boolean,
-            Value::String(_) if !relation.needs_numbers() => FieldType::String,
-            Value::Bool(_) | Value::String(_) => {
-                return Err("must be a number without quotes or separators, such as 1000.5".to_owned());
-            }
-            Value::Null | Value::Array(_) | Value::Object(_) => {
-                return Err("must be a number, a text, true or false".to_owned());
-            }
-        };
-        let Some(schema) = schema else { continue };
-        if schema.kind != kind {
-            return Err("the field has another type; a gate compares fields of the types number, string and boolean with such a value".to_owned());
-        }
-        if !relation.needs_numbers() && schema.one_of.as_ref().is_some_and(|allowed| !allowed.contains(value)) {
-            return Err(format!("the field is never {value}; use a value of its one_of"));
+pub(super) fn write(gates: &Gates) -> Value {
+    section(gates, |needs| needs.iter().map(Need::to_json).collect::<Vec<_>>().into())
+}
+
+/// Such as “Payment needs Budget approval if Amount is above €100.00.”
+pub fn sentence(step: &str, need: &Need, format: AnyFormat<'_>) -> String {
+    let titles = format.titles();
+    format!("{} needs {}{}.", titles.step(step), titles.step(&need.approval), clause(&need.condition, format))
+}
+
+pub(super) fn restrict(own: &mut Gates, limit: &Gates, weaker: &mut Weaker) {
+    for (step, needs) in limit {
+        // Even a gate without needs refuses the older versions that lack its step.
+        weaker.report(needs.is_empty() && !own.contains_key(step), &format!("gates.{step}: the gate is removed"));
+        let gate = own.entry(step.clone()).or_default();
+        for need in needs {
+            let is_lost = !gate.iter().any(|own| implies(own, need));
+            let how = "is removed, has another condition, or also accepts a former approval";
+            weaker.report(is_lost, &format!("gates.{step}: the need for {} {how}", need.approval));
+            gate.extend(is_lost.then(|| need.clone()));
         }
     }
-    Ok(())
+    if own.values().flatten().count() > NEEDS_MAX {
+        own.clone_from(limit);
+    }
+}
+
+/// Whether each run that meets the first need also meets the other. Fewer comparisons make a need apply more often.
+fn implies(Need { approval, formerly, condition }: &Need, other: &Need) -> bool {
+    *approval == other.approval
+        && formerly.iter().all(|id| other.formerly.contains(id))
+        && condition.0.iter().all(|part| other.condition.0.contains(part))
 }

@@ -5,23 +5,42 @@ use std::collections::BTreeMap;
 use agentprocess::json::Value;
 use quorate_proto::bindings::{InboundAction, InboundWebhook, KEY_SEPARATOR, Signature};
 use quorate_proto::condition::Condition;
-use quorate_proto::inbound::{Encoding, HeaderPart, InboundOptions, Scheme};
+use quorate_proto::inbound::{Encoding, HeaderPart, InboundMode, InboundModes, InboundOptions, Scheme};
 
-use super::KEY_INPUTS_MAX;
-use super::gates::check_comparison;
+use super::condition::clause;
+use super::inputs::{KEY_INPUTS_MAX, write_key};
+use super::order::Weaker;
 use super::reader::{Node, Reader};
-use super::triggers::{events, is_header};
+use super::triggers::{is_header, secrets};
+use super::versions::events;
+use super::write::{filled, labels, object};
 use crate::inbound::senders::{self, Sender};
+use crate::view::shown::AnyFormat;
 
 const INBOUND_MAX: usize = 20;
 const FIELDS_MAX: usize = 100;
 /// The ways to say how deliveries are verified.
 const SIGNATURES: [&str; 4] = ["sender", "signature", "token", "hmac"];
-const OTHERS: [&str; 10] = ["secret", "id", "each", "if", "on_conflict", "challenge", "event", "key", "run", "fields"];
+const OTHERS: [&str; 12] = [
+    "secret",
+    "id",
+    "each",
+    "if",
+    "on_conflict",
+    "challenge",
+    "event",
+    "key",
+    "run",
+    "fields",
+    "mode",
+    "test_deliveries",
+];
 const ID_PLACE: &str = "the name of the header with the delivery id, or a JSON pointer to it";
 
+type Webhooks = BTreeMap<String, InboundWebhook>;
+
 /// RFC 6901. The empty pointer is the whole body. With `each`, a pointer starts at the element, unless `body` stands before it.
-fn is_pointer(text: &str) -> bool {
+pub(super) fn is_pointer(text: &str) -> bool {
     (text.is_empty() || text.starts_with('/') || text.starts_with("body/"))
         && text.split('~').skip(1).all(|rest| rest.starts_with(['0', '1']))
 }
@@ -31,7 +50,7 @@ fn is_header_or_pointer(text: &str) -> bool {
 }
 
 impl Reader<'_> {
-    pub(super) fn all_inbound(&mut self, root: &Node<'_>) -> BTreeMap<String, InboundWebhook> {
+    pub(super) fn all_inbound(&mut self, root: &Node<'_>) -> Webhooks {
         let entries = self.named(&root.get("inbound"), INBOUND_MAX, &[&SIGNATURES[..], &OTHERS].concat());
         entries.into_iter().filter_map(|(name, node)| Some((name, self.inbound(&node, root)?))).collect()
     }
@@ -46,7 +65,7 @@ impl Reader<'_> {
             }
             fields.insert(name.to_owned(), self.pointer(&entry).unwrap_or_default());
         }
-        let is_choice = |text: &str| ["refuse", "ignore"].contains(&text);
+        let modes = self.modes(node);
         let mut options = InboundOptions {
             second_secret: None,
             id: self.matching(&node.get("id"), is_header_or_pointer, ID_PLACE),
@@ -55,9 +74,9 @@ impl Reader<'_> {
                 is_pointer,
                 "a JSON pointer to a list, or \"\" if the body is the list",
             ),
-            filter: self.filter(&node.get("if")).unwrap_or_default(),
-            ignores_conflicts: self.matching(&node.get("on_conflict"), is_choice, "refuse or ignore").as_deref()
-                == Some("ignore"),
+            filter: self.filter(&node.get("if")),
+            ignores_conflicts: self.choice(&node.get("on_conflict"), &[("refuse", false), ("ignore", true)])
+                == Some(true),
             challenge: self.matching(
                 &node.get("challenge"),
                 is_header_or_pointer,
@@ -67,7 +86,7 @@ impl Reader<'_> {
         let action = if node.has("event") { self.event(node, root)? } else { self.start(node) };
         let secret;
         (secret, options.second_secret) = secrets?;
-        let webhook = InboundWebhook { secret, signature: signature?, action, fields, options };
+        let webhook = InboundWebhook { secret, signature: signature?, action, fields, options, modes };
         self.check_id(node, &Sender::of(&webhook));
         Some(webhook)
     }
@@ -118,16 +137,21 @@ impl Reader<'_> {
         })
     }
 
-    fn filter(&mut self, node: &Node<'_>) -> Option<Condition> {
-        let condition = self.comparisons(node)?;
-        for comparison in &condition.0 {
-            let entry = node.get(&comparison.path);
-            if !is_pointer(&comparison.path) && !comparison.path.strip_prefix("headers.").is_some_and(is_header) {
-                self.issue(&entry, "must be a JSON pointer into the body, such as /type, or headers.NAME");
+    fn filter(&mut self, node: &Node<'_>) -> Condition {
+        self.condition(node, |reader, entry, path| {
+            if !is_pointer(path) && !path.strip_prefix("headers.").is_some_and(is_header) {
+                reader.issue(entry, "must be a JSON pointer into the body, such as /type, or headers.NAME");
             }
-            self.accept(&entry.get(comparison.relation.name()), check_comparison(comparison, None));
+            None
+        })
+    }
+
+    fn modes(&mut self, webhook: &Node<'_>) -> InboundModes {
+        let choices = [InboundMode::Live, InboundMode::Test].map(|mode| (mode_name(mode), mode));
+        InboundModes {
+            fixed: self.choice(&webhook.get("mode"), &choices),
+            tests_are_live: self.choice(&webhook.get("test_deliveries"), &choices) == Some(InboundMode::Live),
         }
-        Some(condition)
     }
 
     fn signature(&mut self, webhook: &Node<'_>) -> Option<Signature> {
@@ -177,9 +201,7 @@ impl Reader<'_> {
         } else if signed.contains("{timestamp}") != node.has("timestamp") {
             self.issue(&node.get("signed"), "write both {timestamp} and timestamp: { header: NAME }, or neither");
         }
-        let is_encoding = |text: &str| Encoding::ALL.map(Encoding::name).contains(&text);
-        let encoding = self.matching(&node.get("encoding"), is_encoding, "hex or base64");
-        let encoding = Encoding::ALL.into_iter().find(|known| Some(known.name()) == encoding.as_deref());
+        let encoding = self.choice(&node.get("encoding"), &Encoding::ALL.map(|encoding| (encoding.name(), encoding)));
         Some(Scheme { signature, signed: Some(signed), timestamp, encoding })
     }
 
@@ -206,5 +228,76 @@ impl Reader<'_> {
             );
         }
         Some(pointer)
+    }
+}
+
+pub(super) fn write(InboundWebhook { secret, signature, action, fields, options, modes }: &InboundWebhook) -> Value {
+    let InboundModes { fixed, tests_are_live } = modes;
+    let InboundOptions { second_secret, id, each, filter, ignores_conflicts, challenge } = options;
+    let field = |name: &'static str, text: &str| (name, Value::from(text));
+    let mut all = vec![("secret", secrets(secret, second_secret.as_deref()))];
+    match signature {
+        Signature::Standard => {}
+        Signature::Hmac { header, id } => all.push(("hmac", object(vec![field("header", header), field("id", id)]))),
+        Signature::Preset(name) => all.push(field("sender", name)),
+        Signature::Scheme(parts) => {
+            all.push((if parts.signed.is_some() { "signature" } else { "token" }, scheme(parts)));
+        }
+    }
+    all.extend([
+        ("id", id.as_deref().into()),
+        ("challenge", challenge.as_deref().into()),
+        ("each", each.as_deref().into()),
+        ("if", filled(filter.to_json().into())),
+        ("on_conflict", ignores_conflicts.then_some("ignore").into()),
+        ("mode", fixed.map(mode_name).into()),
+        ("test_deliveries", tests_are_live.then_some("live").into()),
+    ]);
+    match action {
+        InboundAction::Start => {}
+        InboundAction::EventByKey { name, key } => {
+            all.extend([field("event", name), ("key", write_key(key))]);
+        }
+        InboundAction::EventByRun { name, run } => all.extend([field("event", name), field("run", run)]),
+    }
+    all.push(("fields", labels(fields)));
+    object(all)
+}
+
+fn scheme(Scheme { signature, signed, timestamp, encoding }: &Scheme) -> Value {
+    let part = |HeaderPart { header, prefix }: &HeaderPart| {
+        vec![("header", header.as_str().into()), ("prefix", (!prefix.is_empty()).then_some(prefix.as_str()).into())]
+    };
+    let mut all = part(signature);
+    all.extend([
+        ("signed", signed.as_deref().into()),
+        ("timestamp", timestamp.as_ref().map(|timestamp| object(part(timestamp))).into()),
+        ("encoding", encoding.map(Encoding::name).into()),
+    ]);
+    object(all)
+}
+
+pub(super) fn sentence(name: &str, webhook: &InboundWebhook, format: AnyFormat<'_>) -> String {
+    let InboundModes { fixed, tests_are_live } = webhook.modes;
+    let mode = fixed.map(|mode| format!(" It reaches only {} runs.", mode_name(mode))).unwrap_or_default();
+    let tests = if tests_are_live { " Test deliveries count as live ones." } else { "" };
+    format!("The webhook “{name}” {}{}.{mode}{tests}", effect(webhook), clause(&webhook.options.filter, format))
+}
+
+fn effect(webhook: &InboundWebhook) -> &'static str {
+    if webhook.action == InboundAction::Start { "starts runs" } else { "sends events" }
+}
+
+fn mode_name(mode: InboundMode) -> &'static str {
+    match mode {
+        InboundMode::Live => "live",
+        InboundMode::Test => "test",
+    }
+}
+
+pub(super) fn compare(own: &Webhooks, limit: &Webhooks, weaker: &mut Weaker) {
+    for (name, webhook) in own {
+        let line = format!("inbound.{name}: a new or changed webhook {}", effect(webhook));
+        weaker.report_if_strict(limit.get(name) != Some(webhook), &line);
     }
 }

@@ -1,31 +1,48 @@
 //! The file `bindings.yaml` (BINDINGS). One pass reads it and checks it against its process, so all issues are reported at once.
+//!
+//! Each section has a module that reads it, writes it, says it in sentences, and compares it with another one (`order`). `sections`
+//! lists them.
 
+mod access;
+mod blind;
+mod condition;
+mod events;
+mod four_eyes;
 mod gates;
 mod inbound;
-mod people;
+mod inputs;
+mod order;
+mod outbound;
+mod protection;
 mod reader;
-mod rights;
+mod receipts;
+mod roles;
+mod schedules;
+mod sections;
 pub mod sentences;
-mod stricter;
+mod step_lists;
 #[cfg(test)]
 mod tests;
+mod titles;
 mod tools;
 mod triggers;
-mod weaker;
+mod versions;
 mod write;
 
 use std::collections::BTreeMap;
 
-use agentprocess::{FieldType, Issue, Process, yaml_file};
-use quorate_proto::bindings::{Bindings, KEY_SEPARATOR, RunRules};
-use quorate_proto::controls::{Controls, OutboundSecrets};
+use agentprocess::{Issue, Process, yaml_file};
+use quorate_proto::bindings::Bindings;
 
 use crate::input::{decode, is_invisible};
+pub use condition::typed_value;
+pub use four_eyes::avoided_step;
 pub use gates::{map_notes, unchecked_routes};
+pub use order::{stricter, weaker_rules};
+pub use outbound::host_of;
 use reader::{Node, Reader};
-pub use stricter::stricter;
-pub use triggers::host_of;
-pub use weaker::{changed_steps, weaker_rules};
+pub use sections::needs_outcomes;
+pub use versions::changed_steps;
 
 /// A file with all sections but `receipts`.
 pub const EXAMPLE: &str = include_str!("example.yaml");
@@ -33,30 +50,6 @@ pub const EXAMPLE: &str = include_str!("example.yaml");
 const BYTES_MAX: usize = 64 * 1024;
 /// The limit with comments, in any style and encoding.
 pub const FILE_BYTES_MAX: usize = 4 * BYTES_MAX;
-const FILES_MAX: usize = 20;
-const KEY_INPUTS_MAX: usize = 5;
-const SECTIONS: [&str; 20] = [
-    "roles",
-    "escalations",
-    "key",
-    "files",
-    "schedules",
-    "inbound",
-    "outbound",
-    "access",
-    "four_eyes",
-    "gates",
-    "events",
-    "tools",
-    "receipts",
-    "protected",
-    "withdraw_at",
-    "one_by_one",
-    "blind",
-    "titles",
-    "units",
-    "$schema",
-];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BindingsFile {
@@ -118,7 +111,7 @@ fn read_text(text: &str, context: &Context<'_>) -> Result<(BindingsFile, Vec<Iss
         return Err(vec![file_issue(None, "is empty; to remove all bindings but the roles, write {}".to_owned())]);
     }
     let mut reader = Reader::new(context, issues);
-    let file = reader.file(&Node::root(&value));
+    let file = sections::read(&mut reader, &Node::root(&value));
     let warnings = reader.finish()?;
     if file.to_yaml().len() > BYTES_MAX {
         let message = format!("larger than {BYTES_MAX} bytes without comments; shorten it");
@@ -136,82 +129,7 @@ fn is_odd(c: char) -> bool {
     is_invisible(c) || (c.is_whitespace() && !c.is_ascii())
 }
 
-impl Reader<'_> {
-    fn file(&mut self, root: &Node<'_>) -> BindingsFile {
-        if !self.has_only(root, &SECTIONS) {
-            return BindingsFile::default();
-        }
-        let key = self.one_or_several(&root.get("key"), KEY_INPUTS_MAX, Self::key_input);
-        let outbound = self.all_outbound(&root.get("outbound"));
-        let mut rules = RunRules {
-            key: key.map(|inputs| inputs.join(&KEY_SEPARATOR.to_string())),
-            files: self.set(&root.get("files"), FILES_MAX, Self::file_input),
-            outbound: outbound.iter().map(|(name, (webhook, _))| (name.clone(), webhook.clone())).collect(),
-            access: self.access(&root.get("access")),
-            four_eyes: self.four_eyes(&root.get("four_eyes")),
-            controls: Controls::default(),
-        };
-        rules.controls = self.controls(root, &rules);
-        let secrets = outbound.into_iter().map(|(name, (_, secrets))| (name, secrets));
-        rules.controls.outbound = secrets.filter(|(_, secrets)| *secrets != OutboundSecrets::default()).collect();
-        if rules.key_inputs().any(|input| rules.files.contains(input)) {
-            self.issue(&root.get("key"), "this input is a file; choose one that names the case, such as its number");
-        }
-        let schedules = self.schedules(root);
-        let inbound = self.all_inbound(root);
-        let present = self.context.present.escalations.clone();
-        BindingsFile {
-            roles: self.roles(&root.get("roles")),
-            escalations: self.group(&root.get("escalations"), present.as_deref()).or(present),
-            bindings: Bindings { rules, schedules, inbound },
-        }
-    }
-
-    fn roles(&mut self, node: &Node<'_>) -> BTreeMap<String, String> {
-        let Context { process, present, needs_roles, .. } = *self.context;
-        let used = process.roles();
-        let mut roles = present.roles.clone();
-        roles.retain(|role, _| used.contains(&role.as_str()));
-        for (role, entry) in self.entries(node, usize::MAX) {
-            if !used.contains(&role) {
-                self.unknown(&entry, "the process has no role", role, &used);
-            }
-            let group = self.group(&entry, present.roles.get(role).map(String::as_str));
-            roles.insert(role.to_owned(), group.unwrap_or_default());
-        }
-        for role in used.into_iter().filter(|role| needs_roles && !roles.contains_key(*role)) {
-            self.issue(&node.get(role), format!("bind this role to a group, as in roles: {{ {role}: GROUP }}"));
-        }
-        roles
-    }
-
-    fn group(&mut self, node: &Node<'_>, present: Option<&str>) -> Option<String> {
-        if present.is_some() && node.value?.as_str() == present {
-            return present.map(str::to_owned);
-        }
-        let group = self.name(node)?;
-        self.accept(node, (self.context.check_group)(&group))?;
-        Some(group)
-    }
-
-    fn key_input(&mut self, node: &Node<'_>) -> Option<String> {
-        let name = self.text(node)?;
-        let schema = self.input(node, &name)?;
-        if schema.optional || ![FieldType::String, FieldType::Number, FieldType::Date].contains(&schema.kind) {
-            self.issue(
-                node,
-                format!("{name} must be a required input of type string, number or date; change it, or choose another"),
-            );
-        }
-        Some(name)
-    }
-
-    fn file_input(&mut self, node: &Node<'_>) -> Option<String> {
-        let name = self.text(node)?;
-        let schema = self.input(node, &name)?;
-        if schema.kind != FieldType::String || schema.one_of.is_some() {
-            self.issue(node, format!("{name} holds the id of an upload; give it the type string, without one_of"));
-        }
-        Some(name)
-    }
+/// Nobody means such a character at the end of a name or a value.
+fn is_stray(c: char) -> bool {
+    is_odd(c) || c.is_whitespace() || "“”„‘’".contains(c)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use agentprocess::json::Value;
 use agentprocess::{ISSUES_MAX, Issue, Process, ValueSchema, most_similar, truncate_for_issue};
 
-use super::{Context, is_odd};
+use super::{Context, is_stray};
 
 const TEXT_BYTES_MAX: usize = 2048;
 const NAME_BYTES_MAX: usize = 256;
@@ -114,10 +114,22 @@ impl<'a> Reader<'a> {
         Some(text.to_owned())
     }
 
+    pub fn matching(&mut self, node: &Node<'_>, is_valid: fn(&str) -> bool, what: &str) -> Option<String> {
+        let text = self.text(node)?;
+        self.accept(node, is_valid(&text).then_some(text).ok_or_else(|| format!("must be {what}")))
+    }
+
+    /// One of a few words, each with its meaning.
+    pub fn choice<T: Copy>(&mut self, node: &Node<'_>, choices: &[(&str, T)]) -> Option<T> {
+        let text = self.text(node)?;
+        let found = choices.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning);
+        let words: Vec<_> = choices.iter().map(|(word, _)| *word).collect();
+        self.accept(node, found.ok_or_else(|| format!("must be {}", words.join(" or "))))
+    }
+
     /// A name from the identity provider. It cannot be looked up, so this refuses what was copied with it.
     pub fn name(&mut self, node: &Node<'_>) -> Option<String> {
         let name = self.text(node)?;
-        let is_stray = |c: char| is_odd(c) || " “”„‘’".contains(c);
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.trim_matches(is_stray) != name {
             self.issue(
                 node,

@@ -1,54 +1,75 @@
-//! The sections `tools` (TOOL-JOURNAL) and `receipts` (RECEIPT).
+//! The section `tools` (TOOL-JOURNAL).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Value;
-use agentprocess::{Process, StepKind};
 use quorate_proto::condition::split_path;
 use quorate_proto::controls::NEEDS_MAX;
-use quorate_proto::tools::{Approved, ToolRule, ToolRules};
+use quorate_proto::tools::{Approved, EffectRule, RESULT_TEXT, ToolRule, ToolRules};
 use quorate_statemachine::gates::following;
 
+use super::condition::clause;
+use super::inbound::is_pointer;
+use super::order::Weaker;
 use super::reader::{Node, Reader};
-use super::rights::approvals;
+use super::versions::{agent_steps, approvals};
+use super::write::{object, section};
+use crate::sentence::{list, quantity};
+use crate::view::shown::AnyFormat;
 
 /// Of steps, of the tools of a step, and of arguments.
-const ENTRIES_MAX: usize = 100;
+pub(super) const ENTRIES_MAX: usize = 100;
 const CALLS_MAX: u32 = 1000;
 const TOOL_CHARS_MAX: usize = 200;
-const FIELDS: [&str; 7] = ["approval", "calls", "arguments", "free", "writes", "repeatable", "hash_only"];
+const FIELDS: [&str; 10] = [
+    "approval",
+    "calls",
+    "arguments",
+    "free",
+    "writes",
+    "repeatable",
+    "hash_only",
+    "success",
+    "required",
+    "key_argument",
+];
+/// Of the pointer in `key_argument`.
+const DEPTH_MAX: usize = 8;
+pub(super) const TOOL_NAME: &str = "SERVER/TOOL without *, such as shop/refund; the server's name is that in mcp.json";
 
-fn agent_steps(process: &Process) -> Vec<&str> {
-    process.steps.iter().filter(|step| matches!(step.kind, StepKind::Agent(_))).map(|step| step.id.as_str()).collect()
+type Steps = BTreeMap<String, BTreeMap<String, ToolRule>>;
+
+pub(super) fn is_tool(tool: &str) -> bool {
+    let has_both_parts = tool.split_once('/').is_some_and(|(server, name)| !server.is_empty() && !name.is_empty());
+    let is_stray = |c: char| c == '*' || c.is_control();
+    has_both_parts && !tool.contains(is_stray) && tool.trim() == tool && tool.chars().count() <= TOOL_CHARS_MAX
+}
+
+fn pointer_to(argument: &str) -> String {
+    format!("/{}", argument.replace('~', "~0").replace('/', "~1"))
+}
+
+/// The key can go into an object that the agent chooses, but never into an approved value.
+fn is_taken(rule: &ToolRule, pointer: &str) -> bool {
+    let is_within = |name: &String| format!("{pointer}/").starts_with(&format!("{}/", pointer_to(name)));
+    rule.approved.values.keys().any(is_within) || rule.free.iter().any(|name| pointer_to(name) == pointer)
 }
 
 impl Reader<'_> {
-    pub(super) fn tool_rules(&mut self, root: &Node<'_>) -> ToolRules {
-        let mut rules = ToolRules::default();
-        for (step, of_step) in self.entries(&root.get("tools"), ENTRIES_MAX) {
+    pub(super) fn tools(&mut self, section: &Node<'_>) -> Steps {
+        let mut steps = Steps::new();
+        for (step, of_step) in self.entries(section, ENTRIES_MAX) {
             self.successors(&of_step, "agent step", step, agent_steps);
             let tools = self.entries(&of_step, ENTRIES_MAX);
             let tools = tools.iter().map(|(tool, node)| ((*tool).to_owned(), self.tool_rule(step, tool, node)));
-            rules.steps.insert(step.to_owned(), tools.collect());
+            steps.insert(step.to_owned(), tools.collect());
         }
-        for (step, node) in self.entries(&root.get("receipts"), ENTRIES_MAX) {
-            self.successors(&node, "agent step", step, agent_steps);
-            if self.has_only(&node, &["approval", "values"]) {
-                self.required(&node, "approval", "the id of an approval");
-                rules.receipts.insert(step.to_owned(), self.approved(step, &node, "values"));
-            }
-        }
-        rules
+        steps
     }
 
     fn tool_rule(&mut self, step: &str, tool: &str, node: &Node<'_>) -> ToolRule {
-        let has_both_parts = tool.split_once('/').is_some_and(|(server, name)| !server.is_empty() && !name.is_empty());
-        let is_stray = |c: char| c == '*' || c.is_control();
-        if !has_both_parts || tool.contains(is_stray) || tool.trim() != tool || tool.chars().count() > TOOL_CHARS_MAX {
-            self.issue(
-                node,
-                "must be SERVER/TOOL without *, such as shop/refund; the server's name is that in mcp.json",
-            );
+        if !is_tool(tool) {
+            self.issue(node, format!("must be {TOOL_NAME}"));
         }
         self.has_only(node, &FIELDS);
         let approved = self.approved(step, node, "arguments");
@@ -61,6 +82,7 @@ impl Reader<'_> {
             repeatable: self.flag(&node.get("repeatable")).unwrap_or_default(),
             hash_only: self.flag(&node.get("hash_only")).unwrap_or_default(),
             approved,
+            effect: self.effect(node),
         };
         if let Some(both) = rule.free.iter().find(|name| rule.approved.values.contains_key(*name)) {
             self.issue(&node.get("free"), format!("{both} is also in arguments; keep it in one place"));
@@ -77,10 +99,43 @@ impl Reader<'_> {
                 "the agent chooses the values of this call; bind the approved ones in arguments".to_owned(),
             );
         }
+        if rule.effect.key_argument.as_ref().is_some_and(|pointer| is_taken(&rule, pointer)) {
+            self.issue(&node.get("key_argument"), "this is also in arguments or free; keep it in one place");
+        }
+        if rule.repeatable && !node.has("key_argument") {
+            let message =
+                "most tools never see the idempotency key, so a repeat can have a second effect; add key_argument";
+            self.warn(&node.get("repeatable"), message.to_owned());
+        }
+        // The server does not store `required: false`, so it asks only about a new or changed rule.
+        let is_stored = self.context.present.bindings.rules.controls.tools.rule(step, tool) == Some(&rule);
+        if !rule.approved.approvals.is_empty() && !node.has("required") && !is_stored {
+            let message = "an agent can complete the step without this call; add required: true, or required: false";
+            self.warn(node, message.to_owned());
+        }
         rule
     }
 
-    fn approved(&mut self, step: &str, node: &Node<'_>, values: &str) -> Approved {
+    fn effect(&mut self, rule: &Node<'_>) -> EffectRule {
+        let success = self.condition(&rule.get("success"), |reader, entry, path| {
+            if path != RESULT_TEXT && !(path.starts_with('/') && is_pointer(path)) {
+                reader.issue(entry, "must be a JSON pointer into the result, such as /status, or text");
+            }
+            None
+        });
+        let place = rule.get("key_argument");
+        let key_argument = self.name(&place).map(|name| if name.starts_with('/') { name } else { pointer_to(&name) });
+        let is_valid = |key: &str| is_pointer(key) && !key.ends_with('/') && key.matches('/').count() <= DEPTH_MAX;
+        if !key_argument.as_deref().is_none_or(is_valid) {
+            self.issue(
+                &place,
+                format!("must be the name of an argument, or a JSON pointer of up to {DEPTH_MAX} names"),
+            );
+        }
+        EffectRule { success, required: self.flag(&rule.get("required")).unwrap_or_default(), key_argument }
+    }
+
+    pub(super) fn approved(&mut self, step: &str, node: &Node<'_>, values: &str) -> Approved {
         let place = node.get("approval");
         let approvals: BTreeSet<_> = match place.value.and_then(Value::as_array) {
             Some([]) => {
@@ -122,4 +177,122 @@ impl Reader<'_> {
         let steps = process.step_index(from).zip(process.step_index(to));
         steps.is_none_or(|(from, to)| following(process, [from], None).contains(&to))
     }
+}
+
+pub(super) fn write(steps: &Steps) -> Value {
+    section(steps, |tools| object(tools.iter().map(|(tool, rule)| (tool.as_str(), rule.to_json().into())).collect()))
+}
+
+pub(super) fn sentences(steps: &Steps, format: AnyFormat<'_>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (step, tools) in steps {
+        let step = format.titles().step(step);
+        lines.extend(tools.is_empty().then(|| format!("{step} has no tools.")));
+        lines.extend(tools.iter().map(|(tool, rule)| sentence(&step, tool, rule, format)));
+    }
+    lines
+}
+
+fn sentence(step: &str, tool: &str, rule: &ToolRule, format: AnyFormat<'_>) -> String {
+    let ToolRule { approved, free, calls, writes, repeatable, hash_only, effect } = rule;
+    let EffectRule { success, required, key_argument } = effect;
+    let verb = if *required { "must" } else { "can" };
+    let parts = [
+        Some(format!("{step} {verb} call {tool}{}.", approved_clause(approved, format))),
+        (!free.is_empty()).then(|| format!("The agent chooses {}.", list(&Vec::from_iter(free.clone())))),
+        calls.map(|calls| format!("A run has at most {}.", quantity(u64::from(calls), "call"))),
+        writes.map(|writes| format!("The tool {}.", if writes { "writes" } else { "only reads" })),
+        repeatable.then(|| "A repeat needs no person.".to_owned()),
+        hash_only.then(|| "The record keeps only hashes.".to_owned()),
+        (!success.0.is_empty()).then(|| format!("A call is done{}.", clause(success, format))),
+        key_argument.as_ref().map(|pointer| format!("The idempotency key goes into {pointer}.")),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+/// Such as “ after Budget approval with amount from the run”.
+pub(super) fn approved_clause(Approved { approvals, values }: &Approved, format: AnyFormat<'_>) -> String {
+    let approvals: Vec<_> = approvals.iter().map(|id| format.titles().step(id)).collect();
+    let values: Vec<_> = values.keys().cloned().collect();
+    let after = (!approvals.is_empty()).then(|| format!(" after {}", list(&approvals)));
+    after.into_iter().chain((!values.is_empty()).then(|| format!(" with {} from the run", list(&values)))).collect()
+}
+
+pub(super) fn restrict(own: &mut ToolRules, limit: &ToolRules, weaker: &mut Weaker) {
+    let before = own.clone();
+    for (step, tools) in limit.steps.iter().chain(&before.steps).collect::<BTreeMap<_, _>>() {
+        let is_listed = before.steps.contains_key(step);
+        weaker.report(!is_listed, &format!("tools.{step}: the step can use other tools"));
+        let mut kept = BTreeMap::new();
+        for tool in tools.keys() {
+            let Some(rule) = rule_in(&before, step, tool) else { continue };
+            let allowed = rule_in(limit, step, tool);
+            let both = allowed.as_ref().map(|allowed| common_rule(&rule, allowed));
+            let is_kept = both.as_ref() == Some(&rule) && allowed.is_some_and(|allowed| is_comparable(&rule, &allowed));
+            weaker.report(is_listed && !is_kept, &format!("tools.{step}: {tool} is new, or has other limits"));
+            kept.extend(both.map(|both| (tool.clone(), both)));
+        }
+        own.steps.insert(step.clone(), kept);
+    }
+    // `writes` and `hash_only` hold for a tool in all steps.
+    for tool in before.steps.values().chain(limit.steps.values()).flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
+        let caution = |writes: &Option<bool>| writes.map_or(0, |writes| if writes { 1 } else { -1 });
+        let writes = std::cmp::max_by_key(before.writes(tool), limit.writes(tool), caution);
+        weaker.report(writes != before.writes(tool), &format!("tools: {tool} may count as reading"));
+        // Hashes hide a call from auditors, and arguments can show a secret.
+        let is_changed = before.is_secret(tool) != limit.is_secret(tool);
+        weaker.report(is_changed, &format!("tools: the record keeps more or less of the calls of {tool}"));
+        let has_lost_secret = (before.is_secret(tool) || limit.is_secret(tool)) && !own.is_secret(tool);
+        let has_lost_writes = own.writes(tool) != writes;
+        for rule in own.steps.values_mut().filter_map(|tools| tools.get_mut(tool)) {
+            rule.hash_only |= has_lost_secret;
+            if has_lost_writes || (rule.has_limits() && rule.writes == Some(false)) {
+                rule.writes = writes;
+            }
+        }
+    }
+}
+
+/// `None` if the step cannot call the tool. Without the section, each step has each tool. A step without an entry has those that read.
+fn rule_in(rules: &ToolRules, step: &str, tool: &str) -> Option<ToolRule> {
+    match rules.steps.get(step) {
+        Some(tools) => tools.get(tool).cloned(),
+        None => (rules.steps.is_empty() || rules.writes(tool) == Some(false)).then(ToolRule::default),
+    }
+}
+
+/// Other bound arguments or another key change what counts as a repeat. Even a first rule of success can turn a payment into a failed
+/// call, which one owner can free.
+fn is_comparable(own: &ToolRule, limit: &ToolRule) -> bool {
+    let has_arguments = own.approved.values == limit.approved.values && own.free.is_subset(&limit.free);
+    (has_arguments || !limit.names_arguments())
+        && own.effect.success == limit.effect.success
+        && own.effect.key_argument == limit.effect.key_argument
+}
+
+fn common_rule(own: &ToolRule, limit: &ToolRule) -> ToolRule {
+    let ToolRule { approved: Approved { approvals, values }, free, calls, writes: _, repeatable, hash_only: _, effect } =
+        limit;
+    let EffectRule { success, required, key_argument } = effect;
+    let mut both = own.clone();
+    if !own.names_arguments() {
+        both.approved.values.clone_from(values);
+        both.free.clone_from(free);
+    } else if limit.names_arguments() {
+        both.approved.values.extend(values.clone().into_iter().filter(|(name, _)| own.free.contains(name)));
+        // A rule without any name would allow all arguments.
+        if !both.approved.values.is_empty() || !own.free.is_disjoint(free) {
+            both.free = &own.free & free;
+        }
+    }
+    both.approved.approvals.extend(approvals.iter().cloned());
+    both.calls = own.calls.into_iter().chain(*calls).min();
+    both.repeatable &= repeatable;
+    both.effect.required |= required;
+    if own.effect.success.0.is_empty() {
+        both.effect.success.clone_from(success);
+    }
+    both.effect.key_argument =
+        own.effect.key_argument.iter().chain(key_argument).find(|key| !is_taken(&both, key)).cloned();
+    both
 }

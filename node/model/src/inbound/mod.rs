@@ -13,6 +13,7 @@ use agentprocess::json::{self, Object, Value};
 use agentprocess::{FieldType, Fields};
 use quorate_proto::bindings::{InboundAction, InboundWebhook, KEY_SEPARATOR};
 use quorate_proto::condition::Comparison;
+pub use quorate_proto::condition::at;
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::shard::run_keys::{join_key, key_text};
 
@@ -22,6 +23,9 @@ use senders::Sender;
 
 /// The longest list that `each` takes.
 pub const ELEMENTS_MAX: usize = 250;
+/// Why a delivery with [`Content::is_test_only`] is ignored.
+pub const TEST_IGNORED: &str = "The sender marks this delivery as a test, so it moves no live run. Send tests to a webhook with \
+                                mode: test, or add test_deliveries: live to this one.";
 const ID_CHARS_MAX: usize = 200;
 const FORM_FIELDS_MAX: usize = 1000;
 const DEPTH_MAX: usize = 100;
@@ -62,6 +66,8 @@ pub struct Content {
     pub absent: Vec<String>,
     /// The key or the id of the run that gets the event. Empty for a start.
     pub target: String,
+    /// Whether the sender marks it as a test, and the bindings keep such deliveries from live runs.
+    pub is_test_only: bool,
 }
 
 /// `inputs` are those of the process's latest version, if it has one.
@@ -106,14 +112,6 @@ pub fn read(webhook: &InboundWebhook, inputs: Option<&Fields>, headers: &Headers
             Request::Several(elements.iter().enumerate().map(delivery).collect())
         }
     }
-}
-
-/// The value at a JSON pointer (RFC 6901). That of `serde_json` would round long numbers.
-pub fn at<'a>(value: &'a Value, pointer: &str) -> Option<&'a Value> {
-    pointer.split('/').skip(1).try_fold(value, |value, part| match value.as_array() {
-        Some(items) => items.get(part.parse::<usize>().ok()?),
-        None => value.as_object()?.get(&part.replace("~1", "/").replace("~0", "~")),
-    })
 }
 
 /// The decoded fields of a form or of a query.
@@ -177,6 +175,21 @@ impl Scope<'_> {
         at(if is_in_element(pointer) { self.element } else { self.body }, pointer).filter(|value| !value.is_null())
     }
 
+    /// `place` is a pointer, or `headers.NAME`.
+    fn value_or_header(&self, place: &str) -> Option<Value> {
+        match place.strip_prefix("headers.") {
+            Some(name) => self.headers.get(&name.to_ascii_lowercase()).cloned().map(Value::from),
+            None => self.value(place).cloned(),
+        }
+    }
+
+    fn is_test(&self, sender: &Sender) -> bool {
+        sender.test_flags.iter().any(|(place, start)| {
+            let found = self.value_or_header(place).map(|found| convert_to(&found, FieldType::String));
+            found.as_ref().and_then(Value::as_str).is_some_and(|text| text.starts_with(start))
+        })
+    }
+
     fn delivery(
         &self,
         webhook: &InboundWebhook,
@@ -188,7 +201,7 @@ impl Scope<'_> {
         let wish = match (self.filter(webhook.options.filter.0.iter()), &id) {
             (Some(wish), _) => wish,
             (None, Err(refusal)) => Wish::Invalid(refusal.clone()),
-            (None, Ok(_)) => self.content(webhook, inputs).map_or_else(Wish::Invalid, Wish::Act),
+            (None, Ok(_)) => self.content(webhook, sender, inputs).map_or_else(Wish::Invalid, Wish::Act),
         };
         Delivery { id: id.ok(), wish }
     }
@@ -217,32 +230,32 @@ impl Scope<'_> {
         mismatches.min_by_key(|wish| matches!(wish, Wish::Invalid(_)))
     }
 
-    /// A missing value matches nothing. An amount in doubt is refused, because ignoring it could lose a large order.
+    /// A missing value matches only `exists: false`. An amount in doubt is refused, because ignoring it could lose a large order.
     fn mismatch(&self, comparison: &Comparison) -> Option<Wish> {
         let Comparison { path, value: limit, .. } = comparison;
-        let found = match path.strip_prefix("headers.") {
-            Some(name) => self.headers.get(&name.to_ascii_lowercase()).cloned().map(Value::from),
-            None => self.value(path).cloned(),
-        };
         let kind = match limit.as_array().and_then(<[Value]>::first).unwrap_or(limit) {
             Value::Number(_) => FieldType::Number,
             Value::Bool(_) => FieldType::Boolean,
             Value::Null | Value::String(_) | Value::Array(_) | Value::Object(_) => FieldType::String,
         };
+        let found = self.value_or_header(path).map(|found| match found.as_array() {
+            Some(items) => items.iter().map(|item| convert_to(item, kind)).collect::<Vec<_>>().into(),
+            None => convert_to(&found, kind),
+        });
         let is_text = found.as_ref().and_then(Value::as_str).is_some_and(|text| !text.is_empty());
-        let problem = match found.map(|found| comparison.holds(Some(&convert_to(&found, kind)))) {
-            Some(Some(true)) => return None,
-            Some(Some(false)) => "has another value",
-            Some(None) if is_text && comparison.relation.needs_numbers() => {
+        let problem = match comparison.holds(found.as_ref()) {
+            Some(true) => return None,
+            _ if found.is_none() => "is missing",
+            Some(false) => "has another value",
+            None if is_text && comparison.relation.needs_numbers() => {
                 return Some(Wish::Invalid(invalid(format!("The filter cannot compare {path}: {NUMBER_FORM}."))));
             }
-            Some(None) => "has another type",
-            None => "is missing",
+            None => "has another type",
         };
-        Some(Wish::Ignored(format!("{path} {problem}. The filter takes it if it is {}.", comparison.limit())))
+        Some(Wish::Ignored(format!("{path} {problem}. The filter takes it if it {}.", comparison.predicate())))
     }
 
-    fn content(&self, webhook: &InboundWebhook, inputs: Option<&Fields>) -> Result<Content, Refusal> {
+    fn content(&self, webhook: &InboundWebhook, sender: &Sender, inputs: Option<&Fields>) -> Result<Content, Refusal> {
         let (target, inputs) = match &webhook.action {
             InboundAction::Start => (String::new(), inputs),
             InboundAction::EventByKey { key, .. } => {
@@ -251,7 +264,8 @@ impl Scope<'_> {
             }
             InboundAction::EventByRun { run, .. } => (self.text(run, "run id")?, None),
         };
-        let mut content = Content { fields: Object::new(), absent: Vec::new(), target };
+        let is_test_only = self.is_test(sender) && !webhook.modes.tests_are_live;
+        let mut content = Content { fields: Object::new(), absent: Vec::new(), target, is_test_only };
         for (field, pointer) in &webhook.fields {
             let schema = inputs.and_then(|inputs| inputs.declared.iter().find(|input| input.name == *field));
             let schema = schema.map(|input| &input.schema);

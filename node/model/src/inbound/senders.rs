@@ -40,6 +40,17 @@ const PRESETS: [Preset; 9] = [
         timestamp: Some(("X-Zendesk-Webhook-Signature-Timestamp", "")), ids: &["X-Zendesk-Webhook-Invocation-Id"] },
 ];
 
+/// How senders mark a test: the preset, a place as in a filter, and the start of its value. The other presets have no such flag.
+const TEST_FLAGS: [(&str, &str, &str); 6] = [
+    ("github", "headers.X-GitHub-Event", "ping"),
+    ("shopify", "headers.X-Shopify-Test", "true"),
+    ("shopify", "body/test", "true"),
+    // A refund has no flag of its own.
+    ("shopify", "body/transactions/0/test", "true"),
+    ("stripe", "body/livemode", "false"),
+    ("zendesk", "headers.X-Zendesk-Webhook-Id", "test_webhook:"),
+];
+
 pub fn names() -> Vec<&'static str> {
     PRESETS.iter().map(|preset| preset.name).collect()
 }
@@ -53,6 +64,8 @@ pub struct Sender {
     /// The places of the delivery id. The first one with a value counts.
     pub ids: Vec<String>,
     pub challenge: Option<String>,
+    /// A delivery is a test if the value at one of these places starts with the text.
+    pub test_flags: Vec<(&'static str, &'static str)>,
 }
 
 impl Sender {
@@ -88,7 +101,10 @@ impl Sender {
             encoding: preset.signed.map(|(_, encoding)| encoding),
         };
         let ids: Vec<_> = preset.ids.iter().map(|id| (*id).to_owned()).collect();
-        Self { scheme, signed_id: ids[0].clone(), ids, challenge: (name == "slack").then(|| "/challenge".to_owned()) }
+        let challenge = (name == "slack").then(|| "/challenge".to_owned());
+        let flags = TEST_FLAGS.into_iter().filter(|(preset, ..)| *preset == name);
+        let test_flags = flags.map(|(_, place, start)| (place, start)).collect();
+        Self { scheme, signed_id: ids[0].clone(), ids, challenge, test_flags }
     }
 
     /// Whether it follows Standard Webhooks, whose secrets are base64.

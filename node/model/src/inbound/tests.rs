@@ -3,7 +3,7 @@
 use agentprocess::Document;
 use quorate_proto::bindings::Signature;
 use quorate_proto::condition::Condition;
-use quorate_proto::inbound::InboundOptions;
+use quorate_proto::inbound::{InboundModes, InboundOptions};
 
 use super::*;
 
@@ -15,6 +15,7 @@ fn webhook(filter: &str, each: Option<&str>) -> InboundWebhook {
         action: InboundAction::Start,
         fields: [("v".to_owned(), "/v".to_owned())].into(),
         options: InboundOptions { filter, each: each.map(str::to_owned), ..InboundOptions::default() },
+        modes: InboundModes::default(),
     }
 }
 
@@ -108,5 +109,66 @@ fn each_element_has_an_id_of_its_own() {
         [("{}", "ignored"), (r#"{"live":true}"#, "invalid"), (&list(0), "ignored"), (&list(251), "invalid")]
     {
         assert_eq!(outcomes(&webhook, "number", body), expected, "{body}");
+    }
+}
+
+#[test]
+fn a_filter_can_ask_what_exists_and_what_a_value_contains() {
+    let body = r#"{"v":"urgent: pay","empty":"","off":false,"none":null,"tags":["vip","7"],"ids":[7]}"#;
+    for (place, relation, is_taken) in [
+        ("/off", r#""exists":true"#, true),
+        ("/empty", r#""exists":true"#, true),
+        ("/none", r#""exists":true"#, false),
+        ("/none", r#""exists":false"#, true),
+        ("/other/deep", r#""exists":false"#, true),
+        ("/tags", r#""exists":false"#, false),
+        ("headers.Webhook-Id", r#""exists":true"#, true),
+        ("headers.Other", r#""exists":false"#, true),
+        ("/v", r#""contains":"urgent""#, true),
+        ("/tags", r#""contains":"vip""#, true),
+        ("/tags", r#""contains":"vi""#, false),
+        ("/tags", r#""contains":7"#, true),
+        ("/ids", r#""contains":"7""#, true),
+        ("/other", r#""contains":"x""#, false),
+        ("headers.Content-Type", r#""contains":"form""#, true),
+    ] {
+        let filter = format!(r#"{{"{place}":{{{relation}}}}}"#);
+        let expected = if is_taken { r#"d {"v":"urgent: pay"}"# } else { "ignored" };
+        assert_eq!(outcomes(&webhook(&filter, None), "string", body), expected, "{filter}");
+    }
+}
+
+#[test]
+fn a_preset_knows_the_test_flag_of_its_sender() {
+    for (sender, header, fields, is_test) in [
+        ("stripe", None, r#""livemode":false"#, true),
+        ("stripe", None, r#""livemode":true,"test":true"#, false),
+        ("shopify", None, r#""test":true"#, true),
+        ("shopify", Some(("x-shopify-test", "false")), r#""test":true"#, true),
+        ("shopify", Some(("x-shopify-test", "true")), r#""test":false"#, true),
+        ("shopify", None, r#""transactions":[{"test":true}]"#, true),
+        ("shopify", None, r#""test":false"#, false),
+        ("github", Some(("x-github-event", "ping")), r#""v":1"#, true),
+        ("github", Some(("x-github-event", "push")), r#""v":1"#, false),
+        ("zendesk", Some(("x-zendesk-webhook-id", "test_webhook:1")), r#""v":1"#, true),
+        ("svix", None, r#""livemode":false,"test":true"#, false),
+    ] {
+        // The flag of a request holds for the elements of its list, too.
+        for each in [None, Some("/all")] {
+            let mut webhook = webhook("{}", each);
+            webhook.signature = Signature::Preset(sender.to_owned());
+            webhook.options.id = Some("/id".to_owned());
+            let headers = header.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            let body = format!(r#"{{"id":1,"all":[{{"id":2}}],{fields}}}"#);
+            let wish = match read(&webhook, None, &headers, body.as_bytes()) {
+                Request::One(delivery) => delivery.wish,
+                Request::Several(mut deliveries) => deliveries.remove(0).wish,
+                Request::Challenge(text) => panic!("{text}"),
+            };
+            assert!(
+                matches!(wish, Wish::Act(content) if content.is_test_only == is_test),
+                "{sender} {header:?} {body}"
+            );
+        }
     }
 }

@@ -56,7 +56,7 @@ impl Story {
         if self.has_refused_call() {
             Some("A tool call was refused.")
         } else if !self.briefing(step).warnings().is_empty() {
-            Some("A check has not passed, or a step was possibly done twice.")
+            Some("A check has not passed, a call was not made, or a step was possibly done twice.")
         } else if self.entries.iter().any(|entry| entry.act == Act::Rejected) {
             Some("Its data have changed after a rejection.")
         } else {

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
+use quorate_proto::tools::CallOutcome;
 use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
 
+use super::calls::StepCalls;
 use super::entry::CALL;
 use super::{Act, Actor, Entry, Fact, Wording};
 use crate::admin::AssignedTo;
@@ -18,10 +20,13 @@ const ONE_OF_SEVERAL: &str = "One of several";
 const POSSIBLY_TWICE: &str = "Possibly done twice";
 pub(super) const READ: &str = "Read";
 pub(super) const REFUSED_CALL: &str = "Refused call";
+pub(super) const REPEATED_CALL: &str = "Not made again";
+pub(super) const RECEIPT: &str = "Receipt issued";
 const NO_OUTCOME: &str = " → unknown";
 
 pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {
-    let mut builder = Builder { wording, entries: Vec::new(), tries: BTreeMap::new(), lost: BTreeMap::new() };
+    let mut builder =
+        Builder { wording, entries: Vec::new(), tries: BTreeMap::new(), lost: BTreeMap::new(), calls: BTreeMap::new() };
     for change in changes {
         let first = builder.entries.len();
         for event in &change.events {
@@ -107,11 +112,17 @@ struct Try {
     /// The last one, since each has the totals of the claim.
     report: String,
     has_called_tools: bool,
+    /// The numbers of the calls that it has made, or knows to be done.
+    calls: Vec<u32>,
 }
 
 impl Try {
     fn add_read(&mut self, call: &ToolCall) {
-        self.entry.line(READ, format!("{call} → {}", call.outcome_text()));
+        self.entry.line(READ, format!("{call} → {}", call.outcome_text(false)));
+    }
+
+    fn add_refusal(&mut self, call: &ToolCall) {
+        self.entry.facts.push(Fact::Warning { label: REFUSED_CALL, text: format!("{call}. {}", call.reason) });
     }
 
     fn into_entry(mut self) -> Entry {
@@ -127,6 +138,8 @@ struct Builder<'a> {
     tries: BTreeMap<String, Try>,
     /// By step id: the tries of the present attempt that may have left effects without a result.
     lost: BTreeMap<String, u64>,
+    /// By step id.
+    calls: BTreeMap<String, StepCalls>,
 }
 
 impl Builder<'_> {
@@ -210,10 +223,11 @@ impl Builder<'_> {
             EventKind::CallBegun(call) => self.add_call(change, step, call),
             EventKind::CallEnded(call) => self.end_call(change, event, call),
             EventKind::ToolRead(call) => self.open_try(change, step).add_read(call),
-            EventKind::CallRefused(call) => {
-                let text = format!("{call}. {}", call.reason);
-                self.open_try(change, step).entry.facts.push(Fact::Warning { label: REFUSED_CALL, text });
-            }
+            EventKind::CallRefused(call) => self.open_try(change, step).add_refusal(call),
+            EventKind::CallRepeated(call) => self.repeat_call(change, step, call),
+            EventKind::CallSettled(call) => self.settle_call(change, event, call),
+            EventKind::CallOmitted { tool } => self.omit_call(step, tool),
+            EventKind::ReceiptIssued { expires } => self.add_receipt(change, step, expires),
             EventKind::CallFreed(call) => self.free_call(change, event, call),
             EventKind::Commented(comment) => self.add_comment(change, event, comment),
             EventKind::OneOfSeveral { count } => self.add_consequence(ONE_OF_SEVERAL, format!("{count} at once")),
@@ -247,7 +261,14 @@ impl Builder<'_> {
         self.tries.entry(step.to_owned()).or_insert_with(|| {
             let mut entry = self.wording.entry(&change.at, Some(step), Act::Claimed, &change.by);
             entry.by = entry.by.map(|by| Actor { is_agent: true, ..by });
-            Try { entry, claimed: String::new(), progress: None, report: String::new(), has_called_tools: false }
+            Try {
+                entry,
+                claimed: String::new(),
+                progress: None,
+                report: String::new(),
+                has_called_tools: false,
+                calls: Vec::new(),
+            }
         })
     }
 
@@ -286,33 +307,94 @@ impl Builder<'_> {
         }));
     }
 
+    fn calls_of(&mut self, step: &str) -> &mut StepCalls {
+        self.calls.entry(step.to_owned()).or_default()
+    }
+
     fn add_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
+        self.calls_of(step).begin(call);
         let open = self.open_try(change, step);
+        open.calls.push(call.call);
         open.has_called_tools = true;
         open.entry.line(CALL, format!("{}. {call}{NO_OUTCOME}", call.call));
     }
 
     /// The outcome joins its call while that try is open. A later one is an act of its own.
     fn end_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        let step = event.step.as_deref().unwrap_or_default();
+        let outcome = call.outcome_text(self.calls_of(step).has_success_rule(call.call));
         let start = format!("{}. ", call.call);
-        let open = event.step.as_deref().and_then(|step| self.tries.get_mut(step));
+        let open = self.tries.get_mut(step);
         let begun = open.into_iter().flat_map(|open| &mut open.entry.facts).find_map(|fact| {
             let Fact::Line { label: CALL, text } = fact else { return None };
             (text.starts_with(&start) && text.ends_with(NO_OUTCOME)).then_some(text)
         });
         if let Some(text) = begun {
-            text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {}", call.outcome_text()));
+            text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
         } else {
-            let text = format!("{start}{} → {}", call.tool, call.outcome_text());
+            let text = format!("{start}{} → {outcome}", call.tool);
             self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
+        }
+        self.learn_outcome(
+            step,
+            call.call,
+            call.outcome.as_deref().and_then(CallOutcome::parse).unwrap_or(CallOutcome::Unknown),
+        );
+    }
+
+    fn learn_outcome(&mut self, step: &str, number: u32, outcome: CallOutcome) {
+        if self.calls_of(step).end(number, outcome)
+            && let Some(entry) = self.entries.last_mut()
+        {
+            let text = format!("Call {number} was made again after a person had said that it did not happen.");
+            entry.facts.push(Fact::Warning { label: POSSIBLY_TWICE, text });
         }
     }
 
     fn free_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        self.calls_of(event.step.as_deref().unwrap_or_default()).free(call.call);
         let text = format!("{}, of {}", call.call, call.tool);
         self.push(change, event, Act::CallFreed, &change.by)
             .line("Freed call", text)
             .said("Reason", Some(&call.reason));
+    }
+
+    fn repeat_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
+        let is_done = self.calls_of(step).is_done(call.call);
+        let open = self.open_try(change, step);
+        open.calls.extend(is_done.then_some(call.call));
+        let text = format!("The agent got the recorded result of call {}, of {}.", call.call, call.tool);
+        open.entry.line(REPEATED_CALL, text);
+    }
+
+    fn settle_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        let (act, answer, note) = match call.answer.as_str() {
+            "happened" => (Act::CallSettled, "It happened", "Reference"),
+            "not_happened" => (Act::CallSettled, "It did not happen", "Note"),
+            _ if call.needs_second_person => (Act::SecondEffect, "A second person must agree", "Reason"),
+            _ => (Act::SecondEffect, "It may be made once more", "Reason"),
+        };
+        let text = format!("call {}, of {}", call.call, call.tool);
+        self.push(change, event, act, &change.by).line(answer, text).said(note, Some(&call.note));
+        let step = event.step.as_deref().unwrap_or_default();
+        if call.answer == "happened" {
+            self.learn_outcome(step, call.call, CallOutcome::Done);
+        } else if !call.needs_second_person {
+            self.calls_of(step).free(call.call);
+        }
+    }
+
+    /// It follows the completion of its step.
+    fn omit_call(&mut self, step: &str, tool: &str) {
+        if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
+            let text = format!("The record has no successful call of {tool}.");
+            done.facts.push(Fact::Warning { label: "The call was not made", text });
+        }
+    }
+
+    fn add_receipt(&mut self, change: &Change, step: &str, expires: &str) {
+        let text = format!("valid until {}", self.wording.moment(expires));
+        self.open_try(change, step).entry.line(RECEIPT, text);
     }
 
     /// The entry for refused work: the open try of an agent, or a new one for a person.
@@ -353,7 +435,9 @@ impl Builder<'_> {
         let step = event.step.as_deref().unwrap_or_default();
         self.supersede(step);
         let titles = self.wording.time.titles();
-        let warning = self.lost.remove(step).map(|count| Fact::Warning {
+        let seen = self.tries.get(step).map_or(&[][..], |open| &open.calls);
+        let is_ruled_out = self.calls.get(step).is_some_and(|calls| calls.rule_out_a_second_effect(seen));
+        let warning = self.lost.remove(step).filter(|_| !is_ruled_out).map(|count| Fact::Warning {
             label: POSSIBLY_TWICE,
             text: format!("{} ended without a result.", quantity(count, "earlier claim")),
         });

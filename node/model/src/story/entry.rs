@@ -72,6 +72,9 @@ pub enum Act {
     /// The outcome of a tool call has come after its try.
     CallEnded,
     CallFreed,
+    CallSettled,
+    /// A person wants a second effect of a call that is done.
+    SecondEffect,
     Asked,
     Commented,
     /// With the name of an event from a newer release.
@@ -158,6 +161,8 @@ impl Entry {
             Act::ReaderRemoved => "reader removed",
             Act::CallEnded => "outcome of a call reported",
             Act::CallFreed => "call freed",
+            Act::CallSettled => "call settled",
+            Act::SecondEffect => "second effect requested",
             Act::Asked => "question",
             Act::Commented => "comment",
             Act::StopDeclined => "stop declined",

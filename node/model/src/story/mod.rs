@@ -11,6 +11,7 @@
 
 mod briefing;
 mod build;
+mod calls;
 mod entry;
 
 use crate::view::shown::AnyFormat;
@@ -68,7 +69,7 @@ impl Story {
         self.is_complete &= keep_latest(&mut self.entries, |entry| entry.act.is_unfinished_try() && !entry.has_call());
         for entry in &mut self.entries {
             self.is_complete &= keep_latest(&mut entry.facts, |fact| matches!(fact, Fact::Said { .. }));
-            for limited in [build::READ, build::REFUSED_CALL] {
+            for limited in [build::READ, build::REFUSED_CALL, build::REPEATED_CALL, build::RECEIPT] {
                 let is_limited = |fact: &Fact| matches!(fact, Fact::Line { label, .. } | Fact::Warning { label, .. } if *label == limited);
                 self.is_complete &= keep_latest(&mut entry.facts, is_limited);
             }

@@ -92,6 +92,14 @@ impl Locale {
     }
 }
 
+/// A typed number without the unit or the sign that [`Locale::number`] adds. Another currency stays, so that it is refused.
+pub fn without_unit(typed: &str, unit: Option<&str>) -> String {
+    let sign = SIGNS.iter().find(|(code, _)| Some(*code) == unit).map(|(_, sign)| *sign);
+    let (minus, rest) = typed.strip_prefix('-').map_or(("", typed), |rest| ("-", rest));
+    let number = unit.into_iter().chain(sign).find_map(|unit| rest.strip_prefix(unit).or(rest.strip_suffix(unit)));
+    format!("{minus}{}", number.unwrap_or(rest).trim())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,7 @@ mod data;
 mod input_files;
 pub mod instruction;
 mod journal;
-mod locale;
+pub(crate) mod locale;
 mod report;
 mod run;
 pub mod shown;
@@ -32,9 +32,16 @@ pub use report::{Report, Reports, ToolCalls};
 pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};
 pub use tool_calls::ToolCall;
 
-/// Reads a view from anything that writes itself as JSON.
+/// Reads a view from anything that writes itself as JSON. The error quotes no value, since it goes to the log.
 pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
-    serde_json::from_str(&json.to_string())
+    serde_json::from_str(&json.to_string()).map_err(|error| {
+        // The name of a missing field is ours. So are the places before it, such as `step pay: `.
+        let text = error.to_string();
+        if text.split_once("missing field `").is_some_and(|(places, _)| !places.contains(['"', '`'])) {
+            return error;
+        }
+        serde_json::Error::custom(format!("byte {} does not fit {}", error.column(), std::any::type_name::<T>()))
+    })
 }
 
 /// For `deserialize_with`: an object of users, with all digits of its numbers and the order of its fields. `null` has no fields.

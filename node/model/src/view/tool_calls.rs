@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use agentprocess::json::Object;
+use agentprocess::json::{Object, Value};
 use serde::Deserialize;
 
 use super::exact_object;
+use crate::admin::RecordedCall;
 
 /// The fields of all events about a call. Each event has some of them.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -18,18 +19,30 @@ pub struct ToolCall {
     #[serde(deserialize_with = "exact_object")]
     pub arguments: Object,
     pub hashed: BTreeMap<String, String>,
+    pub key: String,
+    /// Empty if the bindings had none.
+    #[serde(deserialize_with = "exact_object")]
+    pub rule: Object,
     pub outcome: Option<String>,
     pub result: String,
     pub result_cut: bool,
     pub reason: String,
+    /// Of the person who has settled it.
+    pub answer: String,
+    pub note: String,
+    pub needs_second_person: bool,
 }
 
 const RESULT_CHARS_MAX: usize = 200;
 
 impl ToolCall {
-    /// Such as "done: R-17".
-    pub fn outcome_text(&self) -> String {
-        let outcome = self.outcome.as_deref().unwrap_or("unknown");
+    /// Such as "done: R-17". Without a rule of success, nobody knows whether an answer is a refusal.
+    pub fn outcome_text(&self, has_success_rule: bool) -> String {
+        let outcome = match self.outcome.as_deref().unwrap_or("unknown") {
+            "done" if !has_success_rule => "answered",
+            "not_made" => "not made",
+            other => other,
+        };
         let words = self.result.split_whitespace().collect::<Vec<_>>().join(" ");
         let start: String = words.chars().take(RESULT_CHARS_MAX).collect();
         let rest = if self.result_cut || start.len() < words.len() { " …" } else { "" };
@@ -37,17 +50,62 @@ impl ToolCall {
     }
 }
 
+fn argument_name(name: &str) -> String {
+    let is_plain = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
+    if is_plain { name.to_owned() } else { Value::from(name).to_string() }
+}
+
 /// Such as `shop/refund with amount 48, order "A-17"`. Names and values are JSON where they could pose as other arguments.
 impl fmt::Display for ToolCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |name: &str| {
-            let is_plain = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
-            if is_plain { name.to_owned() } else { agentprocess::json::Value::from(name).to_string() }
-        };
-        let shown = self.arguments.iter().map(|(argument, value)| format!("{} {value}", name(argument)));
-        let hidden = self.hashed.keys().map(|argument| format!("{} (only a hash is kept)", name(argument)));
+        let shown = self.arguments.iter().map(|(argument, value)| format!("{} {value}", argument_name(argument)));
+        let hidden = self.hashed.keys().map(|argument| format!("{} (only a hash is kept)", argument_name(argument)));
         let arguments: Vec<_> = shown.chain(hidden).collect();
         f.write_str(&self.tool)?;
         if arguments.is_empty() { Ok(()) } else { write!(f, " with {}", arguments.join(", ")) }
+    }
+}
+
+impl RecordedCall {
+    /// The name and the JSON of each argument. Invisible characters are escaped, so that no value can look like another.
+    pub fn argument_texts(&self) -> Vec<(String, String)> {
+        let visible = |text: String| -> String {
+            text.chars()
+                .map(|c| if c.is_ascii() || c.is_alphabetic() { c.to_string() } else { c.escape_debug().to_string() })
+                .collect()
+        };
+        let mut json = serde_json::Deserializer::from_str(self.arguments.get());
+        let arguments = exact_object(&mut json).unwrap_or_else(|_| {
+            let mut whole = Object::new();
+            whole.set("arguments", Value::from(self.arguments.get()));
+            whole
+        });
+        let shown = arguments.iter().map(|(name, value)| (argument_name(name), value.to_string()));
+        let hidden = self.hashed.keys().map(|name| (argument_name(name), "(only a hash is kept)".to_owned()));
+        shown.chain(hidden).map(|(name, value)| (visible(name), visible(value))).collect()
+    }
+
+    /// What is known, in sentences.
+    pub fn outcome_text(&self) -> &'static str {
+        match self.outcome.as_str() {
+            "done" | "answered" | "happened" if self.freed => "It was made, and a person has allowed a second effect.",
+            _ if self.freed => "A person has said that it did not happen.",
+            "running" => "It is under way.",
+            "not_made" => "It did not reach the tool.",
+            "failed" => "It failed. It may still have had an effect.",
+            "done" => "It is done.",
+            "answered" => "The tool has answered.",
+            "happened" => "A person has said that it happened.",
+            _ => "Nobody knows whether it took effect.",
+        }
+    }
+
+    /// What becomes of the same call after a return or a rework, in sentences.
+    pub fn repeat_text(&self) -> &'static str {
+        match self.on_repeat.as_str() {
+            "recorded" => "It is not made again. The agent gets its recorded result.",
+            "refused" => "It is refused until an owner says whether it happened.",
+            _ => "It is made again.",
+        }
     }
 }

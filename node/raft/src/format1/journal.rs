@@ -11,7 +11,7 @@ use quorate_statemachine::shard::event::{
 use quorate_statemachine::shard::head::{Assigned, Head, Pointer};
 use quorate_statemachine::shard::journal::Journal;
 use quorate_statemachine::shard::keys::Key;
-use quorate_statemachine::shard::{audit, search_index, stuck};
+use quorate_statemachine::shard::{audit, finish, search_index, stuck};
 use quorate_statemachine::store::{Fatal, Overlay, Store};
 use serde::Deserialize;
 
@@ -123,7 +123,7 @@ fn replay_row(old: &OldShard, run: RunId, head: Option<Head>, row: OldRow, new: 
         let reserved = (home != run.0.shard).then_some(Attempt { home, number: Attempt::MIGRATED });
         WriteInfo { request, reserved, client: ClientInfo::default(), snapshot: None }
     });
-    let mut writes = change.finish(&by)?;
+    let mut writes = finish(change, &by)?;
     if let Some(person) = person {
         search_index::add_person(new, (&head.org, &person), RunsKey { started: head.started_at, run }, &mut writes)?;
     }

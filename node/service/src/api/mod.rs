@@ -112,6 +112,8 @@ pub struct Api {
     limit_reached: LimitReached,
     /// Limits reads that take much time or memory.
     heavy_reads: Arc<Semaphore>,
+    /// A node checks one version or bindings file at a time.
+    pub(crate) proofs: Arc<Semaphore>,
     /// Each is held until the client has received the file.
     downloads: FairSemaphore,
 }
@@ -146,6 +148,7 @@ impl Api {
             upload_store: None,
             is_in_service: AtomicBool::new(false),
             evaluations: calls::evaluate::RunningEvaluations::default(),
+            proofs: Arc::new(Semaphore::new(1)),
             heavy_reads: Arc::new(Semaphore::new(HEAVY_READS_MAX)),
             usage_counts: usage_limits::UsageCounts::default(),
             limit_reached: Box::new(|_| {}),

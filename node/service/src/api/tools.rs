@@ -16,6 +16,8 @@ pub const EVALUATOR_TIMEOUT_MAX_S: u64 = 30;
 pub const CLAIMS_PROFILE: &str = "quorate-claims-1";
 /// The extension with which it records the calls of outside tools, and gets receipts (TOOL-JOURNAL, RECEIPT).
 pub const TOOLS_PROFILE: &str = "quorate-tools-1";
+/// Adds tries, recorded results and the outcome `not_made` to the tools of [`TOOLS_PROFILE`].
+pub const OUTCOMES_PROFILE: &str = "quorate-outcomes-1";
 /// The extension with which an agent finds and claims a step in one call (WORK-TAKE).
 pub const TAKE_PROFILE: &str = "quorate-take-1";
 /// The tools of the protocol come first.

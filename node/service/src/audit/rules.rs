@@ -8,6 +8,7 @@ use agentprocess::same_person;
 use quorate_proto::condition::split_path;
 use quorate_proto::controls::Need;
 
+use super::calls::StepCalls;
 use super::verify::{list, string};
 
 /// The run after the events so far.
@@ -19,8 +20,8 @@ pub(super) struct RuleChecker {
     records: BTreeMap<String, Object>,
     /// Who has ever done each step.
     workers: BTreeSet<(String, String)>,
-    /// The tool and the idempotency key of each call that counts, by its step and number.
-    calls: BTreeMap<(String, u64), (String, String)>,
+    /// By step id.
+    calls: BTreeMap<String, StepCalls>,
 }
 
 impl RuleChecker {
@@ -45,7 +46,15 @@ impl RuleChecker {
                 return self.check_decision(step, by, &rule);
             }
             "call_begun" => return self.check_call(step, event),
-            "call_freed" => drop(self.calls.remove(&(step.to_owned(), number(event, "call")))),
+            "call_ended" | "call_freed" | "call_settled" | "call_repeated" => {
+                let number = number(event, "call");
+                let has_begun = self.calls.get_mut(step).is_some_and(|calls| calls.update(number, event));
+                return if has_begun {
+                    Ok(())
+                } else {
+                    Err(format!("the record lacks the start of call {number} of {step}"))
+                };
+            }
             _ => {}
         }
         Ok(())
@@ -54,7 +63,13 @@ impl RuleChecker {
     /// Arguments of which only a hash is kept are not compared.
     fn check_call(&mut self, step: &str, event: &Object) -> Result<(), String> {
         let (tool, rule) = (string(event, "tool"), object(event, "rule"));
-        self.calls.insert((step.to_owned(), number(event, "call")), (tool.to_owned(), string(event, "key").to_owned()));
+        let calls = self.calls.entry(step.to_owned()).or_default();
+        calls.begin(
+            number(event, "call"),
+            event,
+            rule.get("repeatable").is_some() || rule.get("writes") == Some(&false.into()),
+        );
+        let count = calls.count(tool);
         let broken = |how: String| Err(format!("the run breaks the limits of a tool: {step} calls {tool} {how}"));
         let mut approvals = texts(&rule, "approval").chain(rule.get("approval").and_then(Value::as_str));
         if let Some(missing) = approvals.find(|approval| self.approver(approval).is_none()) {
@@ -67,10 +82,6 @@ impl RuleChecker {
                 return broken(format!("with another {name} than the run has"));
             }
         }
-        let keys: Vec<_> =
-            self.calls.iter().filter(|(of, call)| of.0 == step && call.0 == tool).map(|(_, call)| &call.1).collect();
-        let count =
-            if rule.get("repeatable").is_some() { keys.iter().collect::<BTreeSet<_>>().len() } else { keys.len() };
         if rule.get("calls").is_some() && count as u64 > number(&rule, "calls") {
             return broken(format!("{count} times"));
         }
@@ -80,7 +91,11 @@ impl RuleChecker {
     fn check_gate(&self, step: &str, rule: &Object) -> Result<(), String> {
         for need in list(rule, "gate") {
             let need = Need::from_json(need).ok_or("this release cannot read a gate; use a newer one")?;
-            let applies = need.condition.0.iter().all(|part| part.holds(self.value(&part.path)) != Some(false));
+            let applies = need.condition.0.iter().all(|part| {
+                let source = split_path(&part.path).and_then(|(step, _)| step);
+                let is_pending = source.is_some_and(|step| !self.records.contains_key(step));
+                is_pending || part.holds(self.value(&part.path)) != Some(false)
+            });
             if applies && need.ids().all(|id| self.approver(id).is_none()) {
                 return Err(format!("the run breaks a gate: it reaches {step} without the approval {}", need.approval));
             }
@@ -174,6 +189,26 @@ mod tests {
         assert!(check(&[&pay(1, 500)]).unwrap_err().ends_with("without the approval ok"));
         assert!(check(&[APPROVED, &pay(1, 501)]).unwrap_err().ends_with("another amount than the run has"));
         assert!(check(&[APPROVED, &pay(1, 500), &pay(2, 500)]).unwrap_err().ends_with("2 times"));
+
+        let event = |what: &str, fields: &str| format!(r#"x {{"what":"call_{what}","step":"pay","call":1,{fields}}}"#);
+        let ended = |outcome: &str| event("ended", &format!(r#""outcome":"{outcome}""#));
+        let settled = |answer: &str| event("settled", &format!(r#""answer":"{answer}""#));
+        for (between, allows_another) in [
+            (vec![ended("not_made")], true),
+            (vec![ended("failed")], false),
+            (vec![settled("not_happened")], true),
+            (vec![settled("happened")], false),
+            (vec![settled("not_happened"), ended("done")], false),
+            (vec![settled("not_happened"), settled("happened")], false),
+            (vec![freed.to_owned(), ended("done")], true),
+            (vec![ended("done"), event("repeated", r#""tool":"a/b""#), settled("again")], true),
+            (vec![ended("done"), event("settled", r#""answer":"again","needsSecondPerson":true"#)], false),
+        ] {
+            let events = [vec![APPROVED.to_owned(), pay(1, 500)], between, vec![pay(2, 500)]].concat();
+            let checked = check(&events.iter().map(String::as_str).collect::<Vec<_>>());
+            assert_eq!(checked.is_ok(), allows_another, "{events:?}");
+        }
+        assert!(check(&[&settled("happened")]).unwrap_err().ends_with("the start of call 1 of pay"));
     }
 
     #[test]

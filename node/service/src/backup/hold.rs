@@ -7,8 +7,8 @@ use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::held::{self, RestoreRow};
 use quorate_statemachine::catalog::restore::{adopt_rules, missing_rules};
 use quorate_statemachine::catalog::{self, protections};
+use quorate_statemachine::shard;
 use quorate_statemachine::shard::restored::compare::Comparison;
-use quorate_statemachine::shard::{self, rules};
 use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read, Store as _};
 use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
 
@@ -63,7 +63,7 @@ pub(super) fn hold(
     for shard in changed.values_mut() {
         shard::raise_feature_level(shard, level)?;
         for missing in missing_rules(&catalog, shard)? {
-            rules::install(shard, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
+            shard::install_rules(shard, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
         }
         for (key, doubts) in &lost_runs {
             shard.put(key.clone(), doubts.clone());

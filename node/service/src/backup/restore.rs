@@ -14,9 +14,9 @@ use quorate_statemachine::catalog::read::home_move;
 use quorate_statemachine::catalog::restore::{
     add_installed_versions, adopt_rules, forget_nodes, missing_rules, settle_homes, total_shards,
 };
+use quorate_statemachine::shard::install_rules;
 use quorate_statemachine::shard::outbox;
 use quorate_statemachine::shard::restore::{finish_move, repair_request_ids, restored_layout};
-use quorate_statemachine::shard::rules;
 use quorate_statemachine::shard::run_keys::repair_keys;
 use quorate_statemachine::store::{Fatal, Overlay};
 use quorate_statemachine::undone::UndoneList;
@@ -254,7 +254,7 @@ fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<Vec<
         let mut changes = Overlay::new(state);
         outbox::start_digests(&mut changes)?;
         for missing in missing_rules(&overlay, state)? {
-            rules::install(&mut changes, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
+            install_rules(&mut changes, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
         }
         shard.write(changes.into_writes().0)?;
     }

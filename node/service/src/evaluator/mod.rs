@@ -93,13 +93,16 @@ impl Evaluator {
     }
 
     async fn try_once(&self, request: &EvaluatorRequest) -> Option<Evaluated> {
-        let evaluated = self.endpoint.ask(request).await.inspect_err(|error| self.record_failure(error)).ok()?;
+        let evaluated = self.endpoint.ask(request).await.map_err(|error| self.record_failure(error)).ok()?;
         self.breaker.record_success();
         self.metrics.tokens.inc_by(evaluated.tokens);
         Some(evaluated)
     }
 
-    fn record_failure(&self, error: &EvaluatorError) {
+    fn record_failure(&self, mut error: EvaluatorError) {
+        if let EvaluatorError::Status(rejection) = error {
+            error = EvaluatorError::Status(rejection.for_log());
+        }
         self.breaker.record_failure();
         self.metrics.errors.inc();
         tracing::warn!(%error, "the evaluator did not answer");
@@ -114,7 +117,7 @@ impl Evaluate for Evaluator {
             let answered = timeout(self.limits.timeout, tries).await;
             // A check that has spent its time in the queue says nothing about the evaluator.
             if answered.is_err() && is_slow.load(Ordering::Relaxed) {
-                self.record_failure(&EvaluatorError::TimedOut(self.limits.timeout));
+                self.record_failure(EvaluatorError::TimedOut(self.limits.timeout));
             }
             let evaluated = answered.ok().flatten();
             self.metrics.record(evaluated.is_some(), start.elapsed());

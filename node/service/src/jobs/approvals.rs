@@ -1,7 +1,8 @@
 //! Finds the approvals that nobody is left to give (FOUR-EYES), with what the catalog and the settings know about people.
+//! An auditor may give none.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
@@ -10,6 +11,7 @@ use quorate_env::live::Live;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{ApprovalReview, Assigned, Command, FeatureLevels, GroupId};
 use quorate_raft::groups::{GroupState, Groups};
+use quorate_statemachine::catalog::auditors::{self, Auditors};
 use quorate_statemachine::catalog::deputies::deputy_at;
 use quorate_statemachine::catalog::names::alias;
 use quorate_statemachine::catalog::read::people;
@@ -79,9 +81,10 @@ impl Reviewer {
         organizations: &Organizations,
         now: Timestamp,
     ) -> Result<Vec<ApprovalReview>, Fatal> {
-        let approvals = self.sweep.advance(shard, &self.definitions, RUNS_PER_ROUND)?;
+        let auditors = &auditors::all(catalog)?;
+        let mut known = Known { catalog, organizations, auditors, now, members: &mut self.members };
+        let approvals = self.sweep.advance(shard, &self.definitions, &known.only_auditors()?, RUNS_PER_ROUND)?;
         self.rounds += 1;
-        let mut known = Known { catalog, organizations, now, members: &mut self.members };
         if !self.rounds.is_multiple_of(CACHED_ROUNDS) && known.changes(&approvals)?.is_empty() {
             return Ok(Vec::new());
         }
@@ -94,6 +97,7 @@ impl Reviewer {
 struct Known<'a> {
     catalog: &'a GroupState,
     organizations: &'a Organizations,
+    auditors: &'a Auditors,
     now: Timestamp,
     members: &'a mut BTreeMap<String, Members>,
 }
@@ -121,17 +125,50 @@ impl Known<'_> {
 
     /// A group is excluded if it has known members, and each of them is.
     fn is_excluded(&mut self, org: &str, who: &Assigned, excluded: &Excluded) -> Result<bool, Fatal> {
-        if excluded.is_empty() {
+        let auditors = self.auditors.get(org);
+        if excluded.is_empty() && auditors.is_none() {
             return Ok(false);
         }
-        let is_excluded = |names: &Vec<String>| excluded.reason(names.iter().map(String::as_str)).is_some();
+        let is_excluded = |names: &Vec<String>| {
+            excluded.reason(names.iter().map(String::as_str)).is_some()
+                || auditors.is_some_and(|ids| is_among(names, ids))
+        };
         let Assigned::Group(group) = who else { return Ok(is_excluded(&names(self.catalog, org, who)?)) };
-        let groups = match self.members.entry(org.to_owned()) {
+        Ok(self
+            .groups(org)?
+            .get(group)
+            .is_some_and(|members| members.len() < MEMBERS_MAX && members.iter().all(is_excluded)))
+    }
+
+    /// Each name of an auditor, and each group whose known members are all auditors, with its organization.
+    fn only_auditors(&mut self) -> Result<Vec<(String, Assigned)>, Fatal> {
+        let mut found = Vec::new();
+        for (org, ids) in self.auditors {
+            for id in ids {
+                let identity = Assigned::Identity(id.clone());
+                let address = alias(self.catalog, org, &identity)?.unwrap_or_else(|| id.clone());
+                found.extend([identity, Assigned::Person(address)].map(|who| (org.clone(), who)));
+            }
+            for (group, members) in self.groups(org)? {
+                if members.iter().all(|names| is_among(names, ids)) {
+                    found.push((org.clone(), Assigned::Group(group.clone())));
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    fn groups(&mut self, org: &str) -> Result<&Members, Fatal> {
+        Ok(match self.members.entry(org.to_owned()) {
             Entry::Occupied(cached) => cached.into_mut(),
             Entry::Vacant(unread) => unread.insert(members(self.catalog, org, self.organizations.get(org), self.now)?),
-        };
-        Ok(groups.get(group).is_some_and(|members| members.len() < MEMBERS_MAX && members.iter().all(is_excluded)))
+        })
     }
+}
+
+/// An id can be an address, which a run may have in another case.
+fn is_among(names: &[String], ids: &BTreeSet<String>) -> bool {
+    names.iter().any(|name| ids.contains(name) || (name.contains('@') && ids.contains(&name.to_ascii_lowercase())))
 }
 
 fn names(catalog: &GroupState, org: &str, person: &Assigned) -> Result<Vec<String>, Fatal> {

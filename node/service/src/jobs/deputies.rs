@@ -10,7 +10,7 @@ use quorate_env::clock::Clock;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, FeatureLevels, GroupId};
 use quorate_raft::groups::{GroupState, Groups};
-use quorate_statemachine::catalog::deputies::{absent_at, deputy_at};
+use quorate_statemachine::catalog::deputies::{absent_at, deputy_at, named_by};
 use quorate_statemachine::catalog::names::alias;
 use quorate_statemachine::shard::has_items;
 use quorate_statemachine::store::Fatal;
@@ -71,7 +71,15 @@ fn commands(catalog: &GroupState, shard: &GroupState, level: u32, now: Timestamp
             && has_items(shard, &row.org, &row.person, &deputy)?
         {
             let (org, person) = (row.org, row.person);
+            let named_by = named_by(catalog, &org, &person, now)?;
             commands.push(match alias(catalog, &org, &deputy)?.filter(|_| level >= FeatureLevels::BINDINGS) {
+                alias if !named_by.is_empty() => {
+                    // This node may not know yet that the catalog has reached that level.
+                    if level < FeatureLevels::CHOOSERS {
+                        continue;
+                    }
+                    ShardCommand::HandOverNamed { org, person, deputy, alias, named_by }
+                }
                 Some(alias) => ShardCommand::HandOverWithAlias { org, person, deputy, alias },
                 None => ShardCommand::HandOver { org, person, deputy },
             });

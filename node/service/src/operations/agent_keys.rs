@@ -9,7 +9,8 @@ use quorate_proto::agent_keys::{AgentKey, TOKEN_PREFIX};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::{Code, FeatureLevels};
 use quorate_statemachine::catalog::agent_keys::{self, AgentKeyRow, created_before};
-use quorate_statemachine::catalog::names;
+use quorate_statemachine::catalog::{bindings, names};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::store::{Fatal, Read};
 
@@ -54,7 +55,9 @@ impl Operations {
         if agent_keys::find(&catalog, &key.id)?.is_none_or(|row| row.hash != hash(&token)) {
             return Err(created_before(&key.id).into());
         }
-        let warnings = unpublished(&catalog, &caller.org, &key)?.into_iter().chain(unknown).collect();
+        let mut warnings = unpublished(&catalog, &caller.org, &key)?;
+        warnings.extend(denied(&catalog, &caller.org, &key)?);
+        warnings.extend(unknown);
         Ok(CreatedKey { warnings, key: key.into(), token })
     }
 
@@ -193,6 +196,38 @@ fn unpublished(catalog: &dyn Read, org: &str, key: &AgentKey) -> Result<Vec<Stri
         for id in key.processes.get(process).into_iter().flatten().filter(|id| *id != START) {
             if !version.process.steps.iter().any(|step| step.id == *id && step.kind_name() == "agent") {
                 warnings.push(format!("the latest version of {process} has no agent step {id}; is the id correct?"));
+            }
+        }
+    }
+    Ok(warnings)
+}
+
+/// Warns of work that the key is made for, and that the bindings deny it. A key for a whole process needs only one of its steps.
+fn denied(catalog: &dyn Read, org: &str, key: &AgentKey) -> Result<Vec<String>, Fatal> {
+    let caller = key.caller(org);
+    let mut warnings = Vec::new();
+    for (process, steps) in &key.processes {
+        let Some(row) = bindings::rules(catalog, org, process)? else { continue };
+        let access = &row.rules.access;
+        let is_denied = |step: &str| rights::work(&caller, process, step, access).is_err();
+        let mut warn = |what: &str, list: &str| {
+            warnings.push(format!(
+                "the bindings of {process} do not let this key {what}; add agent:{} to access.{list}",
+                caller.id
+            ));
+        };
+        for step in steps.iter().filter(|step| *step != START && is_denied(step)) {
+            warn(&format!("work on {step}"), &format!("agents.{step}"));
+        }
+        if steps.contains(START) && rights::start(&caller, process, access).is_err() {
+            warn("start runs", "starters");
+        }
+        if steps.is_empty()
+            && let Some(version) = latest_version(catalog, org, process)?
+        {
+            let mut of_agents = version.process.steps.iter().filter(|step| step.kind_name() == "agent").peekable();
+            if of_agents.peek().is_some() && of_agents.all(|step| is_denied(&step.id)) {
+                warn("work on any step", "agents");
             }
         }
     }

@@ -1,6 +1,8 @@
 //! Shows and changes the bindings of a process, alone or together with a new version (BINDINGS).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
 use agentprocess::{Issue, Process, hex};
 use quorate_model::admin::{Applied, ApplyRequest, BindingsQuery};
@@ -9,13 +11,14 @@ use quorate_proto::agent_keys::IDENTITY_PREFIX;
 use quorate_proto::bindings::{Access, Principal, RunRules};
 use quorate_proto::catalog::{CatalogReply, ChangeId, ImportDraft, SetBindings};
 use quorate_proto::{Caller, CallerKind, Code, FeatureLevels, Refusal};
-use quorate_raft::groups::GroupState;
+use quorate_raft::groups::{GroupState, run_blocking};
 use quorate_statemachine::catalog::bindings::Proposal;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::catalog::{agent_keys, bindings, executed, refuse_changed_draft};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
 use sha2::{Digest as _, Sha256};
+use tokio::time::timeout;
 
 use super::drafts::{difference, latest_version, no_draft, to_strings};
 use super::protection::Plan;
@@ -23,6 +26,7 @@ use super::{OperationError, Operations, Owner, Publisher, Viewer};
 
 /// Rules can name the steps of this many versions.
 const VERSIONS_MAX: usize = 100;
+const PROOF_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The bindings of a process, with the groups of its latest version.
 pub struct PresentBindings {
@@ -55,13 +59,14 @@ impl PresentBindings {
 }
 
 /// What a caller asks for.
-struct Change<'a> {
-    process: &'a str,
+#[derive(Clone)]
+struct Change {
+    process: String,
     /// A PROCESS.md to import and publish.
-    source: Option<&'a str>,
+    source: Option<String>,
     /// `None` keeps the bindings.
-    file: Option<&'a [u8]>,
-    query: &'a BindingsQuery,
+    file: Option<Vec<u8>>,
+    query: BindingsQuery,
 }
 
 impl Operations {
@@ -98,7 +103,9 @@ impl Operations {
         file: &[u8],
     ) -> Result<Applied, OperationError> {
         caller.check(process)?;
-        Box::pin(self.change_bindings(caller, id, &Change { process, source: None, file: Some(file), query })).await
+        let change =
+            Change { process: process.to_owned(), source: None, file: Some(file.to_vec()), query: query.clone() };
+        Box::pin(self.change_bindings(caller, id, &change)).await
     }
 
     /// Imports, publishes and binds a process in one step. Changes only what differs.
@@ -110,27 +117,33 @@ impl Operations {
         request: &ApplyRequest,
     ) -> Result<Applied, OperationError> {
         caller.check(process)?;
-        let query = &BindingsQuery { dry_run: request.dry_run, ..BindingsQuery::default() };
-        let file = request.bindings.as_deref().map(str::as_bytes);
-        Box::pin(self.change_bindings(caller, id, &Change { process, source: Some(&request.source), file, query }))
-            .await
+        let change = Change {
+            process: process.to_owned(),
+            source: Some(request.source.clone()),
+            file: request.bindings.clone().map(String::into_bytes),
+            query: BindingsQuery { dry_run: request.dry_run, ..BindingsQuery::default() },
+        };
+        Box::pin(self.change_bindings(caller, id, &change)).await
     }
 
-    async fn change_bindings(
-        &self,
-        caller: &Caller,
-        id: ChangeId,
-        change: &Change<'_>,
-    ) -> Result<Applied, OperationError> {
+    async fn change_bindings(&self, caller: &Caller, id: ChangeId, change: &Change) -> Result<Applied, OperationError> {
         self.api.require_level(FeatureLevels::BINDINGS).await?;
         let catalog = self.catalog().await?;
-        let mut applied = Applied { process: change.process.to_owned(), ..Applied::default() };
+        let mut applied = Applied { process: change.process.clone(), ..Applied::default() };
         let mut reply = executed(&catalog, id)?.filter(|_| !change.query.dry_run).transpose()?;
         if reply.is_none() {
-            let plan = match &change.query.confirm {
-                Some(proposal) => Self::plan_confirmation(&catalog, caller, change.process, proposal, &mut applied)?,
-                None => self.plan_bindings(&catalog, caller, change, &mut applied)?,
-            };
+            let wanted = change.clone();
+            let planned = self.in_proof_thread(&catalog, caller, move |operations, catalog, caller| {
+                let plan = match &wanted.query.confirm {
+                    Some(proposal) => {
+                        Self::plan_confirmation(catalog, caller, &wanted.process, proposal, &mut applied)?
+                    }
+                    None => operations.plan_bindings(catalog, caller, &wanted, &mut applied)?,
+                };
+                Ok((plan, applied))
+            });
+            let (plan, described) = planned.await?;
+            applied = described;
             plan.describe(&mut applied);
             self.add_consequences(&catalog, caller, &plan.before.bindings, &plan.set, &mut applied).await?;
             if change.query.dry_run {
@@ -141,7 +154,7 @@ impl Operations {
             }
         }
         if reply == Some(CatalogReply::Done) {
-            return Err(self.waits_for_second(&caller.org, change.process).await);
+            return Err(self.waits_for_second(&caller.org, &change.process).await);
         }
         applied.proposal = None;
         if let Some(CatalogReply::Published { version, created }) = reply {
@@ -149,11 +162,32 @@ impl Operations {
             applied.created = created;
         }
         // Also without a change, so that a second call completes one that was interrupted.
-        self.api.spread_rules(&caller.org, change.process).await.map_err(not_spread)?;
+        self.api.spread_rules(&caller.org, &change.process).await.map_err(not_spread)?;
         if let Some(version) = applied.version {
-            self.api.spread_roles(&caller.org, change.process, version).await.map_err(not_spread)?;
+            self.api.spread_roles(&caller.org, &change.process, version).await.map_err(not_spread)?;
         }
         Ok(applied)
+    }
+
+    /// Runs a check that may prove gates on a thread that serves no requests, once the earlier checks are done.
+    pub(super) async fn in_proof_thread<T: Send + 'static>(
+        &self,
+        catalog: &GroupState,
+        caller: &Caller,
+        check: impl FnOnce(&Self, &GroupState, &Caller) -> Result<T, OperationError> + Send + 'static,
+    ) -> Result<T, OperationError> {
+        let Ok(Ok(permit)) = timeout(PROOF_WAIT_MAX, Arc::clone(&self.api.proofs).acquire_owned()).await else {
+            return Err(OperationError::new(Code::Retry, "This node is checking too many processes. Try again."));
+        };
+        let operations = self.clone();
+        let catalog = catalog.clone();
+        let caller = caller.clone();
+        run_blocking(move || {
+            // The thread goes on if the client disconnects, so it keeps the permit.
+            let _permit = permit;
+            check(&operations, &catalog, &caller)
+        })
+        .await?
     }
 
     fn plan_confirmation(
@@ -178,10 +212,10 @@ impl Operations {
         &self,
         catalog: &GroupState,
         caller: &Caller,
-        change: &Change<'_>,
+        change: &Change,
         applied: &mut Applied,
     ) -> Result<Plan, OperationError> {
-        let (org, name) = (&caller.org, change.process);
+        let (org, name) = (&caller.org, change.process.as_str());
         let mut present = PresentBindings::read(catalog, org, name)?;
         if change.query.revision.as_ref().is_some_and(|seen| seen.trim_matches('"') != present.revision()) {
             let message = format!(
@@ -199,7 +233,7 @@ impl Operations {
         applied.systems.clone_from(&process.systems);
         present.file.roles.retain(|role, _| process.roles().contains(&role.as_str()));
         let target = Target { process: &process, is_new: draft.is_some() };
-        let (mut wanted, warnings) = self.read_bindings(catalog, caller, &present, &target, change.file)?;
+        let (mut wanted, warnings) = self.read_bindings(catalog, caller, &present, &target, change.file.as_deref())?;
         applied.changes = wanted.changes_since(&present.file);
         self.check_sent_secrets(org, name, &present.file.bindings.rules, &wanted.bindings.rules)?;
         refuse_machine(caller, &applied.changes)?;
@@ -249,6 +283,10 @@ impl Operations {
         if plan.needs_controls(&process) {
             self.api.check_level(FeatureLevels::CONTROLS)?;
         }
+        if file::needs_outcomes(&plan.set.bindings) {
+            self.api.check_level(FeatureLevels::OUTCOMES)?;
+        }
+        applied.warnings.extend(open_older_versions(catalog, org, &process, &plan.set.bindings.rules)?);
         Ok(plan)
     }
 
@@ -283,10 +321,10 @@ impl Operations {
         &self,
         catalog: &GroupState,
         caller: &Caller,
-        change: &Change<'_>,
+        change: &Change,
     ) -> Result<Option<ImportDraft>, OperationError> {
-        let name = change.process;
-        if let Some(source) = change.source {
+        let name = change.process.as_str();
+        if let Some(source) = change.source.as_deref() {
             let (document, _) = (self.read_process)(Some(name), source.as_bytes()).map_err(|issues| {
                 OperationError::invalid(
                     format!("The PROCESS.md of {name} is invalid. Fix all issues."),
@@ -371,6 +409,27 @@ pub(super) struct Target<'a> {
     pub process: &'a Process,
     /// Whether it is being published.
     pub is_new: bool,
+}
+
+/// Without controls, everybody can start each version that is not retired.
+pub(super) fn open_older_versions(
+    catalog: &GroupState,
+    org: &str,
+    latest: &Process,
+    rules: &RunRules,
+) -> Result<Vec<String>, Fatal> {
+    if rules.controls.is_strict() || rules.four_eyes.is_empty() {
+        return Ok(Vec::new());
+    }
+    let name = &latest.name;
+    let warning = |VersionRow { number, process, retired, .. }| {
+        let step = file::avoided_step(rules, latest, &process).filter(|_| !retired)?;
+        Some(format!(
+            "four_eyes.{step}: a requester can still start version {number}, and so avoid this step; add a gate that needs it, or run \
+             quorate process retire {name} --version {number}"
+        ))
+    };
+    Ok(read::versions(catalog, org, name, None, VERSIONS_MAX)?.into_iter().filter_map(warning).collect())
 }
 
 /// A machine may publish, but only people change bindings (ACCESS).

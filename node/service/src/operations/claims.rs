@@ -1,6 +1,6 @@
-//! Ends a claim whose holder hangs or is gone (CLAIM-GIVE-BACK), and frees a tool call (TOOL-JOURNAL).
+//! Ends a claim whose holder hangs or is gone (CLAIM-GIVE-BACK).
 
-use quorate_model::admin::{EndClaimRequest, EndedClaim, FoundRun, FreeCallRequest, FreedCall};
+use quorate_model::admin::{EndClaimRequest, EndedClaim, FoundRun};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{FeatureLevels, RunId};
@@ -35,22 +35,5 @@ impl Operations {
         check_reason(&reason)?;
         self.api.repair_run(caller, id, run, Action::EndClaim { run, step, holder, reason }).await?;
         Ok(ended)
-    }
-
-    /// Lets a recorded tool call no longer count, so that its step can make another.
-    pub async fn free_call(
-        &self,
-        caller: &Owner,
-        id: ChangeId,
-        run: &str,
-        FreeCallRequest { step, call, reason }: FreeCallRequest,
-    ) -> Result<FreedCall, OperationError> {
-        self.api.require_level(FeatureLevels::TOOL_JOURNAL).await?;
-        let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        check_reason(&reason)?;
-        self.api
-            .repair_run(caller, id, run, Action::FreeCall { run, step: step.clone(), number: call, reason })
-            .await?;
-        Ok(FreedCall { run: run.to_string(), step, call })
     }
 }

@@ -14,6 +14,7 @@ mod assignees;
 mod audit;
 mod backup;
 mod bindings;
+mod calls;
 mod cancel;
 mod claims;
 mod clock;

@@ -8,7 +8,7 @@ use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
 use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
 use quorate_proto::{Assigned, Code, Command, FeatureLevels, GroupId, RunId, ShardedId};
 use quorate_statemachine::catalog::suggestions::{self, Suggestion};
-use quorate_statemachine::shard::reminders::Receivers;
+use quorate_statemachine::shard::run::notices::Receivers;
 
 use super::drafts::to_strings;
 use super::take::item_id;

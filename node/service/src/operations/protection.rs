@@ -11,7 +11,7 @@ use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::bindings::{self, Proposal};
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::rights;
-use quorate_statemachine::shard::reminders::Receivers;
+use quorate_statemachine::shard::run::notices::Receivers;
 
 use super::bindings::PresentBindings;
 use super::{OperationError, Operations};
@@ -27,14 +27,16 @@ pub(super) struct Plan {
 impl Plan {
     /// Refuses what needs a higher feature level, and a machine that would weaken a process with controls.
     pub(super) fn new(catalog: &GroupState, caller: &Caller, set: SetBindings) -> Result<Self, OperationError> {
-        let PresentBindings { file: before, latest, .. } = PresentBindings::read(catalog, &set.org, &set.process)?;
+        let PresentBindings { file: before, latest, number, .. } =
+            PresentBindings::read(catalog, &set.org, &set.process)?;
         let rules = &before.bindings.rules;
         let wanted = BindingsFile {
             roles: set.roles.clone(),
             escalations: set.escalations.clone().or(before.escalations.clone()),
             bindings: set.bindings.clone(),
         };
-        let mut weaker = weaker_rules(&before, &wanted);
+        // Only an operator sets the first bindings, and no owner relies on a rule yet.
+        let mut weaker = if number == 0 { Vec::new() } else { weaker_rules(&before, &wanted) };
         let draft = match &set.import {
             Some(draft) => Some(draft.clone()),
             None if set.publish.is_some() => read::draft(catalog, &set.org, &set.process)?.map(|row| row.draft),

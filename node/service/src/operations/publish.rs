@@ -11,7 +11,7 @@ use quorate_statemachine::catalog::roles::issues as role_issues;
 use quorate_statemachine::catalog::{executed, read, refuse_changed_draft};
 use quorate_statemachine::store::Fatal;
 
-use super::bindings::{PresentBindings, Target, refuse_machine};
+use super::bindings::{PresentBindings, Target, open_older_versions, refuse_machine};
 use super::drafts::no_draft;
 use super::protection::Plan;
 use super::{OperationError, Operations, Owner, Publisher};
@@ -31,7 +31,11 @@ impl Operations {
             // Somebody may have imported another draft since.
             result?
         } else {
-            let command = self.publish_command(&catalog, caller, process, request)?;
+            let name = process.to_owned();
+            let checked = self.in_proof_thread(&catalog, caller, move |operations, catalog, caller| {
+                operations.publish_command(catalog, caller, &name, request)
+            });
+            let command = checked.await?;
             if let CatalogCommand::SetBindings(set) = command {
                 self.carry_out(caller, id, Plan::new(&catalog, caller, *set)?).await?
             } else {
@@ -41,7 +45,8 @@ impl Operations {
         if reply == CatalogReply::Done {
             return Err(self.waits_for_second(&caller.org, process).await);
         }
-        if self.api.bindings(&caller.org, process).await?.rules.controls.is_strict() {
+        let bindings = self.api.bindings(&caller.org, process).await?;
+        if bindings.rules.controls.is_strict() {
             self.api.spread_rules(&caller.org, process).await?;
         }
         let CatalogReply::Published { version, created } = reply else {
@@ -50,7 +55,10 @@ impl Operations {
         let version = self.version(&caller.org, process, version).await?;
         let groups = version.roles.values().chain(&version.escalations);
         // Only a new version gets the role bindings of this request.
-        let warnings = if created { self.unseen_groups(&caller.org, groups) } else { Vec::new() };
+        let mut warnings = if created { self.unseen_groups(&caller.org, groups) } else { Vec::new() };
+        if let Some(row) = read::draft(&catalog, &caller.org, process)?.filter(|_| created) {
+            warnings.extend(open_older_versions(&catalog, &caller.org, &row.draft.process, &bindings.rules)?);
+        }
         Ok(Published { created, version, warnings })
     }
 

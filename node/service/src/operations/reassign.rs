@@ -14,7 +14,9 @@ use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Reassign, Refusal, Wo
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::{alias, label};
 use quorate_statemachine::catalog::{deputies, read};
-use quorate_statemachine::shard::refuse::{excluded_assignee, forbidden, item_not_open, not_own_item, taken_item};
+use quorate_statemachine::shard::refuse::{
+    excluded_assignee, forbidden, item_not_open, not_own_item, own_approval, taken_item,
+};
 use quorate_statemachine::store::Fatal;
 use tokio::time::{Instant, timeout};
 
@@ -42,6 +44,8 @@ struct Found {
     rules: ItemRules,
     /// For an approval: the names of the person who requested the run.
     requester: Vec<String>,
+    /// Whether it is an approval that the caller must not give to herself, and would.
+    needs_second_person: bool,
 }
 
 /// An item of the request.
@@ -146,6 +150,7 @@ impl Bulk<'_> {
                 (Ok(()), true)
             }
             (true, _) => (Ok(()), false),
+            (false, true) if found.needs_second_person && !is_own => (Err(own_approval()), false),
             (false, true) => {
                 self.obstacle(&found.rules, manages).map_or((Ok(()), true), |refusal| (Err(refusal), false))
             }
@@ -197,6 +202,9 @@ impl Bulk<'_> {
         let rules = run.item_rules.remove(name).unwrap_or_default();
         let requester =
             run.requester_aliases.into_iter().chain([run.started_by]).filter(|_| step.kind == "approve").collect();
+        let needs_second_person = step.kind == "approve"
+            && share_name(&self.names, self.caller.own_names())
+            && self.operations.api.bindings(&self.caller.org, &run.process).await?.rules.second_person;
         Ok(Found {
             id,
             process: run.process,
@@ -207,6 +215,7 @@ impl Bulk<'_> {
             is_test,
             rules,
             requester,
+            needs_second_person,
         })
     }
 

@@ -1,23 +1,20 @@
 //! Does one case again, and compares the result with the recorded one.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
+use agentprocess::Process;
 use agentprocess::json::{Object, Value, canonical};
-use agentprocess::{EvidenceKind, Process};
 use anyhow::Context;
 use quorate_model::view::shown::one_line;
-use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::tools::ToolCall;
 use quorate_statemachine::shard::backtest::trial::{Draft, Trial};
 use quorate_statemachine::shard::subject::{shorten, subject};
-use quorate_worker::{EarlierFile, OldStep, Replay, Replayed, Tester};
+use quorate_worker::{EarlierFile, OldStep, Tester};
 
 use super::cases::{Cases, objects, parse, text};
+use super::recording::{Recording, SHOWN_MAX, recorded_writes, show};
 use super::results::{Compared, Decision, Field};
 
-/// Of a value in the report. The comparison uses all of it.
-const SHOWN_MAX: usize = 2000;
 const NAME_MAX: usize = 60;
 
 pub(super) struct Attempts<'a> {
@@ -31,111 +28,6 @@ pub(super) struct Attempts<'a> {
 /// By the name of a field: what is compared, and what is shown.
 type Parts = BTreeMap<String, (String, String)>;
 
-/// Answers from the journal of a case, and keeps what a try has done.
-struct Recording<'a> {
-    draft: &'a Draft,
-    case: &'a Object,
-    log: Mutex<Log>,
-}
-
-#[derive(Default)]
-struct Log {
-    /// Those that a shard would have allowed.
-    writes: Vec<ToolCall>,
-    /// How often each call was made so far, by its identity.
-    made: BTreeMap<String, usize>,
-    gate_refusals: Vec<String>,
-    tool_refusals: Vec<String>,
-    unanswered: Vec<String>,
-}
-
-fn read_call(call: &Object) -> ToolCall {
-    let part = |name| call.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
-    let hashed =
-        part("hashed").iter().filter_map(|(name, hash)| Some((name.to_owned(), hash.as_str()?.to_owned()))).collect();
-    ToolCall { tool: text(call, "tool").unwrap_or_default().to_owned(), arguments: part("arguments"), hashed }
-}
-
-fn may_write(call: &Object) -> bool {
-    call.get("mayWrite").and_then(Value::as_bool) != Some(false)
-}
-
-fn show(call: &ToolCall) -> String {
-    shorten(&format!("{} {}", call.tool, call.arguments), SHOWN_MAX)
-}
-
-impl<'a> Recording<'a> {
-    /// A trial cannot wait for another thread, so each use builds it anew.
-    fn trial(&self, writes: &[ToolCall]) -> anyhow::Result<Trial<'a>> {
-        let run = text(self.case, "runId").and_then(|run| run.parse().ok()).context("it has no valid runId")?;
-        let data =
-            self.case.get("claim").and_then(|claim| claim.as_object()?.get("data")).context("it has no claim.data")?;
-        let open = self.case.get("openSteps").and_then(Value::as_array).unwrap_or_default();
-        let open: Vec<_> = open.iter().filter_map(|step| Some(step.as_str()?.to_owned())).collect();
-        let mut trial = Trial::new(self.draft, run, data, &open)?;
-        for call in writes {
-            trial.begin_call(call)?;
-        }
-        Ok(trial)
-    }
-
-    fn answer(&self, tool: &str, arguments: &str, is_write: bool) -> anyhow::Result<Replayed> {
-        let log = &mut *self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        let call = ToolCall { tool: tool.to_owned(), arguments: parse(arguments)?, hashed: BTreeMap::new() };
-        let mut trial = self.trial(if is_write { &log.writes } else { &[] })?;
-        if is_write && let Some(reason) = trial.begin_call(&call)? {
-            log.tool_refusals.push(format!("{}: {reason}", show(&call)));
-            return Ok(Replayed::Refused(format!("Do not make this call. {reason}")));
-        }
-        let identity = trial.identity(&call, is_write);
-        let same: Vec<_> =
-            objects(self.case, "calls").filter(|old| trial.identity(&read_call(old), is_write) == identity).collect();
-        // A tool can answer a repeated call differently.
-        let made = log.made.entry(identity).or_default();
-        let old =
-            same.get(*made).or(same.last()).filter(|old| old.get("resultCut").and_then(Value::as_bool) == Some(false));
-        *made += 1;
-        let answer = match old.and_then(|old| text(old, "outcome").zip(text(old, "result"))) {
-            Some(("done", result)) => Replayed::Done(result.to_owned()),
-            Some((_, result)) => Replayed::Failed(result.to_owned()),
-            None => {
-                log.unanswered.push(show(&call));
-                Replayed::NoAnswer
-            }
-        };
-        log.writes.extend(is_write.then_some(call));
-        Ok(answer)
-    }
-
-    fn check(&self, submission: &str) -> anyhow::Result<Vec<String>> {
-        let given = parse(submission)?;
-        let evidence = objects(&given, "evidence").map(|item| Evidence {
-            kind: if text(item, "kind") == Some("file") { EvidenceKind::File } else { EvidenceKind::Link },
-            reference: text(item, "ref").unwrap_or_default().to_owned(),
-            file: FileCheck::NotAFile,
-        });
-        let [summary, next, reason] = ["summary", "next", "reason"].map(|name| text(&given, name).map(str::to_owned));
-        let output = given.get("output").and_then(Value::as_object).cloned();
-        let submission = Submission { output, evidence: Some(evidence.collect()), summary, next, reason };
-        let Some(refused) = self.trial(&[])?.submit(&submission)? else { return Ok(Vec::new()) };
-        if refused.is_by_gate {
-            self.log.lock().unwrap_or_else(PoisonError::into_inner).gate_refusals.extend(refused.issues.clone());
-        }
-        Ok(refused.issues)
-    }
-}
-
-impl Replay for Recording<'_> {
-    fn call(&self, tool: &str, arguments: &str, may_write: bool) -> Replayed {
-        self.answer(tool, arguments, may_write)
-            .unwrap_or_else(|error| Replayed::Refused(format!("The call cannot be recorded: {error}")))
-    }
-
-    fn issues(&self, submission: &str) -> Vec<String> {
-        self.check(submission).unwrap_or_else(|error| vec![format!("the result is invalid: {error}")])
-    }
-}
-
 impl Attempts<'_> {
     pub(super) async fn compare(&self, case: &Object) -> anyhow::Result<Compared> {
         self.try_case(case)
@@ -144,13 +36,12 @@ impl Attempts<'_> {
     }
 
     async fn try_case(&self, case: &Object) -> anyhow::Result<Compared> {
-        let recording = || Recording { draft: self.draft, case, log: Mutex::default() };
+        let recording = || Recording::new(self.draft, case);
         let (trial, part) =
             (recording().trial(&[])?, |name| case.get(name).and_then(Value::as_object).cloned().unwrap_or_default());
         let (result, mut claim, mut compared) =
             (part("result"), trial.claim(part("claim"))?, describe(self.draft.process(), case));
-        let old_writes: Vec<_> = objects(case, "calls").filter(|call| may_write(call)).map(read_call).collect();
-        let before = self.parts(&trial, &result, &old_writes);
+        let before = self.parts(&trial, &result, &recorded_writes(case));
         let old = OldStep {
             run: compared.run_id.clone(),
             step: self.cases.index.step.clone(),
@@ -160,29 +51,35 @@ impl Attempts<'_> {
             files: self.files(case, &mut compared.missing_files),
         };
         let mut first = None;
+        let mut worst = None;
         for _ in 0..self.repeats {
             let recording = recording();
             let tried = self.tester.run(&old, &recording).await?;
-            let log = recording.log.into_inner().unwrap_or_else(PoisonError::into_inner);
+            let log = recording.into_log();
+            add_new(&mut compared.gate_refusals, log.gate_refusals);
+            add_new(&mut compared.tool_refusals, log.tool_refusals);
+            add_new(&mut compared.unanswered_calls, log.unanswered);
+            compared.is_ever_escalated |= tried.result.is_err();
             compared.input_tokens = compared.input_tokens.saturating_add(tried.input_tokens);
             compared.output_tokens = compared.output_tokens.saturating_add(tried.output_tokens);
             let submission = tried.result.as_deref().ok().map(parse).transpose()?;
-            let now = self.parts(&trial, &submission.clone().unwrap_or_default(), &log.writes);
+            let writes: Vec<_> = log.writes.into_iter().map(|(call, _)| call).collect();
+            let now = self.parts(&trial, &submission.clone().unwrap_or_default(), &writes);
             let outcome = (
                 submission.is_some(),
                 now.iter().map(|(name, (same, _))| (name.clone(), same.clone())).collect::<Vec<_>>(),
             );
-            if let Some(first) = &first {
-                compared.is_unstable |= *first != outcome;
+            compared.is_unstable |= *first.get_or_insert_with(|| outcome.clone()) != outcome;
+            let fields = fields(&before, &now, submission.is_some());
+            let severity = Some(severity(compared.decision, &fields, submission.is_some()));
+            if severity <= worst {
                 continue;
             }
-            first = Some(outcome);
-            compared.fields = fields(&before, &now, submission.is_some());
+            worst = severity;
+            compared.fields = fields;
             compared.summaries = [Some(&result), submission.as_ref()]
                 .map(|it| it.and_then(|it| text(it, "summary")).unwrap_or_default().to_owned());
             compared.escalation = tried.result.err().map(|note| shorten(&note, SHOWN_MAX));
-            (compared.gate_refusals, compared.tool_refusals, compared.unanswered_calls) =
-                (log.gate_refusals, log.tool_refusals, log.unanswered);
         }
         Ok(compared)
     }
@@ -231,6 +128,19 @@ impl Attempts<'_> {
         }
         files
     }
+}
+
+/// Leaves out what an earlier repeat has reported.
+fn add_new(known: &mut Vec<String>, mut found: Vec<String>) {
+    found.retain(|text| !known.contains(text));
+    known.append(&mut found);
+}
+
+/// Orders the repeats of a case, of which the worst counts. First comes whether it goes against what people decided.
+fn severity(decision: Decision, fields: &[Field], is_submitted: bool) -> (bool, usize) {
+    let changes = fields.iter().filter(|field| field.is_changed).count();
+    let is_same = is_submitted && changes == 0;
+    (is_same == (decision == Decision::Rejected), changes)
 }
 
 /// An escalation has no fields to differ in.

@@ -6,8 +6,10 @@
 mod attempt;
 mod cases;
 mod page;
+mod recording;
 mod results;
 mod summary;
+mod untested;
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -72,7 +74,7 @@ pub(super) struct Backtest {
     /// Do not compare this output field, or `next`, or `calls`; repeat it for several
     #[arg(long, value_name = "FIELD")]
     ignore: Vec<String>,
-    /// Do each case this often, to see how much the model differs from itself
+    /// Do each case this often. The worst result counts
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u32).range(1..=10))]
     repeat: u32,
     /// Start no further case once this many tokens are used
@@ -90,6 +92,7 @@ pub(super) struct Backtest {
 /// What the cases are tried with.
 struct Setup {
     draft: Draft,
+    not_tested: Vec<String>,
     /// The same for two commands with the same results.
     fingerprint: String,
 }
@@ -123,7 +126,8 @@ impl Backtest {
         let setup = self.setup(&cases, connection.json)?;
         let draft = self.draft.as_ref().map(|path| format!("the draft {}", path.display()));
         let draft = draft.unwrap_or_else(|| format!("version {}", cases.index.version));
-        let mut summary = Summary::new(&cases, self.repeat, format!("{draft} and {}", self.tester.describe()));
+        let tested_with = format!("{draft} and {}", self.tester.describe());
+        let mut summary = Summary::new(&cases, self.repeat, tested_with, setup.not_tested.clone());
         let stopped = tokio::select! {
             stopped = self.try_all((&cases, &setup, &tester), &results, &mut summary) => stopped,
             _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
@@ -170,12 +174,19 @@ impl Backtest {
             .with_context(|| format!("cannot use {}", path.display()))?;
         cases::check_step(&document.process, step)?;
         self.check_ignored(&document.process)?;
+        let mut not_tested = Vec::new();
+        if let Some(draft) = &self.draft {
+            not_tested.extend(untested::of_process(cases, &file.bytes)?);
+            not_tested.extend(untested::of_bindings(cases, draft, &document.process)?);
+        }
+        not_tested.extend(self.ignore.iter().map(|field| format!("{field}, because of --ignore")));
         let options =
             format!("{:?}", (&self.ignore, self.repeat, self.last, self.tester.fingerprint(), &bindings, saved));
         let fingerprint = hex(&Sha256::new_with_prefix(options).chain_update(&file.bytes).finalize());
         let definition = Definition { process: document.process, body: document.body };
         Ok(Setup {
             draft: Draft::new(definition, bound.bindings.rules.controls, step).context("no such step")?,
+            not_tested,
             fingerprint,
         })
     }

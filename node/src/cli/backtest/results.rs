@@ -23,7 +23,7 @@ pub(super) enum Decision {
     Undecided,
 }
 
-/// A line of `results.jsonl`.
+/// A line of `results.jsonl`. It has the result of the worst repeat, and the refusals of all.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Compared {
@@ -40,6 +40,8 @@ pub(super) struct Compared {
     /// Before and now. They are not compared.
     pub(super) summaries: [String; 2],
     pub(super) escalation: Option<String>,
+    /// In any repeat.
+    pub(super) is_ever_escalated: bool,
     pub(super) gate_refusals: Vec<String>,
     pub(super) tool_refusals: Vec<String>,
     /// Calls whose whole answer the journal does not have.

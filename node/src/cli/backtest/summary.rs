@@ -34,7 +34,7 @@ pub(super) struct Limits {
     #[arg(long = "max-escalated", value_name = "PERCENT", default_value = "100", value_parser = percent)]
     escalated: f64,
     /// Fail if a gate or a rule for tools refuses something in more than this share of all cases
-    #[arg(long = "max-refused", value_name = "PERCENT", default_value = "100", value_parser = percent)]
+    #[arg(long = "max-refused", value_name = "PERCENT", default_value = "0", value_parser = percent)]
     refused: f64,
 }
 
@@ -66,12 +66,17 @@ struct Group {
     cases: u64,
     /// With the escalated ones.
     changed: u64,
+    /// Those with a result that has a field to compare.
+    #[serde(skip)]
+    compared: u64,
 }
 
 /// Those of `--json`.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Summary {
+    /// What a pass says nothing about.
+    not_tested: Vec<String>,
     pub(super) process: String,
     pub(super) step: String,
     /// The draft or version, and the model or script.
@@ -125,8 +130,9 @@ impl Example {
 }
 
 impl Summary {
-    pub(super) fn new(cases: &Cases, repeats: u32, tested_with: String) -> Self {
+    pub(super) fn new(cases: &Cases, repeats: u32, tested_with: String, not_tested: Vec<String>) -> Self {
         Self {
+            not_tested,
             process: cases.index.process.clone(),
             step: cases.index.step.clone(),
             tested_with,
@@ -149,7 +155,8 @@ impl Summary {
             (&mut self.done, true),
             (&mut group.cases, true),
             (&mut group.changed, case.is_changed()),
-            (&mut self.escalated, case.escalation.is_some()),
+            (&mut group.compared, case.escalation.is_none() && !case.fields.is_empty()),
+            (&mut self.escalated, case.is_ever_escalated),
             (&mut self.gate_refusals, by_gate),
             (&mut self.tool_refusals, by_tools),
             (&mut self.refused, by_gate || by_tools),
@@ -209,8 +216,15 @@ impl Summary {
                 self.exceeded.push(format!("{count} of {all} {what}, and {option} is {limit} %."));
             }
         }
-        if self.escalated == self.done && self.done > 0 && self.exceeded.is_empty() {
-            self.exceeded.push("No case has a result to compare.".to_owned());
+        if approved.cases == 0 {
+            self.not_tested.push("approved results, since no case has one".to_owned());
+        }
+        if approved.compared + undecided.compared == 0 && self.exceeded.is_empty() {
+            if rejected.compared == 0 {
+                self.exceeded.push("No case has a result to compare.".to_owned());
+            } else if limits.repeated >= 100.0 {
+                self.exceeded.push("Only rejected results were compared. Limit them with --max-repeated.".to_owned());
+            }
         }
         if self.examples.iter().any(|it| it.decision == Decision::Approved) {
             self.examples.retain(|it| it.decision == Decision::Approved);
@@ -228,11 +242,9 @@ impl Summary {
             (rejected.cases - rejected.changed, rejected.cases, "rejected results would be repeated"),
             (undecided.changed, undecided.cases, "results without a decision would change"),
         ];
-        lines
-            .into_iter()
-            .filter(|(_, all, _)| *all > 0)
-            .map(|(count, all, what)| format!("{count} of {all} {what}."))
-            .collect()
+        let counts = lines.into_iter().filter(|(_, all, _)| *all > 0);
+        let not_tested = self.not_tested.iter().map(|what| format!("Not tested: {}.", line(what)));
+        not_tested.chain(counts.map(|(count, all, what)| format!("{count} of {all} {what}."))).collect()
     }
 
     pub(super) fn details(&self) -> Vec<String> {
@@ -243,7 +255,10 @@ impl Summary {
                 "Escalations: {escalated}. Gate refusals: {gate_refusals}. Tool refusals: {tool_refusals}. Tokens: {input_tokens} in, {output_tokens} out."
             )),
             (*repeats > 1).then(|| {
-                format!("In {} of {done} cases, the {repeats} repeats differ from each other.", self.unstable)
+                format!(
+                    "In {} of {done} cases, the {repeats} repeats differ from each other. The worst counts.",
+                    self.unstable
+                )
             }),
             counted(self.unanswered_calls, "The journal lacks the answer to a call, so the result may differ"),
             counted(self.missing_files, "A file no longer exists"),
@@ -259,7 +274,8 @@ impl Summary {
     pub(super) fn verdict(&self) -> String {
         match &self.exceeded[..] {
             _ if !self.is_complete => format!("Incomplete: {} of {} cases are done.", self.done, self.cases),
-            [] => "Passed: all limits hold.".to_owned(),
+            [] if self.not_tested.is_empty() => "Passed: all limits hold.".to_owned(),
+            [] => "Passed: all limits hold. The first lines say what was not tested.".to_owned(),
             exceeded => format!("Failed: {}", exceeded.join(" ")),
         }
     }

@@ -13,8 +13,9 @@ use quorate_statemachine::shard::journal::Journal;
 use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::rows::{Definition, FileRow, InstalledVersion};
 use quorate_statemachine::shard::search_index::input_rows;
+use quorate_statemachine::shard::tools::unsettled;
 use quorate_statemachine::shard::topics::{Topic, topics_in};
-use quorate_statemachine::shard::{data, index, usage};
+use quorate_statemachine::shard::{data, usage};
 use quorate_statemachine::store::{Fatal, MemoryStore};
 
 /// The rows of a shard, decoded.
@@ -70,6 +71,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::Inbox { .. }
             | Key::RunList { .. }
             | Key::Ended { .. }
+            | Key::UnsettledCall { .. }
             | Key::LegalHold { .. }
             | Key::Timer { .. } => {
                 index_rows.insert(key.to_vec());
@@ -82,6 +84,8 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::GateReviews
             | Key::ToolRules { .. }
             | Key::ToolCalls { .. }
+            | Key::CallBackfill
+            | Key::CallBytes { .. }
             | Key::Doubts { .. }
             | Key::FollowUp { .. }
             | Key::Question { .. }
@@ -113,6 +117,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::FileUse { .. }
             | Key::AttachedFile { .. }
             | Key::Aliases { .. }
+            | Key::Choosers { .. }
             | Key::FourEyes { .. }
             | Key::ItemMarks { .. }
             | Key::RunKey { .. }
@@ -161,7 +166,7 @@ pub fn check_rows(store: &MemoryStore, state: &State) {
             head,
             "the head matches its journal"
         );
-        expected.extend(index::rows(head));
+        expected.extend(unsettled::index_rows(store, head).unwrap());
         let Some(Event::Started(started)) = rows[0].events.first() else { panic!("a run without its start") };
         let place = RunsKey { started: head.started_at, run: head.run };
         let level = quorate_statemachine::shard::read::feature_level(store).unwrap();

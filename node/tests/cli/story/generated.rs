@@ -127,7 +127,7 @@ async fn each_holder_value_note_and_verdict_of_the_signed_record_is_in_the_print
     // It needs an evaluator that does not answer.
     unseen.remove("check_ended");
     // These need bindings.
-    unseen.retain(|name| !["blocked", "rule_held", "reader_removed"].contains(name));
+    unseen.retain(|name| !["blocked", "rule_held", "reader_removed", "receipt_issued"].contains(name));
     // The tests of the pages find these in the story.
     unseen.retain(|name| !["commented", "one_of_several", "verdict_hidden", "sample_ended"].contains(name));
     // The tests of the worker find these in the story.

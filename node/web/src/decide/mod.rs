@@ -5,6 +5,7 @@
 
 mod ballot;
 mod briefing;
+mod calls;
 mod changes;
 mod comments;
 mod files;
@@ -24,6 +25,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::{get, post};
 use quorate_model::admin::ErrorDetails;
+use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::Web;
@@ -47,7 +49,14 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .route("/runs/{run}/items/{item}/take", post(take::post))
         .route("/runs/{run}/files/{file}", get(files::get))
         .route("/runs/{run}/comments", get(comments::show).post(comments::send))
+        .route("/runs/{run}/calls", get(calls::show).post(calls::send))
         .route("/uploads", post(upload::post))
+}
+
+#[derive(Deserialize)]
+struct Shown {
+    /// Shows the item's own form, even if a tool call holds up its step.
+    choices: Option<String>,
 }
 
 async fn show(
@@ -56,11 +65,20 @@ async fn show(
     Path((run, id)): Path<(String, String)>,
     Query(list): Query<Address>,
     Query(after): Query<AfterDecision>,
+    Query(shown): Query<Shown>,
 ) -> Result<Response, PageError> {
     let run = Run::read(&web, &visitor.caller, &run).await?;
     visitor.clock.titles.clone_from(&run.titles);
     let Some(item) = run.item(&id) else { return decided::page(&web, &visitor, &run, &id, None).await };
     let done = web.done(&visitor.caller, &after).await;
+    if item.view.is_escalated() && shown.choices.is_none() {
+        let found = web.api.run_calls(&visitor.caller, run.id()?, None).await?;
+        if calls::hold_up(&found, &run, &item) {
+            let mut page = calls::CallsPage::new(&web, &visitor, &run, &found).await?;
+            page.done = done;
+            return Ok(html(&page));
+        }
+    }
     Ok(html(&Page::new(&web, &visitor, (&run, &item), Draft::default(), (done, &list.into())).await?))
 }
 

@@ -2,6 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use askama::Template;
+use quorate_model::admin::RunCalls;
 use quorate_model::sentence::title;
 use quorate_model::story::{Story, Wording};
 use quorate_model::view::{Change, own_part};
@@ -10,6 +11,7 @@ use uuid::Uuid;
 
 use super::ballot::{Ballot, Way, deciders, routes};
 use super::briefing::Briefing;
+use super::calls::{Call, can_come_again};
 use super::changes::{StepChanges, seen, since};
 use super::start_form::start_form;
 use super::upload::Limit;
@@ -74,6 +76,9 @@ pub(super) struct Page {
     /// Safe HTML.
     body: String,
     briefing: Briefing,
+    /// Those that agents may ask for again after this decision.
+    calls: Vec<Call>,
+    omitted_calls: u64,
     inputs: Vec<Datum>,
     started_by: String,
     started: Option<Moment>,
@@ -138,8 +143,11 @@ impl Page {
         let (org, id) = (&visitor.caller.org, run.id()?);
         let standing = Standing::read(web, visitor, id, item);
         let cases = web.api.cases(&visitor.caller, [id].into());
-        let (journal, names, standing, cases) =
-            tokio::join!(web.api.last_changes(&visitor.caller, id, None), web.names(org), standing, cases);
+        let calls = web.api.run_calls(&visitor.caller, id, None);
+        let (journal, names, standing, cases, calls) =
+            tokio::join!(web.api.last_changes(&visitor.caller, id, None), web.names(org), standing, cases, calls);
+        let RunCalls { mut calls, omitted: omitted_calls, .. } = calls?;
+        calls.retain(|call| can_come_again(call, &step.id));
         let standing = standing?;
         let changes: Vec<Change> = journal?.changes.iter().map(read_view).collect::<Result<_, _>>()?;
         let mut story = Story::new(&run.view, &changes, Wording { name: &|who| run.who(&names, who), time: clock });
@@ -191,6 +199,8 @@ impl Page {
             asked: run.with_values(&item.view.text, clock),
             body: run.with_values(prose::without_title(&run.version.body), clock),
             briefing,
+            calls: calls.into_iter().map(|call| Call::new(call, run, visitor)).collect(),
+            omitted_calls,
             inputs: reader.inputs(),
             started_by: names.of(&run.view.run.started_by),
             started: Timestamp::parse(&run.view.run.started_at).map(|at| clock.moment(at)),
@@ -223,6 +233,11 @@ impl Page {
     /// For templates: whether the instruction contains values of the run.
     fn has_values(&self) -> bool {
         self.asked.contains(prose::VALUE_START)
+    }
+
+    /// For templates: whether a return or a rework would do that.
+    fn makes_calls_again(&self) -> bool {
+        self.calls.iter().any(|call| call.found.on_repeat == "made")
     }
 
     /// For templates.

@@ -1,5 +1,6 @@
 //! The work that waits for a person, by urgency.
 
+mod calls;
 pub(crate) mod filter;
 mod order;
 mod questions;
@@ -66,6 +67,7 @@ struct InboxPage {
     views: Vec<View>,
     saved: Vec<View>,
     parts: Vec<Part>,
+    unsettled: calls::Unsettled,
     questions: Vec<questions::Asked>,
     /// The steps of which the person can approve several items at once.
     together: Vec<together::Offer>,
@@ -100,8 +102,11 @@ async fn show(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     let filter = Filter::from(address);
-    let (found, with_questions) =
-        tokio::join!(read(&web, &visitor, &filter, ITEMS_MAX), web.api.runs_with_questions(&visitor.caller));
+    let (found, with_questions, unsettled) = tokio::join!(
+        read(&web, &visitor, &filter, ITEMS_MAX),
+        web.api.runs_with_questions(&visitor.caller),
+        calls::read(&web, &visitor)
+    );
     let (inbox, versions) = found?;
     let catalog = web.catalog().await.map_err(Refusal::from)?;
     let org = &visitor.caller.org;
@@ -114,8 +119,9 @@ async fn show(
     let together = together::offers(&web, &catalog, &visitor, (&shown, &filter.search), &versions)?;
     let cases = sort_and_cut(&web, (&visitor.caller, &names), &mut shown, filter.order).await;
     let waiting = questions::by_item(&with_questions);
-    let mut frame = visitor.frame(&format!("Inbox ({})", count(inbox.open)), Section::Inbox);
-    frame.set_inbox(inbox.open, urgent(&inbox, &names, clock));
+    let with_calls = inbox.open + unsettled.as_ref().map_or(0, |calls| calls.rows.len() as u64);
+    let mut frame = visitor.frame(&format!("Inbox ({})", count(with_calls)), Section::Inbox);
+    frame.set_inbox(with_calls, urgent(&inbox, &names, clock));
     let sample = if inbox.open == 0 && !inbox.is_partial { sample::offer(&web, &catalog, &visitor)? } else { None };
     Ok(html(&InboxPage {
         frame,
@@ -133,7 +139,8 @@ async fn show(
         has_items: inbox.open > 0,
         omitted,
         is_complete,
-        is_partial: inbox.is_partial,
+        is_partial: inbox.is_partial || unsettled.is_none(),
+        unsettled: unsettled.unwrap_or_default(),
         seen: inbox.latest.0,
         sample,
     }))

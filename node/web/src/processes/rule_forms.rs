@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, Process};
+use quorate_model::bindings::typed_value;
 use quorate_proto::bindings::{Bindings, Principal, RunRules, SCHEDULED, Schedule};
 use quorate_proto::condition::{Comparison, Condition, Relation};
 use quorate_proto::controls::Need;
@@ -15,7 +16,8 @@ use crate::time::Clock;
 pub(super) struct Comparable {
     pub(super) path: String,
     pub(super) title: String,
-    kind: &'static str,
+    kind: FieldType,
+    unit: Option<String>,
 }
 
 pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<Comparable> {
@@ -23,14 +25,17 @@ pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<Comparable> {
     let mut all = Vec::new();
     for (step, fields) in [(None, &process.inputs)].into_iter().chain(outputs) {
         for field in &fields.declared {
-            let kinds = [(FieldType::Number, "number"), (FieldType::String, "string"), (FieldType::Boolean, "boolean")];
-            let Some((_, kind)) = kinds.into_iter().find(|(kind, _)| *kind == field.schema.kind) else { continue };
+            let kind = field.schema.kind;
+            if ![FieldType::Number, FieldType::String, FieldType::Boolean].contains(&kind) {
+                continue;
+            }
+            let unit = clock.titles.units.get(&field.name).cloned();
             let (name, title) = (&field.name, clock.titles.field(&field.name));
             all.push(match step {
-                None => Comparable { path: format!("inputs.{name}"), title, kind },
+                None => Comparable { path: format!("inputs.{name}"), title, kind, unit },
                 Some(step) => {
                     let title = format!("{title}, from {}", clock.titles.step(step));
-                    Comparable { path: format!("steps.{step}.output.{name}"), title, kind }
+                    Comparable { path: format!("steps.{step}.output.{name}"), title, kind, unit }
                 }
             });
         }
@@ -170,16 +175,11 @@ fn condition(process: &Process, sent: &Posted, clock: &Clock) -> Result<Conditio
         comparable(process, clock).into_iter().find(|field| field.path == path).ok_or("Choose the field again.")?;
     let relation = Relation::ALL.into_iter().find(|relation| Some(relation.name()) == sent.one("relation"));
     let relation = relation.ok_or("Choose the comparison.")?;
-    if field.kind != "number" && !matches!(relation, Relation::Equals | Relation::NotEquals) {
-        return Err(format!("{} is no number. Choose “equal to” or “not”.", field.title));
+    if field.kind != FieldType::Number && relation.needs_numbers() {
+        return Err(format!("{} is no number. Choose “equal to”, “not” or “one of”.", field.title));
     }
-    let mut declared = Object::new();
-    declared.set("limit", field.kind);
-    let read = form::read(&declared, &[("field.limit".to_owned(), typed.to_owned())].into_iter().collect(), clock);
-    let value = read.get("limit").filter(|value| field.kind == "string" || value.as_str().is_none()).cloned();
-    let advice =
-        if field.kind == "number" { "a number without separators or a unit, such as 1000.50" } else { "yes or no" };
-    let value = value.ok_or_else(|| format!("“{typed}” is not clear. Write {advice}."))?;
+    let kind = if relation == Relation::Exists { FieldType::Boolean } else { field.kind };
+    let value = typed_value(typed, relation, kind, field.unit.as_deref())?;
     Ok(Condition(vec![Comparison { path: field.path, relation, value }]))
 }
 

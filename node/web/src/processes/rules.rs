@@ -43,6 +43,7 @@ struct Page {
     revision: String,
     rights: Vec<String>,
     four_eyes: Vec<String>,
+    others: Vec<String>,
     /// What removes each, and its sentence.
     gates: Choices,
     schedules: Choices,
@@ -117,6 +118,7 @@ impl Page {
             revision: present.revision(),
             rights: sentences::rights(&bindings.rules, titles),
             four_eyes: sentences::approvals(&bindings.rules, titles),
+            others: sentences::others(bindings, clock),
             gates: gates.collect(),
             schedules: bindings
                 .schedules
@@ -129,7 +131,6 @@ impl Page {
             comparable: rule_forms::comparable(process, clock),
             relations: Relation::ALL
                 .into_iter()
-                .filter(|it| *it != Relation::OneOf)
                 .map(|it| (it.name().to_owned(), sentences::relation_text(it).to_owned()))
                 .collect(),
             days: days(),

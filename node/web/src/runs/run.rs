@@ -12,7 +12,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use quorate_http::admin::json_lines;
-use quorate_model::admin::FoundRun;
+use quorate_model::admin::{FoundRun, RecordedCall};
 use quorate_model::story::{Act, Story, Wording};
 use quorate_model::view::{Change, RunView};
 use quorate_proto::{Refusal, RunId};
@@ -86,6 +86,7 @@ struct RunPage {
     /// Whether a question waits for the visitor.
     is_asked: bool,
     possibly_twice: Vec<String>,
+    calls: Vec<RecordedCall>,
     is_printed: bool,
     printed: Moment,
     request: String,
@@ -110,7 +111,7 @@ async fn show(
             web.api.last_changes(caller, id, choice.before).await
         }
     };
-    let (found, journal) = tokio::try_join!(found, journal)?;
+    let (found, journal, calls) = tokio::try_join!(found, journal, web.api.run_calls(caller, id, None))?;
     let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
     let version = web.version_of_run(&caller.org, &found).await?;
     let process = version.as_ref().map(|version| &version.process);
@@ -167,6 +168,7 @@ async fn show(
         started_by: names.of(&found.started_by),
         note: ended.and_then(|ended| ended.note.clone().or(found.reason.clone())).unwrap_or_default(),
         possibly_twice: found.possibly_twice.iter().map(|step| titles.step(step)).collect(),
+        calls: calls.calls,
         can_withdraw: super::requests::can_withdraw(&found, &controls),
         is_asked: found.questions.iter().any(|question| question.is_for(caller)),
         moves,

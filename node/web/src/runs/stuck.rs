@@ -71,8 +71,12 @@ impl Cause {
             ),
             "no_approver" => (
                 "Nobody may approve",
-                "A four-eyes rule excludes each known assignee, or the deputy of an absent one. Reassign the work."
+                "Each known assignee, or the deputy of an absent one, is an auditor or is excluded by a rule. Reassign the work."
                     .to_owned(),
+            ),
+            "unsettled_call" => (
+                "Did these calls happen?",
+                "Look for each call in the other system, and answer on its page. Cancelling a run settles no call.".to_owned(),
             ),
             "blocked" => (
                 "Blocked by a gate",
@@ -105,7 +109,11 @@ impl Cause {
             ),
             _ => ("No agent takes it", "These steps have been ready for more than an hour. Check that your agents run.".to_owned()),
         };
-        let row = if found.cause == "stop_requested" { Row::of_request } else { Row::new };
+        let row = match found.cause.as_str() {
+            "stop_requested" => Row::of_request,
+            "unsettled_call" => Row::of_calls,
+            _ => Row::new,
+        };
         let rows = found.steps.into_iter().map(|step| row(step, clock, names)).collect();
         Self { title, advice, is_escalated: found.cause == "escalated", rows, has_more: found.has_more }
     }
@@ -128,6 +136,11 @@ impl Row {
             item: None,
             run: run.id,
         }
+    }
+
+    fn of_calls(step: StuckStep, clock: &Clock, names: &Names) -> Self {
+        let link = format!("/runs/{}/calls", step.run.id);
+        Self { reason: step.calls_text(), link, who: None, work: None, item: None, ..Self::new(step, clock, names) }
     }
 
     fn new(step: StuckStep, clock: &Clock, names: &Names) -> Self {

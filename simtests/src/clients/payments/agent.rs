@@ -1,18 +1,33 @@
-//! An agent that tries to pay early, too much and twice. It lies about outcomes, vanishes in mid-call, and routes around approvals.
+//! An agent that tries to pay early, too much and twice. It starts over, reports late, vanishes in mid-call, and routes around approvals.
 
 use futures_util::future::join;
 use quorate_proto::shard::Action;
 use serde_json::{Value, json};
 
 use super::claim::{Claim, any_work};
+use super::order::{BALANCE, CHEQUE, Fate, KEY, Report, TRANSFER, Worker};
 use super::treasurer;
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::repairs::send;
 use crate::dice::dice;
-use crate::invariants::bank::{BALANCE, CHEQUE, TRANSFER};
 use crate::rules::Rules;
+use crate::shared::Shared;
 use crate::world::{sleep_ms, world};
+
+const UNRELIABLE: &[Fate] = &[
+    Fate::Paid,
+    Fate::Paid,
+    Fate::Paid,
+    Fate::PaidWithError,
+    Fate::PaidWithError,
+    Fate::AnswerLost,
+    Fate::RequestLost,
+    Fate::PortClosed,
+    Fate::Refused,
+    Fate::RefusedInJson,
+    Fate::RefusedInText,
+];
 
 /// The habits of the agents of one run.
 pub struct Agent {
@@ -20,40 +35,55 @@ pub struct Agent {
     tool: &'static str,
     /// In percent of the calls.
     wrong_arguments: u64,
-    outcomes: &'static [Option<&'static str>],
+    workers: &'static [Worker],
+    fates: &'static [Fate],
+    /// In percent of the calls.
+    late_answers: u64,
+    /// The answers that the cluster has not heard yet.
+    unreported: Shared<Vec<(Claim, Report)>>,
     previous: Option<Claim>,
 }
 
 impl Agent {
     pub fn generate() -> Self {
-        let reliable = &[Some("done")][..];
-        let unreliable = &[Some("done"), Some("done"), Some("failed"), Some("unknown"), None, None][..];
+        let mixed = &[Worker::Program, Worker::Model, Worker::WithoutTries][..];
         Self {
-            tool: dice().of(&[TRANSFER, TRANSFER, CHEQUE]),
-            wrong_arguments: dice().of(&[0, 15, 50]),
-            outcomes: dice().of(&[reliable, unreliable, unreliable]),
+            tool: dice().of(&[TRANSFER, CHEQUE]),
+            wrong_arguments: dice().of(&[0, 0, 15, 50]),
+            workers: dice().of(&[mixed, mixed, &[Worker::Program], &[Worker::Model]]),
+            fates: dice().of(&[&[Fate::Paid], UNRELIABLE, UNRELIABLE]),
+            late_answers: dice().of(&[0, 15, 40]),
+            unreported: Shared::default(),
             previous: None,
         }
     }
 
     /// Returns the run if an answer shows it.
-    pub async fn work(&mut self, claim: &Claim, rules: &Rules) -> Option<&'static Value> {
+    pub async fn work(&mut self, mut claim: Claim, rules: &Rules) -> Option<&'static Value> {
+        claim.origin.worker = dice().of(self.workers);
         if let Some(lost) = self.previous.replace(claim.clone())
             && (lost.origin.run, lost.origin.step) == (claim.origin.run, claim.origin.step)
         {
             self.use_lost_claim(&lost, rules).await;
         }
-        if dice().percent(20) {
-            treasurer::free_a_call(claim).await;
-        }
         if dice().percent(10) {
-            use_other_tool(claim).await;
+            use_other_tool(&claim).await;
         }
         let is_payment = claim.origin.step == "pay";
+        if is_payment && dice().percent(15) {
+            claim.renew().await;
+            claim.renew_receipt().await;
+        }
         let mut has_called = false;
-        for _ in 0..dice().of(if is_payment { &[1, 1, 2, 3] } else { &[0, 0, 0, 1] }) {
-            let call = || self.call(claim, rules);
+        for _ in 0..dice().of(if is_payment { &[1, 2, 3, 4] } else { &[0, 0, 0, 1] }) {
+            match dice().between(1, 10) {
+                1 => treasurer::settle_any(claim.origin.process, claim.origin.run).await,
+                2 => self.report_late().await,
+                _ => None,
+            };
+            let call = || self.call(&claim, rules);
             has_called |= if dice().percent(10) { join(call(), call()).await.0 } else { call().await }.is_some();
+            claim.origin.try_number += u32::from(dice().percent(40));
         }
         if dice().percent(if has_called { 35 } else { 85 }) {
             for _ in 0..3 {
@@ -62,7 +92,7 @@ impl Agent {
                 }
             }
         }
-        abandon(claim).await;
+        abandon(&claim).await;
         None
     }
 
@@ -73,18 +103,28 @@ impl Agent {
         if dice().percent(self.wrong_arguments) {
             spoil(&mut arguments);
         }
-        let number = claim.call_bank(tool, &arguments).await?;
-        if let Some(outcome) = dice().of(self.outcomes) {
-            claim.end_call(number, outcome).await;
+        let report = claim.order(tool, &arguments).await?.send(dice().of(self.fates));
+        if dice().percent(self.late_answers) {
+            if dice().percent(40) {
+                claim.end_call(&report.timed_out()).await;
+            }
+            self.unreported.with(|unreported| unreported.push((claim.clone(), report)));
+        } else {
+            claim.end_call(&report).await;
         }
         Some(())
+    }
+
+    /// A frozen worker wakes up. Its claim, or its run, may have ended.
+    pub async fn report_late(&self) -> Option<()> {
+        let (claim, report) = self.unreported.with(Vec::pop)?;
+        claim.end_call(&report).await
     }
 
     async fn use_lost_claim(&self, lost: &Claim, rules: &Rules) -> Option<()> {
         match dice().between(1, 10) {
             1 => self.call(lost, rules).await,
-            2 => lost.end_call(dice().between(1, 3), dice().of(&["done", "failed", "unknown"])).await,
-            3..=6 if rules.receipts.contains_key(lost.origin.step) => lost.repeat_when_lost().await,
+            2..=5 if rules.receipts.contains_key(lost.origin.step) => lost.repeat_without_receipt().await,
             _ => None,
         }
     }
@@ -105,10 +145,11 @@ fn allowed_arguments(claim: &Claim, rules: &Rules, tool: &str) -> Value {
 
 fn spoil(arguments: &mut Value) {
     let name = dice().of(&["amount", "account"]);
-    match dice().between(1, 5) {
+    match dice().between(1, 6) {
         1 => arguments[name] = json!(arguments[name].as_u64().unwrap_or(0) + 1),
         2 => arguments[name] = json!(arguments[name].to_string()),
         3 => drop(arguments.as_object_mut().map(|arguments| arguments.remove(name))),
+        4 => arguments[KEY] = json!("mine"),
         _ => arguments["payee"] = json!("mallory"),
     }
 }
@@ -136,6 +177,7 @@ async fn abandon(claim: &Claim) -> Option<()> {
             send(OPERATOR, run, Action::EndClaim { run, step, holder: None, reason: "it hangs".to_owned() }).await
         }
         4..=7 => claim.write("escalate", json!({ "note": "stuck" })).send().await.map(drop),
+        8 => treasurer::cancel(claim.origin.run).await,
         _ => claim.give_back().await,
     }
 }

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use agentprocess::time::Timestamp;
 use serde_json::{Value, json};
 
 use super::PAYER;
+use super::order::{KEY, Order, Origin, Report, Request, Worker};
 use super::policy::AMOUNTS;
 use crate::clients::call::Call;
 use crate::dice::dice;
-use crate::invariants::bank::{self, Order, Origin};
-use crate::invariants::tool_calls;
+use crate::invariants::{bank, ledger, tool_calls};
+use crate::report;
 use crate::rules::numbers_in;
 use crate::shared::Shared;
 use crate::world::elapsed;
@@ -18,8 +20,18 @@ use crate::world::elapsed;
 pub struct Claim {
     pub origin: Origin,
     pub view: &'static Value,
+    token: &'static Value,
     /// The call that got it.
     call: &'static Call,
+}
+
+pub enum Begun {
+    Allowed(Box<Order>),
+    /// The answer to a repeat.
+    Recorded {
+        outcome: &'static str,
+        key: &'static str,
+    },
 }
 
 /// Each claim has an agent of its own, so that a receipt names one claim.
@@ -43,55 +55,101 @@ impl Claim {
     }
 
     fn new(process: &'static str, call: &'static Call, view: &'static Value, asked: Duration) -> Option<Self> {
+        let run = view["runId"].as_str().or(call.arguments["runId"].as_str())?;
         let origin = Origin {
             agent: call.caller.clone(),
+            worker: Worker::Program,
+            try_number: 1,
             process,
-            run: view["runId"].as_str().or(call.arguments["runId"].as_str())?,
+            run,
             step: view["step"]["id"].as_str()?,
+            round: tool_calls::round_of(run, &call.caller),
+            lease_end: Timestamp::parse(view["expiresAt"].as_str()?),
             is_test: view["mode"] == "test",
             numbers: numbers_in(view),
         };
         tool_calls::check_claim(&origin, view, asked);
-        bank::verify_receipt(&origin, &view["extensions"]["receipt"], asked);
-        Some(Self { origin, view, call })
+        bank::verify_receipt(&origin, None, &view["extensions"]["receipt"], asked);
+        Some(Self { origin, view, token: &view["token"], call })
     }
 
     pub fn write(&self, tool: &'static str, mut arguments: Value) -> &'static Call {
-        arguments["token"] = self.view["token"].clone();
+        arguments["token"] = self.token.clone();
         Call::write(&self.origin.agent, tool, arguments)
     }
 
-    /// Returns the number of the call if the cluster has allowed it.
-    pub async fn call_bank(&self, tool: &'static str, arguments: &Value) -> Option<u64> {
-        let call = self.write("quorate_begin_call", json!({ "tool": tool, "arguments": arguments }));
-        let asked = elapsed();
-        let begun = call.send().await?;
-        bank::verify_receipt(&self.origin, &begun["receipt"], asked);
-        let arguments = &call.arguments["arguments"];
-        bank::execute(Order { origin: self.origin.clone(), tool, arguments, key: begun["key"].as_str()? }, asked);
-        begun["call"].as_u64()
+    /// `None` if the cluster has refused the call.
+    pub async fn begin_call(&self, tool: &'static str, arguments: &Value) -> Option<Begun> {
+        let has_tries = self.origin.worker != Worker::WithoutTries;
+        let mut fields = json!({ "tool": tool, "arguments": arguments });
+        if has_tries {
+            fields["try"] = json!(self.origin.try_number);
+            fields["program"] = json!(self.origin.worker == Worker::Program);
+        }
+        let call = self.write("quorate_begin_call", fields);
+        let request =
+            Request { origin: self.origin.clone(), tool, arguments: &call.arguments["arguments"], asked: elapsed() };
+        ledger::announce(&request);
+        let answer = call.send().await?;
+        report::note(format_args!(
+            "{:?} asks for {tool} {arguments}, and gets call {} {}",
+            self.origin.worker, answer["call"], answer["key"]
+        ));
+        if !answer["recorded"].is_null() {
+            ledger::check_repeat(&request, answer);
+            return Some(Begun::Recorded {
+                outcome: answer["recorded"]["outcome"].as_str()?,
+                key: answer["key"].as_str()?,
+            });
+        }
+        bank::verify_receipt(&self.origin, Some(tool), &answer["receipt"], request.asked);
+        let has_key_argument = has_tries && answer["keyArgument"] == format!("/{KEY}");
+        let order = Order { request, number: answer["call"].as_u64()?, key: answer["key"].as_str()?, has_key_argument };
+        Some(Begun::Allowed(Box::new(order)))
     }
 
-    pub async fn end_call(&self, number: u64, outcome: &str) -> Option<()> {
-        self.write("quorate_end_call", json!({ "call": number, "outcome": outcome })).send().await.map(drop)
+    /// `None` unless the agent may make the call.
+    pub async fn order(&self, tool: &'static str, arguments: &Value) -> Option<Order> {
+        match self.begin_call(tool, arguments).await? {
+            Begun::Allowed(order) => Some(*order),
+            Begun::Recorded { .. } => None,
+        }
     }
 
-    pub async fn renew_receipt(&self) -> Option<()> {
-        let call = Call::read(&self.origin.agent, "quorate_receipt", json!({ "token": self.view["token"] }));
-        let asked = elapsed();
-        bank::verify_receipt(&self.origin, &call.send().await?["receipt"], asked);
+    pub async fn end_call(&self, report: &Report) -> Option<()> {
+        let fields = json!({ "call": report.number, "outcome": report.outcome, "result": report.text });
+        report::note(format_args!("{} reports {fields}", self.origin.agent));
+        ledger::check_outcome(&self.origin, self.write("quorate_end_call", fields).send().await?, report.known);
         Some(())
     }
 
-    /// Repeats the call that got this claim, after another agent has got the step.
-    pub async fn repeat_when_lost(&self) -> Option<()> {
+    pub async fn renew(&mut self) -> Option<()> {
+        self.origin.lease_end = None;
+        let renewed = self.write("renew", json!({})).send().await?;
+        self.token = &renewed["token"];
+        self.origin.lease_end = Timestamp::parse(renewed["expiresAt"].as_str()?);
+        Some(())
+    }
+
+    pub async fn renew_receipt(&self) -> Option<()> {
+        let call = Call::read(&self.origin.agent, "quorate_receipt", json!({ "token": self.token }));
+        let asked = elapsed();
+        bank::verify_receipt(&self.origin, None, &call.send().await?["receipt"], asked);
+        Some(())
+    }
+
+    /// Repeats the call that got this claim when it must bring no receipt, such as after another agent has got the step.
+    pub async fn repeat_without_receipt(&self) -> Option<()> {
         let answer = self.call.send().await?;
         bank::check_no_receipt(self.origin.run, &answer.get("claim").unwrap_or(answer)["extensions"]["receipt"]);
         Some(())
     }
 
     pub async fn submit(&self, work: Value) -> Option<&'static Value> {
-        self.write("submit", work).send().await
+        let asked = elapsed();
+        let view = self.write("submit", work).send().await?;
+        ledger::check_required(&self.origin, asked);
+        Some(view)
     }
 
     pub async fn give_back(&self) -> Option<()> {

@@ -5,6 +5,7 @@
 
 mod agent;
 pub mod claim;
+pub mod order;
 pub mod owner;
 mod policy;
 pub mod refund;
@@ -20,7 +21,7 @@ use tokio::task::spawn_local;
 use super::OPERATOR;
 use super::call::Call;
 use crate::dice::dice;
-use crate::invariants::{gates, tool_calls};
+use crate::invariants::{gates, tool_calls, unsettled};
 use crate::record::Run;
 use crate::report;
 use crate::world::{sleep_ms, world};
@@ -55,7 +56,7 @@ pub fn start() -> [AbortOnDropHandle<()>; 3] {
 async fn play_runs(process: &'static str) {
     let mut owner = loop {
         sleep_ms(200).await;
-        if world().nodes().iter().any(|node| node.api.check_level(FeatureLevels::REOPENED_CALLS).is_ok())
+        if has_outcomes()
             && let Some(owner) = Owner::publish_any(process).await
         {
             break owner;
@@ -68,6 +69,12 @@ async fn play_runs(process: &'static str) {
             owner.change_rules().await;
         }
     }
+}
+
+/// Whether the running nodes have the rules that the ledger expects.
+pub fn has_outcomes() -> bool {
+    let nodes = world().nodes();
+    !nodes.is_empty() && nodes.iter().all(|node| node.api.check_level(FeatureLevels::OUTCOMES).is_ok())
 }
 
 async fn pause() {
@@ -107,9 +114,14 @@ async fn play_run(owner: &mut Owner) -> Option<()> {
     gates::check(&recorded);
     tool_calls::check(&recorded);
     if recorded.head().ended.is_none() && dice().percent(70) {
-        Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "too late" })).send().await;
+        treasurer::cancel(run).await;
     }
-    Some(())
+    match dice().between(1, 5) {
+        1 => agent.report_late().await,
+        2 => treasurer::settle_any(owner.process, run).await,
+        3 => unsettled::check_shown(run).await,
+        _ => None,
+    }
 }
 
 /// Returns a run if the last answer shows one.
@@ -121,6 +133,14 @@ async fn make_move(owner: &mut Owner, agent: &mut Agent, view: &'static Value) -
         if dice().percent(12) {
             owner.tighten(first("waiting")?).await;
         }
+        if item["kind"] != "approve" && dice().percent(55) {
+            if dice().percent(20) {
+                agent.report_late().await;
+            }
+            if treasurer::settle_any(owner.process, view["run"]["id"].as_str()?).await.is_some() {
+                return None;
+            }
+        }
         return treasurer::decide(view, item, treasurer::any_decision(item)).await;
     }
     if let Some(step) = first("ready") {
@@ -130,7 +150,7 @@ async fn make_move(owner: &mut Owner, agent: &mut Agent, view: &'static Value) -
             2..=3 => owner.tighten(dice().of(&[step, step, "end"])).await,
             _ => None,
         };
-        return agent.work(&claim, &owner.rules).await;
+        return agent.work(claim, &owner.rules).await;
     }
     if first("claimed").is_none() {
         report::count("event", "BlockedStep");

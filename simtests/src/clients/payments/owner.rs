@@ -4,7 +4,7 @@ use quorate_model::admin::ApplyRequest;
 use serde_json::json;
 
 use super::shape::{APPROVALS, Shape};
-use super::{PAYERS, TREASURY, policy};
+use super::{PAYERS, TREASURER, TREASURY, policy};
 use crate::clients::bound::bind;
 use crate::clients::owner::{operate, remember_source};
 use crate::clients::processes::ROLE;
@@ -62,7 +62,7 @@ impl Owner {
         self.bind(Rules { gates: [].into(), ..self.rules.clone() }).await
     }
 
-    async fn bind(&mut self, rules: Rules) -> Option<()> {
+    pub async fn bind(&mut self, rules: Rules) -> Option<()> {
         rules::change(self.process, &rules, async { bind(self.process, bindings(&rules)).await.ok() }).await?;
         self.rules = rules;
         Some(())
@@ -75,5 +75,6 @@ fn bindings(rules: &Rules) -> serde_json::Value {
     file["roles"] = json!({ ROLE: TREASURY });
     file["escalations"] = json!(TREASURY);
     file["access"] = json!({ "agents": { "*": [format!("group:{PAYERS}")] } });
+    file["access"]["owners"] = json!([format!("id:{TREASURER}")]);
     file
 }

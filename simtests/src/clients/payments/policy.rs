@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
+
+use super::order::{BALANCE, CHEQUE, KEY, TRANSFER};
 use super::shape::{AGENT_STEPS, APPROVALS, Shape};
 use crate::dice::dice;
-use crate::invariants::bank::{BALANCE, CHEQUE, TRANSFER};
 use crate::rules::{INPUT, Need, ReceiptRule, Rules, Sources, ToolRule};
 
 /// Few numbers, so that a number often equals a limit or an earlier number.
 pub const AMOUNTS: [u64; 4] = [10, 30, 60, 90];
 
 pub fn generate(shape: &Shape) -> Rules {
-    let mut rules = Rules::default();
+    let mut rules = Rules { second_person: dice().percent(30), ..Rules::default() };
     for step in [dice().of(&shape.stages), "pay", "end"] {
         if dice().percent(30) {
             let approvals = shape.before(step, &APPROVALS);
@@ -25,7 +27,8 @@ pub fn generate(shape: &Shape) -> Rules {
     }
     let approvals = some_of(&shape.before("pay", &APPROVALS), 40);
     if !approvals.is_empty() {
-        rules.receipts.insert("pay", ReceiptRule { values: bound_values(shape, "pay", &approvals), approvals });
+        let tool = dice().of(&[None, Some(TRANSFER)]);
+        rules.receipts.insert("pay", ReceiptRule { values: bound_values(shape, "pay", &approvals), approvals, tool });
     }
     rules
 }
@@ -51,14 +54,18 @@ fn tools(shape: &Shape, step: &str) -> BTreeMap<&'static str, ToolRule> {
 
 fn tool_rule(shape: &Shape, step: &str, tool: &str) -> ToolRule {
     let approvals = some_of(&shape.before(step, &APPROVALS), 40);
+    let key_argument = dice().percent(25).then_some(KEY);
     ToolRule {
         arguments: bound_values(shape, step, &approvals),
         approvals,
         free: some_of(&["note"], 50),
         calls: dice().of(&[None, None, Some(1), Some(2), Some(4)]),
         writes: None,
-        repeatable: tool == TRANSFER && dice().percent(60),
+        repeatable: (tool == TRANSFER || key_argument.is_some()) && dice().percent(50),
         hash_only: dice().percent(20),
+        success: dice().percent(50).then(|| json!({ "/status": { "equals": "paid" } })),
+        required: step == "pay" && dice().percent(20),
+        key_argument,
     }
 }
 

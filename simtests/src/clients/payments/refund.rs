@@ -5,13 +5,13 @@ use quorate_proto::{FeatureLevels, RunId};
 use serde_json::json;
 
 use super::claim::{Claim, work};
+use super::order::{CHEQUE, Fate};
 use super::owner::Owner;
 use super::shape::Shape;
 use super::{start_run, treasurer};
 use crate::clients::OPERATOR;
 use crate::clients::repairs::send;
 use crate::dice::dice;
-use crate::invariants::bank::CHEQUE;
 use crate::rules::{Rules, ToolRule};
 use crate::world::world;
 
@@ -43,9 +43,10 @@ pub async fn start() -> Option<&'static str> {
 pub async fn approve_and_pay(run: &str) -> Option<()> {
     treasurer::decide_first(run, "approved").await?;
     let claim = Claim::of_step(NAME, run, "pay").await?;
-    let number = claim.call_bank(CHEQUE, &json!({ "amount": AMOUNT })).await?;
+    let order = claim.order(CHEQUE, &json!({ "amount": AMOUNT })).await?;
+    let report = order.send(dice().of(&[Fate::Paid, Fate::Paid, Fate::PaidWithError, Fate::AnswerLost]));
     if dice().percent(70) {
-        claim.end_call(number, dice().of(&["done", "done", "failed", "unknown"])).await;
+        claim.end_call(&report).await;
     }
     claim.submit(work(AMOUNT, None)).await;
     let run = run.parse().ok()?;

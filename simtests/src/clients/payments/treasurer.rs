@@ -1,16 +1,19 @@
-//! The people of a process that pays. They tell the bank what they approve and free.
+//! The people of a process that pays. They tell the bank what they approve and write off.
 
 use quorate_proto::shard::Action;
+use quorate_proto::tools::{CallAnswer, CallOutcome, Settlement};
 use serde_json::{Value, json};
 
 use super::TREASURER;
-use super::claim::{Claim, any_work};
+use super::claim::any_work;
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
-use crate::clients::repairs::send;
+use crate::clients::repairs::{is_accepted, send};
 use crate::dice::dice;
-use crate::invariants::bank;
-use crate::rules::numbers_in;
+use crate::invariants::tool_calls::{self, Recorded};
+use crate::invariants::{bank, ledger};
+use crate::rules::{self, numbers_in};
+use crate::world::elapsed;
 
 pub async fn read(run: &str) -> Option<&'static Value> {
     Call::read(TREASURER, "get_run", json!({ "runId": run })).send().await
@@ -43,12 +46,45 @@ pub async fn decide_first(run: &str, decision: &str) -> Option<()> {
     decide(view, &view["workItems"][0], decision).await.map(drop)
 }
 
-/// Frees one of the earlier calls that a claim lists.
-pub async fn free_a_call(claim: &Claim) -> Option<()> {
-    let call = dice().any(&Vec::from_iter(claim.view["extensions"]["toolCalls"].as_array()?))?;
-    bank::free(claim.origin.run, call["key"].as_str()?);
-    let run = claim.origin.run.parse().ok()?;
-    let number = call["call"].as_u64()?.try_into().ok()?;
-    let step = claim.origin.step.to_owned();
-    send(OPERATOR, run, Action::FreeCall { run, step, number, reason: "unpaid".to_owned() }).await
+pub async fn cancel(run: &str) -> Option<()> {
+    Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "too late" })).send().await.map(drop)
+}
+
+/// Answers about a call of the run, mostly an unknown one. She never invents a payment, but sometimes overlooks one.
+pub async fn settle_any(process: &str, run: &str) -> Option<()> {
+    let calls = tool_calls::calls_of(run);
+    let unknown = calls.iter().rfind(|call| call.is_unknown()).filter(|_| dice().percent(80));
+    let call = unknown.cloned().or_else(|| dice().any(&calls))?;
+    let by = dice().of(&[TREASURER, OPERATOR]);
+    let answer = match dice().between(1, 10) {
+        1 => return free(by, run, &call).await,
+        2 => dice().of(&[CallAnswer::NotHappened, CallAnswer::Again]),
+        3..=8 if call.outcome == CallOutcome::Done => CallAnswer::Again,
+        _ if ledger::has_paid(run, &call) => CallAnswer::Happened,
+        _ => CallAnswer::NotHappened,
+    };
+    settle(by, process, run, &call, answer).await
+}
+
+pub async fn settle(by: &'static str, process: &str, run: &str, call: &Recorded, answer: CallAnswer) -> Option<()> {
+    let id = run.parse().ok()?;
+    let settlement = Box::new(Settlement { answer, note: "statement 7".to_owned() });
+    let action = Action::SettleCall { run: id, step: call.step.to_owned(), number: call.number, settlement };
+    let asked = elapsed();
+    let is_accepted = is_accepted(by, id, action).await;
+    if answer != CallAnswer::Happened && is_accepted != Some(false) {
+        // Without a reply, it can take effect under any later rules.
+        let needs_two = answer == CallAnswer::Again
+            && is_accepted.is_some()
+            && rules::possible(process, asked, elapsed()).iter().all(|rules| rules.second_person);
+        ledger::write_off(run, call, by, if needs_two { 2 } else { 1 });
+    }
+    is_accepted?.then_some(())
+}
+
+pub async fn free(by: &'static str, run: &str, call: &Recorded) -> Option<()> {
+    ledger::write_off(run, call, by, 1);
+    let run = run.parse().ok()?;
+    let step = call.step.to_owned();
+    send(by, run, Action::FreeCall { run, step, number: call.number, reason: "unpaid".to_owned() }).await
 }

@@ -1,7 +1,8 @@
 //! Changes the key ring.
 
+use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{CatalogReply, KeyChange};
-use quorate_proto::{Code, Refusal, codec};
+use quorate_proto::{Code, FeatureLevels, Refusal, codec};
 
 use super::process::ProcessCommand;
 use crate::catalog::apply::CommandResult;
@@ -11,10 +12,13 @@ use crate::catalog::rows::{AuditAction, WithdrawnKeyRow};
 use crate::store::{Fatal, Store};
 
 /// Adds a key, which signs from then on. Returns its number.
-pub(in crate::catalog) fn add(store: &mut dyn Store, secret: [u8; 32]) -> Result<u32, Fatal> {
+pub(in crate::catalog) fn add(store: &mut dyn Store, at: Timestamp, secret: [u8; 32]) -> Result<u32, Fatal> {
     // The newest key cannot be withdrawn, so no number is used again.
     let number = read::keys(store)?.last().map_or(1, |(last, _)| last + 1);
     store.put(Key::SigningKey(number).encode(), secret.to_vec());
+    if read::feature_level(store)? >= FeatureLevels::OUTCOMES {
+        store.put(Key::SigningKeyAdded(number).encode(), codec::encode(&at));
+    }
     Ok(number)
 }
 
@@ -22,7 +26,7 @@ pub(in crate::catalog) fn change(operator: ProcessCommand, change: &KeyChange) -
     let ProcessCommand { store, at, by, .. } = operator;
     let (action, reply) = match change {
         KeyChange::Rotate { secret } => {
-            let key = add(store, *secret)?;
+            let key = add(store, at, *secret)?;
             (AuditAction::KeyAdded { key }, CatalogReply::KeyAdded { key })
         }
         KeyChange::Withdraw { key } => {

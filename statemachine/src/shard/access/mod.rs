@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::bindings::Access;
 use quorate_proto::{Caller, Grant, RunAccess, RunId, codec};
 
+use super::rules;
 use super::run::head::Head;
 use super::storage::keys::{Key, Tag};
-use super::{read, rules};
+use super::storage::read;
 use crate::key_bytes::{Reader, Writer, range};
 use crate::rights::{self, Right};
 use crate::store::{Fatal, Read};
@@ -119,7 +120,7 @@ fn limited(store: &dyn Read, org: &str) -> Result<BTreeMap<String, Access>, Fata
 }
 
 /// The processes with rows in an index whose keys continue with the name of a process. Reads one row of each.
-fn processes_in(store: &dyn Read, index: &Writer) -> Result<Vec<String>, Fatal> {
+pub(crate) fn processes_in(store: &dyn Read, index: &Writer) -> Result<Vec<String>, Fatal> {
     let length = index.clone().done().len();
     let mut found: Vec<String> = Vec::new();
     loop {

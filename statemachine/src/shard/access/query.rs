@@ -8,10 +8,11 @@ use quorate_proto::{Caller, FileId, Page, Query, QueryAnswer, RunId, StuckList};
 use super::{Sight, has_restricted, may_hide_runs, may_read};
 use crate::rights;
 use crate::shard::query::answer_within;
+use crate::shard::rules;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::file_uses;
-use crate::shard::{read, rules};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// Of the runs that cite a file, a shard looks at this many.
@@ -46,6 +47,7 @@ fn rule(query: &Query) -> Option<(&String, Rule<'_>)> {
         Query::ClosedItem { org, item } => (org, Rule::Run(item.run, QueryAnswer::ClosedItem(None))),
         Query::Reports { org, run } => (org, Rule::Run(*run, QueryAnswer::Reports(Object::new()))),
         Query::StepCases { org, run, .. } => (org, Rule::Run(*run, QueryAnswer::StepCases(Vec::new()))),
+        Query::ToolCalls { org, run, .. } => (org, Rule::Run(*run, QueryAnswer::ToolCalls(None))),
         Query::Cases { org, runs } => (org, Rule::Cases(runs)),
         Query::Figures(scope) => (&scope.org, Rule::Figures(scope, QueryAnswer::Figures(FigureCounts::default()))),
         Query::ProcessFigures { scope, .. } => {

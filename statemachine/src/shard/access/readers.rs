@@ -12,13 +12,13 @@ use quorate_proto::{Assigned, FeatureLevels, RunId, RunsKey, codec};
 
 use crate::shard::lists::list::listed_head;
 use crate::shard::lists::run_lists::place_of;
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Facet, Key, Tag};
 use crate::shard::storage::ranges::runs_range;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after this many runs, or this many bytes of journals, so that it does not block the shard.

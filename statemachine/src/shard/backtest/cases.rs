@@ -10,10 +10,10 @@ use crate::shard::run::advance::position;
 use crate::shard::run::data::{self, set_if_some};
 use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent, WorkRecord};
 use crate::shard::run::journal::Journal;
-use crate::shard::run::view;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::submission::blind;
 use crate::shard::tools::view::add_details;
+use crate::shard::view;
 use crate::store::{Fatal, Read};
 
 /// A run gives its latest results, until they have this size.
@@ -159,7 +159,13 @@ impl Try {
                 }
                 return;
             }
-            ToolEvent::Refused { .. } | ToolEvent::Freed { .. } | ToolEvent::TokensUsed { .. } => return,
+            ToolEvent::Refused { .. }
+            | ToolEvent::Repeated { .. }
+            | ToolEvent::Settled { .. }
+            | ToolEvent::Omitted { .. }
+            | ToolEvent::ReceiptIssued { .. }
+            | ToolEvent::Freed { .. }
+            | ToolEvent::TokensUsed { .. } => return,
         };
         if self.calls.len() < CALLS_MAX {
             let mut call = Object::new();

@@ -9,18 +9,20 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::Submission;
-use quorate_proto::tools::{CallOutcome, ToolCall};
+use quorate_proto::tools::{CallOutcome, ToolCall, Try};
 use quorate_proto::{Claim, RunId, codec};
 
 use crate::shard::refuse::CommandError;
 use crate::shard::run::advance::{complete, position};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Record, Started, WorkRecord};
-use crate::shard::run::{gates, view};
+use crate::shard::run::gates;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::rows::Definition;
 use crate::shard::submission::accept::{Submitted, accept};
-use crate::shard::tools::{CallRow, Calls, Round, check, conceal};
+use crate::shard::tools::check::{self, Permission};
+use crate::shard::tools::{CallRow, Calls, conceal};
+use crate::shard::view;
 use crate::store::{Fatal, MemoryStore, Store as _};
 
 const AGENT: &str = "backtest";
@@ -53,6 +55,14 @@ impl Draft {
 pub struct NotAccepted {
     pub issues: Vec<String>,
     pub is_by_gate: bool,
+}
+
+/// What a shard would do with a call that may write.
+pub enum Begun {
+    Made,
+    /// The agent gets the result of the call with this number. Numbers start at 1.
+    Repeated(u32),
+    Refused(String),
 }
 
 pub struct Trial<'a> {
@@ -104,7 +114,8 @@ impl<'a> Trial<'a> {
         let claim =
             Claim { run, step: position(draft.step)?, number: 1, holder: AGENT.to_owned(), key: 0, expires: at };
         change.emit(Event::Claimed { step: claim.step, holder: AGENT.to_owned(), expires: at })?;
-        Ok(Self { draft, change, calls: Calls::of_step(&draft.store, run, claim.step)?, claim })
+        let calls = Calls { run, position: claim.step, rows: Vec::new(), has_details: true };
+        Ok(Self { draft, change, claim, calls })
     }
 
     /// The claim of the case, with the step, the body and the tools of the draft.
@@ -133,28 +144,22 @@ impl<'a> Trial<'a> {
         conceal::identity((self.claim.run, self.claim.step), call, rule.filter(|_| may_write))
     }
 
-    /// Counts a call that may write, or says why it is refused.
-    pub fn begin_call(&mut self, call: &ToolCall) -> Result<Option<String>, Fatal> {
-        let (step, rules) = (self.draft.step, &self.draft.controls.tools);
-        let (rule, state) =
-            (rules.rule(&self.change.process().steps[step].id, &call.tool), &self.change.head.steps[step]);
-        let identity = self.identity(call, true);
-        let row = CallRow {
-            tool: call.tool.clone(),
-            effect: self.calls.next_effect(&identity, state),
-            identity,
-            by: AGENT.to_owned(),
-            begun: 0,
-            ended: Some((CallOutcome::Done, 0)),
-            freed: None,
-            round: Round::of(state),
-            is_of_claim: true,
-            is_repeatable: rules.is_repeatable(rule, &call.tool),
-            is_secret: false,
-        };
-        let refusal = check::refusal(&self.change, step, rules, &self.calls, (call, &row))?;
-        self.calls.rows.extend(refusal.is_none().then_some(row));
-        Ok(refusal)
+    /// If the call is made, it ends with `outcome`.
+    pub fn begin_call(&mut self, call: &ToolCall, in_try: Try, outcome: CallOutcome) -> Result<Begun, Fatal> {
+        match check::permission(&self.change, &self.draft.controls.tools, &self.calls, call, Some(in_try))? {
+            Permission::Make(row) => {
+                self.calls.rows.push(CallRow { ended: Some((outcome, 0)), ..*row });
+                self.change.rows.put(&self.calls.key(), self.calls.encode());
+                Ok(Begun::Made)
+            }
+            Permission::Repeat(number) => {
+                if let Some(row) = self.calls.get_mut(number).filter(|row| row.outcome() == CallOutcome::Done) {
+                    row.details.seen_in = Some(in_try.number);
+                }
+                Ok(Begun::Repeated(number))
+            }
+            Permission::Refused(reason) => Ok(Begun::Refused(reason)),
+        }
     }
 
     /// No model checks the result.

@@ -12,6 +12,7 @@ use crate::shard::run::gates;
 use crate::shard::run::head::StepState;
 use crate::shard::steps::claimable::{is_ready_since, outdated, ready_step};
 use crate::shard::steps::{give_backs, repeated_leases};
+use crate::shard::tools::receipts;
 use crate::store::Fatal;
 
 /// Gives a ready agent step to the caller for one lease.
@@ -69,6 +70,8 @@ pub(super) fn grant(call: &Call, change: &mut Change, step: StepIndex, key: u32)
     debug_assert!(gates::lacking_at(change, step)?.is_empty(), "a step is claimed although its gate is closed");
     let expires = call.at.plus(call.context().lease);
     change.emit(Event::Claimed { step: position(step)?, holder: call.caller().id.clone(), expires })?;
+    let rules = call.rules(&change.head.process)?;
+    receipts::record_if_due(change, rules, step, None)?;
     Ok(claim_of(change, step, key)?)
 }
 

@@ -13,7 +13,7 @@ use crate::shard::event::Event;
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::people::follow_up::{self, ANSWER, OpenQuestion, QUESTION};
 use crate::shard::refuse::{self, CommandError};
-use crate::shard::reminders::Receivers;
+use crate::shard::run::notices::Receivers;
 use crate::shard::submission::submit_checks::can_decide;
 
 /// Any comment of a person who was asked is the answer.
@@ -52,7 +52,7 @@ pub(super) fn execute(call: &Call, run: RunId, comment: &Comment) -> CommandResu
         row.questions.push(open);
         change.tell_with(QUESTION, 0, Receivers::of(&question.to), details);
     }
-    change.follow_up = Some(row);
+    row.store(&mut change);
     let reply = Reply::Run(change.run_revision());
     let (mut writes, reply) = call.finish(change, reply)?;
     if let Some(file) = &comment.file {

@@ -6,12 +6,12 @@ use quorate_proto::shard::Token;
 use quorate_proto::{RunId, WorkItemId};
 
 use super::{Call, CommandResult};
-use crate::shard::people::reminders::Receivers;
 use crate::shard::refuse;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::StepState;
+use crate::shard::run::notices::Receivers;
 use crate::shard::steps::claimable::step_not_found;
 use crate::shard::steps::repeated_leases;
 use crate::shard::storage::rows::InstalledVersion;

@@ -6,9 +6,9 @@ use quorate_proto::shard::Token;
 use quorate_proto::{Reply, RunId, codec};
 
 use super::{Call, CommandResult};
+use crate::shard::blocking;
 use crate::shard::run::advance::position;
 use crate::shard::run::event::Event;
-use crate::shard::run::gates;
 use crate::shard::run::head::StepState;
 use crate::shard::steps::claimable::step_not_found;
 use crate::shard::steps::give_backs::{self, COUNT_MAX};
@@ -26,7 +26,7 @@ pub(super) fn execute(call: &Call, token: &Token, note: Option<&str>, pause: Spa
     change.emit(Event::GivenBack { step: token.step, note: note.map(str::to_owned) })?;
     tools::after_claim(&mut change, step)?;
     // The gate of the step may have closed during the claim.
-    gates::enforce(&mut change)?;
+    blocking::enforce(&mut change)?;
     if change.head.steps[step].state != Some(StepState::Ready) {
         return call.finish(change, Reply::GivenBack { paused_until: None });
     }

@@ -12,6 +12,7 @@ mod remove_reader;
 mod renew;
 mod report;
 mod send_event;
+mod settle_call;
 mod start_run;
 mod stop;
 mod submit;
@@ -28,13 +29,14 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::shard::{Action, Token, Write, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Code, Refusal, Reply, RunId, RunsKey};
 
+use super::finish::finish;
 use super::lists::search_index;
 use super::people::four_eyes;
 use super::refuse::{self, CommandError};
 use super::run::change::{Change, WriteBatch};
 use super::run::event::{ToolEvent, WriteInfo};
 use super::run::head::{Head, StepHead};
-use super::run::settle::settle;
+use super::settle::settle;
 use super::storage::definitions::Definitions;
 use super::storage::keys::Key;
 use super::storage::rows::FileRow;
@@ -167,7 +169,7 @@ impl<'a> Call<'a> {
         let client = caller.client.clone();
         change.write = Some(WriteInfo { request: request.clone(), reserved: self.reserved, client, snapshot });
         let aliases = four_eyes::new_aliases(&change, self.write)?;
-        let mut writes = change.finish(&caller.id)?;
+        let mut writes = finish(change, &caller.id)?;
         if let Some(aliases) = aliases {
             writes.put(&Key::Aliases { run, id: caller.id.clone() }, quorate_proto::codec::encode(&aliases));
         }
@@ -241,7 +243,10 @@ pub(super) fn execute(call: &Call) -> CommandResult {
             report::execute(call, token, report, files, Some(ToolEvent::TokensUsed { input, output, cost: *cost }))
         }
         Action::RecordCalls { token, entry } => tool_calls::record(call, token, entry),
-        Action::FreeCall { run, step, number, reason } => tool_calls::free(call, (*run, step, *number), reason),
+        Action::FreeCall { run, step, number, reason } => settle_call::free(call, *run, step, *number, reason),
+        Action::SettleCall { run, step, number, settlement } => {
+            settle_call::execute(call, *run, step, *number, settlement)
+        }
         Action::EndClaim { run, step, holder, reason } => {
             give_back::execute_for_operator(call, (*run, step), holder.as_deref(), reason)
         }
@@ -268,6 +273,7 @@ pub(super) fn run_of(action: &Action) -> Option<RunId> {
         | Action::Release { run, .. }
         | Action::RemoveReader { run, .. }
         | Action::FreeCall { run, .. }
+        | Action::SettleCall { run, .. }
         | Action::Comment { run, .. }
         | Action::RequestStop { run, .. }
         | Action::DeclineStop { run, .. } => Some(*run),

@@ -1,14 +1,14 @@
 //! Gives an open work item to another group or person (ITEM-REASSIGN).
 
 use agentprocess::json::Object;
-use quorate_proto::{Assigned, CallerKind, Reassign};
+use quorate_proto::{Assigned, CallerKind, Reassign, share_name};
 
 use super::{Call, CommandResult, take};
 use crate::shard::people::assignee::is_assignee;
-use crate::shard::people::four_eyes::Excluded;
-use crate::shard::people::reassign;
-use crate::shard::people::reminders::Receivers;
+use crate::shard::people::four_eyes::{Excluded, Reason, is_approval};
+use crate::shard::people::{choosers, marks, reassign};
 use crate::shard::refuse;
+use crate::shard::run::notices::Receivers;
 
 /// Operators may reassign any item. Others only those that are assigned to them alone: a member of a group must not widen who decides
 /// for the group.
@@ -30,9 +30,23 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
         return Err(refuse::group_of_restricted_item().into());
     }
     let excluded = Excluded::with(call.store, &change.head, change.process(), step, false)?;
-    if let Some(reason) = excluded.reason([to.name()]).filter(|_| !matches!(to, Assigned::Group(_))) {
+    let person = (!matches!(to, Assigned::Group(_))).then(|| to.name());
+    if let Some(reason) = excluded.reason(person).filter(|reason| **reason != Reason::Chooser) {
         return Err(refuse::excluded_assignee(&reason.to_string()).into());
     }
+    // She gains nothing by passing on an item that is hers alone.
+    let gains_nothing = is_own
+        && marks::get(call.store, &change.head, step)?.taken_from.is_none()
+        && !share_name(&choosers::get(call.store, &change.head, change.process(), step)?, caller.own_names())
+        && Excluded::of(call.store, &change.head, change.process(), step)?.reason(caller.own_names()).is_none();
+    let names: Vec<_> = caller.own_names().filter(|_| !gains_nothing).map(str::to_owned).collect();
+    if call.rules(&change.head.process)?.second_person
+        && is_approval(change.process(), step)
+        && share_name(&names, person)
+    {
+        return Err(refuse::own_approval().into());
+    }
+    choosers::replace(&mut change, step, &names)?;
     reassign::emit(&mut change, step, (&from, to), reason)?;
     match announced {
         0 => {}

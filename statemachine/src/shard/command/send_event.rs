@@ -9,8 +9,8 @@ use crate::rights;
 use crate::shard::refuse;
 use crate::shard::request_ids::run_keys::no_open_run;
 use crate::shard::run::event::{Delivery, Event, Record};
-use crate::shard::run::settle::settle;
 use crate::shard::run::{advance, data};
+use crate::shard::settle::settle;
 use crate::shard::submission::accept;
 
 /// Delivers an event to a step that waits for it (EVENT-MATCH), or holds it. Only the cap on run data limits the held

@@ -12,8 +12,8 @@ use crate::shard::refuse::CommandError;
 use crate::shard::request_ids::run_keys;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Started;
-use crate::shard::run::settle::settle;
 use crate::shard::run::{advance, data, gates, input_files};
+use crate::shard::settle::settle;
 use crate::shard::submission::accept;
 use crate::shard::{read, refuse};
 

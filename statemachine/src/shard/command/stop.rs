@@ -4,11 +4,11 @@ use agentprocess::json::Object;
 use quorate_proto::{CallerKind, Reply, RunId, codec};
 
 use super::{Call, CommandResult};
-use crate::shard::people::reminders::Receivers;
 use crate::shard::people::requester::{stop_key, stop_request};
 use crate::shard::refuse;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::Pointer;
+use crate::shard::run::notices::Receivers;
 
 /// The run continues until an operator cancels it.
 pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {

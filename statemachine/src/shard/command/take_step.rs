@@ -8,6 +8,7 @@ use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Attempt, Reply, Taken, WorkKey};
 
 use super::{Call, CommandResult, claim};
+use crate::shard::finish::finish;
 use crate::shard::gate_review;
 use crate::shard::refuse::CommandError;
 use crate::shard::run::change::WriteBatch;
@@ -83,7 +84,7 @@ fn claim_at(call: &Call, place: WorkKey, take: &Take, request: &str) -> Result<(
     };
     let client = call.caller().client.clone();
     change.write = Some(WriteInfo { request: request.to_owned(), reserved: call.reserved, client, snapshot: None });
-    let mut writes = change.finish(&call.caller().id)?;
+    let mut writes = finish(change, &call.caller().id)?;
     repeated_leases::store_limit(call.store, take.lease_limit, &mut writes)?;
     Ok((writes, taken))
 }

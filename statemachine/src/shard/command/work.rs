@@ -11,6 +11,7 @@ use quorate_proto::{CallerKind, Evaluation, Reply};
 
 use super::escalate::notify_unattended;
 use super::{Call, CommandResult};
+use crate::shard::finish::finish;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -63,7 +64,7 @@ fn start_evaluation(call: &Call, mut change: Change, step: StepIndex) -> Command
     let step = position(step)?;
     change.emit(Event::EvaluationStarted { step, call: call.write.fingerprint, until })?;
     let reply = Reply::NeedsEvaluation { revision: change.run_revision(), step };
-    Ok((change.finish(&call.caller().id)?, reply))
+    Ok((finish(change, &call.caller().id)?, reply))
 }
 
 /// Refuses work that has failed its check, or lets a person decide.

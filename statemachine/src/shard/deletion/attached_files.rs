@@ -5,10 +5,10 @@ use quorate_proto::comment::COMMENTS_PER_RUN_MAX;
 use quorate_proto::shard::{Action, Decision, FileCheck, Write};
 use quorate_proto::{CallerKind, FeatureLevels, FileId, RunId};
 
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::attached_range;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// One entry deletes the rows of all attached files of a run. Further files count as uploads that no run cites.

@@ -3,9 +3,9 @@
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::{Code, FileId, Outcome, Refusal, Reply, codec};
 
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::shard::storage::rows::IncompleteFile;
 use crate::store::{Fatal, Read, Store};
 

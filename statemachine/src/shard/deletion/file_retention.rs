@@ -3,12 +3,11 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::{FeatureLevels, FileId, Usage, codec};
 
-use crate::shard::read;
 use crate::shard::request_ids::request;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{deleted_files_after, files_after};
 use crate::shard::storage::rows::{FileRow, IncompleteFile};
-use crate::shard::storage::usage;
+use crate::shard::storage::{read, usage};
 use crate::store::{Fatal, Read, Store};
 
 /// Deletes files, and frees the request ids of their uploads. A tick deletes their chunks.

@@ -28,8 +28,9 @@ use crate::shard::storage::ranges::{
     all_held, audit_range_at, ended_after, ended_until, file_uses, notices_range, outbox_range,
 };
 use crate::shard::storage::rows::{DeletedRun, RequestRow};
-use crate::shard::storage::{index, usage};
-use crate::shard::{Definitions, figures, read};
+use crate::shard::storage::{read, usage};
+use crate::shard::tools::{backfill, unsettled};
+use crate::shard::{Definitions, figures};
 use crate::store::{Fatal, Read, Store};
 
 /// One entry deletes about this many journal rows, so that it does not block the shard.
@@ -37,13 +38,14 @@ pub const ROWS_PER_ENTRY: u64 = 500;
 /// A preview counts no more runs of one process.
 const COUNTED_RUNS_MAX: usize = 10_000;
 
-/// Hides runs that ended at least `ended_for` ago, except those with a legal hold, and frees their request ids. Repeat it until
+/// Hides runs that ended at least `ended_for` ago, except those with a legal hold or an unsettled call, and frees their request ids. Repeat it until
 /// [`DeletedRun::is_free`] of all runs.
 pub(crate) fn delete_runs(store: &mut dyn Store, at: Timestamp, runs: &[RunId], ended_for: Span) -> Result<(), Fatal> {
     let mut left = ROWS_PER_ENTRY;
     for run in runs {
         if let Some(head) = read::any_head(store, *run)?.filter(|head| can_delete(head, at, ended_for))
             && !figures::is_marked(store, &head)?
+            && !may_have_unsettled_call(store, &head)?
         {
             hide(store, at, &head)?;
         }
@@ -71,19 +73,26 @@ fn can_delete(head: &Head, at: Timestamp, ended_for: Span) -> bool {
     !head.legal_hold && head.ended.as_ref().is_some_and(|ended| ended.at.min(at).plus(ended_for) <= at)
 }
 
+fn may_have_unsettled_call(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
+    if backfill::is_running(store)? {
+        return Ok(!unsettled::calls_of_run(store, head)?.is_empty());
+    }
+    Ok(!unsettled::keys(store, head)?.is_empty())
+}
+
 /// From now on, nobody finds the run.
 fn hide(store: &mut dyn Store, at: Timestamp, head: &Head) -> Result<(), Fatal> {
     figures::delete_rows(store, head)?;
     crate::shard::webhooks::forget_run(store, at, head)?;
     search_index::delete_rows(store, head)?;
     four_eyes::forget_names(store, head)?;
+    for key in unsettled::index_rows(store, head)? {
+        store.delete(key);
+    }
     crate::shard::tools::forget_run(store, head.run)?;
     readers::delete_rows(store, head)?;
     store.delete(Key::FollowUp { run: head.run }.encode());
     store.delete(Key::Head { run: head.run }.encode());
-    for key in index::rows(head) {
-        store.delete(key);
-    }
     for file in attached_files::of_run(store, head.run)? {
         store.delete(Key::FileUse { file, run: head.run }.encode());
     }

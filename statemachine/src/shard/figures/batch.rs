@@ -6,9 +6,9 @@ use quorate_proto::{RunId, RunsKey, codec};
 use super::tally::tally;
 use super::{cursor, days, listed_run, mark_key, newer_runs, place_of};
 use crate::key_bytes::range;
-use crate::shard::read;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// A batch has at most this many changed runs, and as many new ones.

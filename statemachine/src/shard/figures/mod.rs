@@ -16,12 +16,12 @@ use quorate_proto::figures::{Days, FigureBatch, Tally, add_counts};
 use quorate_proto::{Code, Outcome, Refusal, Reply, RunId, RunsKey, codec};
 use serde::{Deserialize, Serialize};
 
-use super::read;
 use super::run::change::WriteBatch;
 use super::run::event::Event;
 use super::run::head::Head;
 use super::storage::keys::{Facet, Key};
 use super::storage::ranges::runs_range;
+use super::storage::read;
 use crate::store::{Fatal, Read, Row, Store};
 
 /// How far the runs of an organization are counted.

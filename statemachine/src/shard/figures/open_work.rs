@@ -6,12 +6,12 @@ use quorate_proto::figures::{Counter, FigureScope, OpenWork, StepCounter, Tally,
 
 use super::listed_run;
 use super::tally::elapsed_ms;
-use crate::shard::read;
 use crate::shard::run::head::{Head, StepHead};
 use crate::shard::steps::item::overdue;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Facet;
 use crate::shard::storage::ranges::runs_range;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// A query reads this many active runs at most, and as many waiting ones.

@@ -12,10 +12,10 @@ use super::tally::tally;
 use super::{batch, days, listed_run, open_work};
 use crate::key_bytes::range;
 use crate::shard::lists::search;
-use crate::shard::read;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Facet, Key, Tag};
 use crate::shard::storage::ranges::run_list;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// One page looks at this many runs of each list at most.

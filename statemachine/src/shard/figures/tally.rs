@@ -8,11 +8,11 @@ use agentprocess::{Process, Question, QuestionKind, Step};
 use quorate_proto::FeatureLevels;
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
 
-use crate::shard::read;
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
 use crate::shard::submission::blind::judges;
 use crate::store::{Fatal, Read};
 

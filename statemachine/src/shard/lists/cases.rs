@@ -5,11 +5,11 @@ use agentprocess::{DataPath, FieldType, Fields, Process};
 use quorate_proto::{Case, RunId};
 
 use crate::shard::people::subject::subject;
-use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// More than a list shows, since it omits numbers such as `invoiceNumber`.

@@ -5,11 +5,11 @@ use quorate_proto::{Page, RunFilter, RunId, RunListItem, RunsKey};
 
 use super::run_lists::{RunList, RunLists};
 use crate::shard::access::Sight;
-use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Facet;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// Only inputs up to this size, in bytes, are part of their row. The node that merges the pages of all shards reads

@@ -6,9 +6,9 @@ use quorate_proto::{FeatureLevels, RunsKey, codec};
 
 use super::{list, search_index};
 use crate::digest::key_after;
-use crate::shard::read;
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after this many runs, or this many bytes of inputs, so that it does not block the shard.

@@ -17,13 +17,13 @@ use crate::shard::access::Sight;
 use crate::shard::people::follow_up;
 use crate::shard::people::subject::subject;
 use crate::shard::people::{four_eyes, requester};
-use crate::shard::read;
 use crate::shard::run::head::{Head, StepState};
 use crate::shard::steps::item::{assigned_to, mode, overdue};
 use crate::shard::steps::unawaited;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Facet;
 use crate::shard::storage::ranges::word_range;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// If more words start with the last word of a search, the search reads the inputs of runs instead. Then many runs match, so it finds

@@ -9,13 +9,13 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::{FeatureLevels, RunId, RunsKey};
 
 use super::search_terms::input_terms;
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Facet, Key};
 use crate::shard::storage::ranges::participants;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// So that a long text does not hide the inputs after it.

@@ -5,11 +5,12 @@ use agentprocess::StepIndex;
 use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, TAKEN_REASON};
 
 use super::marks;
+use crate::shard::rules;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
+use crate::shard::storage::read;
 use crate::shard::submission::submit_checks::can_decide;
-use crate::shard::{read, rules};
 use crate::store::{Fatal, Read};
 
 /// Whether the open work item of a step is assigned to the caller.

@@ -4,13 +4,13 @@ use agentprocess::json::Object;
 use quorate_proto::WorkItemId;
 
 use crate::shard::audit::{act, step_id};
-use crate::shard::read;
 use crate::shard::run::data::set_if_some;
 use crate::shard::run::event::{Event, Record};
 use crate::shard::run::fold::{begin, fold};
 use crate::shard::run::head::{Head, Pointer};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// Who closed a work item, when and how. `what` is the name of the act in the audit log, or `withdrawn` if nobody decided.

@@ -10,9 +10,9 @@ use super::four_eyes::Excluded;
 use super::marks;
 use crate::digest::key_after;
 use crate::key_bytes::range;
-use crate::shard::read;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row};
 
 /// One read of a list skips about this many items at most.

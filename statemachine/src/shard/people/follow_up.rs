@@ -11,13 +11,15 @@ use quorate_proto::comment::{Comment, Question};
 use quorate_proto::{Assigned, Caller, FeatureLevels, Page, RunId, RunListItem, RunsKey, WorkItemId, codec};
 use serde::{Deserialize, Serialize};
 
-use super::reminders::Receivers;
 use crate::shard::change::{Change, WriteBatch};
-use crate::shard::event::{Event, Record};
+use crate::shard::event::{Event, Record, ToolEvent};
 use crate::shard::head::{Head, Pointer};
 use crate::shard::journal::Journal;
 use crate::shard::keys::Key;
-use crate::shard::{Definitions, access, index, ranges, read, search, work};
+use crate::shard::run::notices::Receivers;
+use crate::shard::storage::read;
+use crate::shard::tools::{Calls, twice};
+use crate::shard::{Definitions, access, index, ranges, search, work};
 use crate::store::{Fatal, Read};
 
 /// The kinds of notices. The details of the first two have the `revision` of their comment.
@@ -48,6 +50,10 @@ pub(crate) fn get(store: &dyn Read, run: RunId) -> Result<FollowUp, Fatal> {
 }
 
 impl FollowUp {
+    pub(crate) fn store(&self, change: &mut Change) {
+        change.rows.put(&Key::FollowUp { run: change.head.run }, codec::encode(self));
+    }
+
     fn index_rows(&self, head: &Head) -> BTreeSet<Key> {
         let parties = self.questions.iter().flat_map(|OpenQuestion { question, .. }| {
             head.open_item(question.item).map(|(_, item)| &item.assigned).into_iter().chain([&question.to])
@@ -58,7 +64,7 @@ impl FollowUp {
     }
 
     /// `before` is the run before the change that has this event.
-    fn add_event(&mut self, before: &Head, event: &Event) {
+    fn add_event(&mut self, store: &dyn Read, before: &Head, event: &Event) -> Result<(), Fatal> {
         let has_progress =
             |step: &u32| before.steps[*step as usize].claim.as_ref().is_some_and(|it| it.progress.is_some());
         if let Event::LeaseEnded { step } | Event::ClaimEnded { step, .. } = event {
@@ -68,24 +74,27 @@ impl FollowUp {
         } else if let Event::Completed { step, record, .. } = event
             && self.interrupted.remove(step)
             && matches!(record, Record::Work(_))
+            && !twice::is_ruled_out(&Calls::of_step(store, before.run, *step)?)
         {
             self.possibly_twice.insert(*step);
         }
+        Ok(())
     }
 }
 
-/// Brings the rows up to date with a change. A comment brings its own `new` row.
-pub(crate) fn update(
-    change: &mut Change,
-    before: &Head,
-    new: Option<FollowUp>,
-    writes: &mut WriteBatch,
-) -> Result<(), Fatal> {
+/// Brings the rows up to date with a change. After a comment, `writes` has a new row already.
+pub(crate) fn update(change: &mut Change, before: &Head, writes: &mut WriteBatch) -> Result<(), Fatal> {
     let (store, run) = (change.store, before.run);
     let old = get(store, run)?;
-    let mut new = new.unwrap_or_else(|| old.clone());
+    let mut new = writes.get(&Key::FollowUp { run }).map_or_else(|| Ok(old.clone()), codec::decode)?;
     for event in change.journal.pending.iter().flat_map(|(_, row)| &row.events) {
-        new.add_event(before, event);
+        new.add_event(store, before, event)?;
+        if let Event::Tool { step, event } = event
+            && let ToolEvent::Ended { number, .. } | ToolEvent::Settled { number, .. } = **event
+        {
+            let calls = Calls::decode(run, *step, writes.get(&Key::ToolCalls { run, position: *step }))?;
+            new.possibly_twice.extend(twice::was_repeated_in_error(&calls, number).then_some(*step));
+        }
     }
     if new == FollowUp::default() && old == new || read::feature_level(store)? < FeatureLevels::FOLLOW_UP {
         return Ok(());

@@ -12,8 +12,9 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::shard::{Action, Decision, Write};
 use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId, share_name};
 
-use super::marks;
+use super::{choosers, marks};
 use crate::key_bytes::range;
+use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Record};
@@ -22,7 +23,7 @@ use crate::shard::run::head::{Head, Pointer};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::{read, rules};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// The documented identity rules give an assistant the id of its person after this prefix.
@@ -39,6 +40,8 @@ pub enum Reason {
     Worker(String),
     /// With the path in run data.
     Named(String),
+    /// See `choosers`.
+    Chooser,
 }
 
 impl fmt::Display for Reason {
@@ -48,6 +51,9 @@ impl fmt::Display for Reason {
             Self::Deputy => f.write_str("The person who requested the run cannot approve it as a deputy."),
             Self::Approver(step) => write!(f, "This approval excludes the person who approved the step {step}."),
             Self::Worker(step) => write!(f, "This decision excludes the person who did the step {step}."),
+            Self::Chooser => {
+                f.write_str("This approval needs a second person, so it excludes the person who chose its assignee.")
+            }
             Self::Named(path) => write!(f, "This decision excludes the person in {path}."),
         }
     }
@@ -73,7 +79,7 @@ impl Excluded {
         is_deputy: bool,
     ) -> Result<Self, Fatal> {
         let mut people = Vec::new();
-        let RunRules { four_eyes: rules, controls, .. } = rules::get(store, &head.org, &head.process)?;
+        let RunRules { four_eyes: rules, controls, second_person, .. } = rules::get(store, &head.org, &head.process)?;
         let has_level = !rules.is_empty() && read::feature_level(store)? >= FeatureLevels::CONTROLS;
         let is_covered = |step| has_level || is_approval(process, step);
         if !is_covered(step) {
@@ -109,6 +115,11 @@ impl Excluded {
             for named in value.as_array().unwrap_or(std::slice::from_ref(&value)).iter().filter_map(Value::as_str) {
                 people.push((vec![named.to_owned()], Reason::Named(path.clone())));
             }
+        }
+        // Last, so that a reason which outlasts a reassignment is found first.
+        if second_person {
+            let names = choosers::get(store, head, process, step)?;
+            people.extend((!names.is_empty()).then_some((names, Reason::Chooser)));
         }
         Ok(Self(people))
     }
@@ -153,7 +164,7 @@ pub(crate) fn is_requester(store: &dyn Read, head: &Head, caller: &Caller) -> Re
 }
 
 /// Who has approved or done a step. Nobody has after a rejection.
-fn actor(journal: &Journal, completion: Pointer) -> Result<Option<String>, Fatal> {
+pub(super) fn actor(journal: &Journal, completion: Pointer) -> Result<Option<String>, Fatal> {
     journal.find(completion, |event, _| {
         let Event::Completed { by, record, .. } = event else { return None };
         Some(matches!(record, Record::Approved { .. } | Record::Work(_)).then(|| by.clone()))
@@ -169,6 +180,9 @@ pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller
     let id = &change.process().steps[step].id;
     let mut rule = Object::new();
     rule.set("bindings", number).set("protected", rules.controls.protected);
+    if rules.second_person {
+        rule.set("secondPerson", true);
+    }
     rule.set("fourEyes", rules.four_eyes_json(id));
     if rules.controls.excluded.get(id).is_some_and(|rule| !rule.people_in.is_empty()) {
         rule.set("address", decider.person.as_deref());
@@ -176,7 +190,7 @@ pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller
     change.emit(Event::RuleHeld { step: position(step)?, rule })
 }
 
-fn names_of(store: &dyn Read, head: &Head, id: &str) -> Result<Vec<String>, Fatal> {
+pub(super) fn names_of(store: &dyn Read, head: &Head, id: &str) -> Result<Vec<String>, Fatal> {
     let aliases: Option<Vec<String>> = read::row(store, &Key::Aliases { run: head.run, id: id.to_owned() })?;
     Ok([id.to_owned()].into_iter().chain(aliases.unwrap_or_default()).collect())
 }
@@ -217,15 +231,17 @@ pub(crate) fn new_aliases(change: &Change, write: &Write) -> Result<Option<Vec<S
 
 /// For a run that is deleted.
 pub(crate) fn forget_names(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
-    for (key, _) in store.scan(range(Tag::Aliases.prefix().run(head.run), None), false, usize::MAX)? {
-        store.delete(key);
+    for tag in [Tag::Aliases, Tag::Choosers] {
+        for (key, _) in store.scan(range(tag.prefix().run(head.run), None), false, usize::MAX)? {
+            store.delete(key);
+        }
     }
     Ok(())
 }
 
 /// Keeps the list of the processes with exclusions.
 pub(crate) fn rules_changed(store: &mut dyn Store, org: &str, process: &str, rules: &RunRules) {
-    if rules.four_eyes.is_empty() {
+    if rules.four_eyes.is_empty() && !rules.second_person {
         store.delete(key(org, process));
     } else {
         store.put(key(org, process), Vec::new());
@@ -241,14 +257,14 @@ fn key(org: &str, process: &str) -> Vec<u8> {
 pub(crate) fn add_to_view(store: &dyn Read, head: &Head, process: &Process, view: &mut Object) -> Result<(), Fatal> {
     let list = |names: Vec<String>| names.into_iter().map(Value::from).collect::<Vec<_>>();
     let mut items = Object::new();
-    let gates = crate::shard::gate_review::gates(store, &head.org, &head.process)?;
+    let gates = rules::gates(store, &head.org, &head.process)?;
     let journal = Journal::new(store, head.run);
     for (step, state) in head.steps.iter().enumerate() {
         let Some(item) = &state.item else { continue };
         let excluded = Excluded::of(store, head, process, step)?.0.into_iter().map(|(names, reason)| {
             let mut person = Object::new();
             person.set("names", list(names)).set("reason", reason.to_string());
-            person.set("asDeputy", reason == Reason::Deputy);
+            person.set("asDeputy", matches!(reason, Reason::Deputy | Reason::Chooser));
             Value::from(person)
         });
         let excluded: Vec<_> = excluded.collect();

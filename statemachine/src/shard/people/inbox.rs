@@ -13,7 +13,6 @@ use quorate_proto::{CallerKind, Inbox, InboxEscalation, InboxItem, InboxQuery, W
 use super::decidable;
 use super::subject::{shorten, subject};
 use crate::shard::lists::search_terms::{fold, folded_inputs};
-use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Assigned, Head, Pointer};
@@ -22,6 +21,7 @@ use crate::shard::steps::work;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::inbox_range;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row};
 
 /// How many items of one assignee are counted and searched at most.

@@ -4,11 +4,11 @@ use agentprocess::StepIndex;
 use quorate_proto::{Assigned, StuckCause, WorkKey, codec};
 use serde::{Deserialize, Serialize};
 
-use crate::shard::read;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,7 @@
 //! What people need beyond the tools: their inbox, reminders and reassignments.
 
 pub(crate) mod assignee;
+pub(crate) mod choosers;
 pub mod closed_item;
 pub(crate) mod decidable;
 pub mod follow_up;

@@ -6,17 +6,19 @@ use quorate_proto::{Assigned, FeatureLevels, RELEASED_REASON, WorkKey, share_nam
 
 use super::four_eyes::{Excluded, is_approval, requester};
 use super::marks::{self, Marks};
-use super::reminders::Receivers;
-use super::review;
+use super::{choosers, review};
 use crate::digest::key_after;
+use crate::shard::finish::finish;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, SERVER, WriteBatch};
 use crate::shard::run::event::Event;
+use crate::shard::run::notices::Receivers;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::index::index_form;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::item_range;
-use crate::shard::{access, audit, read};
+use crate::shard::storage::read;
+use crate::shard::{access, audit};
 use crate::store::{Fatal, Read, Store};
 
 /// One entry gives at most this many items to a deputy, so that it does not block the shard.
@@ -53,7 +55,7 @@ pub(crate) fn release(change: &mut Change, step: StepIndex, from: &Assigned, gro
 pub(crate) fn finish_as_server(change: Change) -> Result<WriteBatch, Fatal> {
     let (store, org, at) = (change.store, change.head.org.clone(), change.at);
     let row = (change.head.run, change.head.revision);
-    let mut writes = change.finish(SERVER)?;
+    let mut writes = finish(change, SERVER)?;
     audit::add_to_log(store, &org, at, row, &mut writes)?;
     Ok(writes)
 }
@@ -99,6 +101,7 @@ pub(crate) fn hand_over(
     org: &str,
     (person, deputy): (&Assigned, &Assigned),
     alias: Option<&str>,
+    named_by: &[String],
 ) -> Result<(), Fatal> {
     if person.is_same(deputy) {
         return Ok(());
@@ -107,7 +110,7 @@ pub(crate) fn hand_over(
         let head = read::any_head(store, place.run)?;
         let head = head.ok_or_else(|| Fatal(format!("run {}: a work row without its work", place.run)))?;
         let change = Change::open(store, definitions, head, at)?;
-        hand_over_item(change, place.position as usize, (person, deputy), alias)?.apply(store);
+        hand_over_item(change, place.position as usize, (person, deputy), alias, named_by)?.apply(store);
     }
     Ok(())
 }
@@ -119,6 +122,7 @@ fn hand_over_item(
     step: StepIndex,
     (person, deputy): (&Assigned, &Assigned),
     alias: Option<&str>,
+    named_by: &[String],
 ) -> Result<WriteBatch, Fatal> {
     let (store, head) = (change.store, change.head.clone());
     let marks = marks::get(store, &head, step)?;
@@ -139,6 +143,7 @@ fn hand_over_item(
         marks::set(&mut writes, &head, step, &Marks { kept_from: Some(deputy.clone()), ..marks })?;
         return Ok(writes);
     }
+    choosers::add(&mut change, step, named_by)?;
     emit(&mut change, step, (person, deputy), DEPUTY_REASON)?;
     change.tell("work_opened", step, Receivers::of(deputy));
     let mut writes = finish_as_server(change)?;

@@ -4,19 +4,18 @@
 //! Each notice is a row. The node that leads the shard makes messages of them. The next reminder of an item is a row, too, which
 //! is deleted when the item is decided. Nobody is told of test runs (§3.3).
 
-use agentprocess::json::Object;
 use agentprocess::time::{Span, Timestamp};
-use agentprocess::{Process, StepIndex, is_valid_person};
-use quorate_proto::bindings::{Access, Principal};
+use agentprocess::{Process, StepIndex};
 use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
 use quorate_proto::{RemindedRun, ReminderRefusal, RunId, WorkItemId, codec};
 
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
-use crate::shard::run::head::{Assigned, Head, ItemHead};
+use crate::shard::run::head::{Head, ItemHead};
+use crate::shard::run::notices::{Receivers, item_details, notification};
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::reminder_range;
+use crate::shard::storage::read;
 use crate::shard::storage::rows::OperatorReminders;
 use crate::store::{Fatal, Read, Store};
 
@@ -39,7 +38,7 @@ pub struct Reminder {
 }
 
 /// The reminders of an item that nobody decides, in their order. People are also told when an item becomes overdue, but not by a
-/// reminder ([`crate::shard::run::settle`]).
+/// reminder ([`crate::shard::settle`]).
 pub fn schedule(opened: Timestamp, due: Option<Timestamp>) -> Vec<Reminder> {
     let reminder =
         |from: Timestamp, days: u64, to_operators| Reminder { at: from.plus(Span(days * DAY.0)), to_operators };
@@ -58,78 +57,6 @@ pub fn schedule(opened: Timestamp, due: Option<Timestamp>) -> Vec<Reminder> {
     (early.at > opened).then_some(early).into_iter().chain(late).collect()
 }
 
-/// Groups and people who are notified.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Receivers {
-    pub groups: Vec<String>,
-    /// See [`Notification::people`].
-    pub people: Vec<String>,
-}
-
-impl Receivers {
-    /// Those who may decide a work item.
-    pub fn of(assigned: &Assigned) -> Self {
-        let mut receivers = Self::default();
-        match assigned {
-            Assigned::Group(group) => receivers.groups.push(group.clone()),
-            Assigned::Person(person) => receivers.people.push(person.clone()),
-            // An id that looks like an e-mail address may be somebody else's address.
-            Assigned::Identity(id) if !is_valid_person(id) => receivers.people.push(id.clone()),
-            Assigned::Identity(_) => {}
-        }
-        receivers
-    }
-
-    pub fn owners(access: &Access) -> Self {
-        Self::default().and_owners(access)
-    }
-
-    #[must_use]
-    pub fn and_owners(self, access: &Access) -> Self {
-        access.owners.iter().cloned().fold(self, |all, owner| match owner {
-            Principal::Group(group) => all.and_group(group),
-            Principal::Person(address) => all.and_person(&Assigned::Person(address)),
-            Principal::Identity(id) => all.and_person(&Assigned::Identity(id)),
-            Principal::Agent(_) => all,
-        })
-    }
-
-    #[must_use]
-    pub fn and_person(mut self, person: &Assigned) -> Self {
-        self.people.extend(Self::of(person).people);
-        self
-    }
-
-    #[must_use]
-    pub fn and_group(mut self, group: String) -> Self {
-        if !self.groups.contains(&group) {
-            self.groups.push(group);
-        }
-        self
-    }
-}
-
-pub(crate) fn notification(
-    head: &Head,
-    process: &Process,
-    (kind, at): (&str, Timestamp),
-    step: StepIndex,
-    Receivers { groups, people }: Receivers,
-    details: Object,
-) -> Notification {
-    Notification {
-        kind: kind.to_owned(),
-        at,
-        org: head.org.clone(),
-        run: head.run,
-        process: head.process.clone(),
-        step: process.steps[step].id.clone(),
-        groups,
-        people,
-        details: details.into(),
-    }
-}
-
 /// Whether the open work item of a notice has got another assignee since the notice was written.
 pub fn is_reassigned(store: &dyn Read, notice: &Notification, item: WorkItemId) -> Result<bool, Fatal> {
     let head = read::head(store, &notice.org, item.run)?;
@@ -138,15 +65,6 @@ pub fn is_reassigned(store: &dyn Read, notice: &Notification, item: WorkItemId) 
     // In later notices, the operators can follow the assignee.
     let groups_max = now.groups.len() + usize::from(notice.kind != "work_opened");
     Ok(notice.people != now.people || !notice.groups.starts_with(&now.groups) || notice.groups.len() > groups_max)
-}
-
-/// Names the open work item of a step, if there is one.
-pub(crate) fn item_details(head: &Head, step: StepIndex) -> Object {
-    let mut details = Object::new();
-    if let Some(item) = &head.steps[step].item {
-        details.set("item", WorkItemId { run: head.run, number: item.number }.to_string());
-    }
-    details
 }
 
 /// The steps whose work items were opened since `before`, and who may decide them.

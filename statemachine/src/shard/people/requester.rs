@@ -6,15 +6,15 @@ use agentprocess::json::Object;
 use agentprocess::{Process, StepKind};
 use quorate_proto::{FeatureLevels, StuckCause, WorkKey};
 
-use super::reminders::Receivers;
 use super::subject::shorten;
 use crate::shard::event::Record;
-use crate::shard::read;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, Pointer};
 use crate::shard::run::journal::Journal;
+use crate::shard::run::notices::Receivers;
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 pub(crate) fn stop_key(head: &Head) -> Key {

@@ -13,14 +13,17 @@ use quorate_proto::{ApprovalReview, Assigned, RunId, RunState, WorkItemId};
 use super::four_eyes::Excluded;
 use super::marks::{self, Marks};
 use super::reassign;
-use super::reminders::{Receivers, add_rows, item_details, notification};
+use super::reminders::add_rows;
 use crate::digest::key_after;
+use crate::shard::rules;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::head::Head;
+use crate::shard::run::notices::{Receivers, item_details, notification};
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::index::index_form;
 use crate::shard::storage::keys::{Facet, Key, Tag};
-use crate::shard::storage::ranges::runs_range;
-use crate::shard::{read, rules};
+use crate::shard::storage::ranges::{item_range, runs_range};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// The kind of the notice to the owners.
@@ -44,15 +47,16 @@ pub struct Sweep {
 }
 
 impl Sweep {
-    /// The open approvals of at most `limit` further runs.
+    /// The open approvals of at most `limit` further runs. The items of the `watched` assignees are read, too. Each has its organization.
     pub fn advance(
         &mut self,
         store: &dyn Read,
         definitions: &Definitions,
+        watched: &[(String, Assigned)],
         limit: usize,
     ) -> Result<Vec<OpenApproval>, Fatal> {
         let mut approvals = Vec::new();
-        for run in self.runs(store, limit)? {
+        for run in self.runs(store, watched, limit)? {
             let Some(head) = read::any_head(store, run)? else { continue };
             let process = &definitions.of(store, &head)?.process;
             for (step, state) in head.steps.iter().enumerate() {
@@ -71,9 +75,15 @@ impl Sweep {
         Ok(approvals)
     }
 
-    fn runs(&mut self, store: &dyn Read, mut limit: usize) -> Result<BTreeSet<RunId>, Fatal> {
+    fn runs(
+        &mut self,
+        store: &dyn Read,
+        watched: &[(String, Assigned)],
+        mut limit: usize,
+    ) -> Result<BTreeSet<RunId>, Fatal> {
         if self.unread.is_empty() {
             self.unread.push(Tag::ItemMarks.all());
+            self.unread.extend(watched.iter().map(|(org, who)| item_range(org, &index_form(who), None, None)));
             for (key, _) in store.scan(Tag::FourEyes.all(), false, usize::MAX)? {
                 let Some(Key::FourEyes { org, process }) = Key::decode(&key) else { continue };
                 let list = |state| runs_range(&org, &Facet::ProcessState(process.clone(), state), None);
@@ -92,6 +102,7 @@ impl Sweep {
             runs.extend(rows.iter().filter_map(|(key, _)| match Key::decode(key) {
                 Some(Key::ItemMarks { run, .. }) => Some(run),
                 Some(Key::RunList { place, .. }) => Some(place.run),
+                Some(Key::Item { place, .. }) => Some(place.run),
                 Some(_) | None => None,
             }));
         }

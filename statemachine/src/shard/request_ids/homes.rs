@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use super::request::{fence, next_number, refuse_attempts_up_to};
 use crate::digest::key_after;
 use crate::layout::{Layout, is_ever_home};
-use crate::shard::read;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::shard::storage::rows::RequestRow;
 use crate::store::{Fatal, Read, Store};
 

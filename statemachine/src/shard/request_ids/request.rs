@@ -9,9 +9,9 @@ use quorate_proto::shard::Write;
 use quorate_proto::{Attempt, Reply, RequestCommand, RequestIdStatus, RequestReply, Reservation, codec};
 
 use super::homes;
-use crate::shard::read;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::fence_ages;
+use crate::shard::storage::read;
 use crate::shard::storage::rows::{Fences, RequestRow};
 use crate::store::{Fatal, Read, Store};
 

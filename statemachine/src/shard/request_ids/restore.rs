@@ -12,9 +12,9 @@ use super::homes::{HomesRow, all_requests, homes_row, is_record, moved_id, recei
 use super::request::{next_number, refuse_attempts_up_to};
 use crate::digest::key_after;
 use crate::layout::{Layout, is_ever_home};
-use crate::shard::read;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::ranges::fence_ages;
+use crate::shard::storage::read;
 use crate::shard::storage::rows::{Fences, RequestRow};
 use crate::store::{Fatal, Overlay, Read, Store};
 

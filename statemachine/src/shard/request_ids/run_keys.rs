@@ -16,12 +16,13 @@ use sha2::{Digest, Sha512};
 
 use super::homes::{self, all_requests};
 use super::restore::Repair;
-use crate::shard::read;
+use crate::shard::finish::finish;
 use crate::shard::run::advance::end;
 use crate::shard::run::change::{Change, SERVER, WriteBatch};
 use crate::shard::run::head::Head;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
 use crate::shard::storage::rows::RequestRow;
 use crate::shard::storage::verify::for_each;
 use crate::store::{Fatal, Overlay, Read, Store};
@@ -193,5 +194,5 @@ fn cancel(store: &dyn Read, run: RunId) -> Result<WriteBatch, Fatal> {
     let note =
         "This run had ended, but the restored backup lacks its last steps and its outcome. A newer run has its key.";
     end(&mut change, None, SERVER, Some(note.to_owned()))?;
-    change.finish(SERVER)
+    finish(change, SERVER)
 }

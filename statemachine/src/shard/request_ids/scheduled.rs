@@ -8,8 +8,9 @@ use quorate_proto::schedules::{ScheduleId, scheduled_time};
 use quorate_proto::shard::Write;
 use quorate_proto::{Caller, Code, Grant, Outcome, Refusal, codec};
 
-use crate::shard::read::{self, RequestRow};
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
+use crate::shard::storage::rows::RequestRow;
 use crate::store::{Fatal, Read, Store};
 
 /// The only issue of the refusal.

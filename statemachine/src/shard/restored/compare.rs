@@ -6,18 +6,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepKind};
 use quorate_proto::bindings::Occasion;
+use quorate_proto::tools::{CallOutcome, ToolCall};
 use quorate_proto::{RunId, codec};
 
 use super::{Doubt, Doubts, doubts, is_with_agents, lost_run_key};
 use crate::shard::access::readers;
+use crate::shard::finish::finish;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent};
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::shard::storage::verify::for_each;
 use crate::shard::webhooks::{messages, queue};
-use crate::shard::{Definitions, read, retention, rules, tools};
+use crate::shard::{Definitions, retention, rules, tools};
 use crate::store::{Fatal, Read, Row, Store};
 use crate::undone::{Repeat, UndoneItem, UndoneKind, UndoneList};
 
@@ -158,9 +161,26 @@ impl Shard<'_> {
                     doubt(step, format!("got a receipt at {at}"));
                 }
                 Event::Tool { step, event } => {
-                    if let ToolEvent::Begun { call, key, .. } = &**event {
-                        add(UndoneKind::ToolCall, format!("{}: {}, idempotency key {key}", id(step), call.tool));
-                        doubt(step, format!("called {} at {at}, with the idempotency key {key}", call.tool));
+                    let call =
+                        |store, number| tools::Calls::of_step(store, head.run, *step).map(|of| of.get(number).cloned());
+                    if let ToolEvent::Begun { number, call: ToolCall { tool, .. }, key, .. } = &**event
+                        && call(self.later, *number)?.is_none_or(|row| row.outcome() != CallOutcome::NotMade)
+                    {
+                        add(UndoneKind::ToolCall, format!("{}: {tool}, idempotency key {key}", id(step)));
+                        doubt(step, format!("called {tool} at {at}, with the idempotency key {key}"));
+                    }
+                    if let ToolEvent::Settled { number, settlement, .. } = &**event {
+                        add(
+                            UndoneKind::Decision,
+                            format!("{}: call {number}: {}", id(step), settlement.answer.as_str()),
+                        );
+                    }
+                    // The restored run would make this call again.
+                    if let ToolEvent::Settled { number, tool, .. } | ToolEvent::Ended { number, tool, .. } = &**event
+                        && call(self.restored, *number)?.is_some_and(|row| !row.counts())
+                        && call(self.later, *number)?.is_some_and(|row| row.counts())
+                    {
+                        doubt(step, format!("made call {number}, of {tool}, as was reported at {at}"));
                     }
                 }
                 _ => {}
@@ -247,7 +267,7 @@ impl Shard<'_> {
             None if is_due(&change)? => {}
             None => return Ok(()),
         }
-        change.finish(SERVER)?.apply(self.store);
+        finish(change, SERVER)?.apply(self.store);
         Ok(())
     }
 

@@ -12,12 +12,12 @@ use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::read;
 use super::run::advance::position;
 use super::run::change::{Change, SERVER};
 use super::run::event::Event;
 use super::run::head::{StepHead, StepState};
 use super::storage::keys::Key;
+use super::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

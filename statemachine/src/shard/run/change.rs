@@ -8,7 +8,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepIndex};
 use quorate_proto::controls::Gates;
 use quorate_proto::shard::Notification;
-use quorate_proto::{RunId, RunRevision, RunsKey, codec};
+use quorate_proto::{RunId, RunRevision};
 
 use super::data;
 use super::event::{Event, JournalRow, Started, WriteInfo};
@@ -16,20 +16,13 @@ use super::fold::{begin, fold};
 use super::head::{Head, Pointer};
 use super::held::HeldEvents;
 use super::journal::Journal;
-use crate::shard::audit::{cited_files, submitted_work};
-use crate::shard::lists::search_index;
-use crate::shard::people::follow_up::{self, FollowUp};
-use crate::shard::people::reminders::{Receivers, item_details, notification};
-use crate::shard::people::{marks, reminders, requester};
-use crate::shard::request_ids::run_keys;
-use crate::shard::steps::{give_backs, stuck, unawaited};
+use super::notices::{Receivers, item_details, notification};
+use crate::shard::rules;
+pub use crate::shard::storage::batch::WriteBatch;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::storage::keys::Key;
-use crate::shard::storage::ranges::timer_at;
+use crate::shard::storage::read;
 use crate::shard::storage::rows::{Definition, InstalledVersion};
-use crate::shard::storage::{index, usage};
-use crate::shard::{access, read};
-use crate::store::{Fatal, Overlay, Read, Store};
+use crate::store::{Fatal, Overlay, Read};
 
 /// The actor of events that no caller caused (BY-FORM).
 pub const SERVER: &str = "server";
@@ -38,7 +31,7 @@ pub const SERVER: &str = "server";
 pub struct Change<'a> {
     pub(crate) store: &'a dyn Read,
     /// The run before the change; `None` for a new run.
-    before: Option<Head>,
+    pub(crate) before: Option<Head>,
     /// The run after the events so far.
     pub head: Head,
     pub definition: Arc<Definition>,
@@ -49,15 +42,13 @@ pub struct Change<'a> {
     /// The events that the run holds after the change.
     pub held_events: HeldEvents<'a>,
     gates: OnceCell<Gates>,
-    notifications: Vec<Notification>,
+    pub(crate) notifications: Vec<Notification>,
     /// For people.
-    notices: Vec<Notification>,
+    pub(crate) notices: Vec<Notification>,
     /// The accepted write that makes this change.
     pub write: Option<WriteInfo>,
     /// Further rows that belong to this change.
     pub(crate) rows: WriteBatch,
-    /// Set by a comment.
-    pub(crate) follow_up: Option<FollowUp>,
 }
 
 impl<'a> Change<'a> {
@@ -100,7 +91,6 @@ impl<'a> Change<'a> {
             notices: Vec::new(),
             write: None,
             rows: WriteBatch::default(),
-            follow_up: None,
         }
     }
 
@@ -153,7 +143,7 @@ impl<'a> Change<'a> {
 
     /// Adds the owners of the process.
     pub(crate) fn with_owners(&self, mut receivers: Receivers) -> Result<Receivers, Fatal> {
-        let access = crate::shard::access::of_run(self.store, &self.head)?;
+        let access = rules::get(self.store, &self.head.org, &self.head.process)?.access;
         if !access.owners.is_empty() && read::feature_level(self.store)? >= quorate_proto::FeatureLevels::CONTROLS {
             receivers = receivers.and_owners(&access);
         }
@@ -164,7 +154,7 @@ impl<'a> Change<'a> {
         if let Some(gates) = self.gates.get() {
             return Ok(gates);
         }
-        let gates = crate::shard::gate_review::gates(self.store, &self.head.org, &self.head.process)?;
+        let gates = rules::gates(self.store, &self.head.org, &self.head.process)?;
         Ok(self.gates.get_or_init(|| gates))
     }
 
@@ -184,98 +174,6 @@ impl<'a> Change<'a> {
     /// Names the run's state after this change, for the reply.
     pub fn run_revision(&self) -> RunRevision {
         RunRevision { run: self.head.run, revision: self.head.revision, at: self.at }
-    }
-
-    /// The writes of this change: one journal row, the head, the index rows that differ, held events,
-    /// notifications, and what people are told.
-    pub fn finish(mut self, by: &str) -> Result<WriteBatch, Fatal> {
-        let is_new = self.before.is_none();
-        crate::shard::restored::escalate_doubts(&mut self, is_new)?;
-        for (step, receivers) in reminders::new_items(self.before.as_ref(), &self.head) {
-            self.tell("work_opened", step, receivers);
-        }
-        let mut writes = std::mem::take(&mut self.rows);
-        reminders::update(&mut writes, self.before.as_ref(), &self.head);
-        crate::shard::webhooks::messages::add(&self, self.before.as_ref(), &mut writes)?;
-        if self.before.as_ref().is_some_and(|before| before.ended.is_none()) {
-            let store = self.store;
-            requester::after_end(store, &mut self, by, &mut writes)?;
-        }
-        if let Some(before) = self.before.take() {
-            let commented = self.follow_up.take();
-            follow_up::update(&mut self, &before, commented, &mut writes)?;
-            self.before = Some(before);
-        }
-        let Some((revision, mut row)) = self.journal.pending else {
-            return Err(Fatal(format!("run {}: a change without a journal row", self.head.run)));
-        };
-        by.clone_into(&mut row.by);
-        row.write = self.write;
-        let bytes = codec::encode(&row);
-        let before = self.before.as_ref().map(usage::of_run).unwrap_or_default();
-        let after = usage::of_run(&self.head).plus(usage::bytes(bytes.len()));
-        usage::update(self.store, &mut writes, &self.head.org, (before, after))?;
-        writes.put(&Key::Journal { run: self.head.run, revision }, bytes);
-        writes.put(&Key::Head { run: self.head.run }, codec::encode(&self.head));
-        let old = self.before.as_ref().map(index::rows).unwrap_or_default();
-        let new = index::rows(&self.head);
-        writes.0.extend(old.difference(&new).map(|key| (key.clone(), None)));
-        writes.0.extend(new.difference(&old).map(|key| (key.clone(), Some(Vec::new()))));
-        writes.0.extend(self.held_events.rows.into_writes().0);
-        if let Some(before) = &self.before {
-            marks::update(self.store, (before, &self.head), &mut writes)?;
-            stuck::count_failures(self.store, (before, &self.head), &row.events, &mut writes)?;
-            give_backs::delete_outdated(self.store, (before, &self.head), &row.events, &mut writes)?;
-            unawaited::update(self.store, &self.definition.process, (before, &self.head), &row.events, &mut writes)?;
-            if self.head.ended.is_some() {
-                writes.0.extend(run_keys::release(self.store, &self.head)?);
-            }
-        } else if let Some(Event::Started(started)) = row.events.first() {
-            let place = RunsKey { started: self.head.started_at, run: self.head.run };
-            let level = read::feature_level(self.store)?;
-            for key in search_index::input_rows(&self.head.org, place, &started.inputs, level) {
-                writes.put(&key, Vec::new());
-            }
-        }
-        for file in row.events.iter().filter_map(submitted_work).flat_map(cited_files) {
-            writes.put(&Key::FileUse { file, run: self.head.run }, Vec::new());
-        }
-        crate::shard::figures::mark(self.store, &self.head, &row.events, &mut writes)?;
-        access::readers::update(self.store, &self.head, &row.events, &mut writes)?;
-        // The server's webhook is no reader of a restricted run.
-        if !self.notifications.is_empty() && access::is_restricted(self.store, &self.head.org, &self.head.process)? {
-            self.notifications.clear();
-        }
-        reminders::add_rows(self.store, &mut writes, self.notifications, self.notices)?;
-        Ok(writes)
-    }
-}
-
-/// Rows to write together. `None` deletes the row.
-#[derive(Debug, Default)]
-pub struct WriteBatch(Vec<(Vec<u8>, Option<Vec<u8>>)>);
-
-impl WriteBatch {
-    pub fn put(&mut self, key: &Key, value: Vec<u8>) {
-        self.0.push((key.encode(), Some(value)));
-    }
-
-    pub fn delete(&mut self, key: &Key) {
-        self.0.push((key.encode(), None));
-    }
-
-    pub fn apply(self, store: &mut dyn Store) {
-        for (key, value) in self.0 {
-            match value {
-                Some(value) => {
-                    if let (Some(at), Some(cache)) = (timer_at(&key), store.cache()) {
-                        cache.no_timer_before = cache.no_timer_before.map(|from| from.min(at));
-                    }
-                    store.put(key, value);
-                }
-                None => store.delete(key),
-            }
-        }
     }
 }
 

@@ -60,13 +60,42 @@ pub fn inputs(journal: &Journal) -> Result<Object, Fatal> {
 
 /// The value at a path, from current records only, never from `history` (PATH-ABSENT).
 pub fn at_path(head: &Head, journal: &Journal, path: &DataPath) -> Result<Option<Value>, Fatal> {
-    match path {
-        DataPath::Input(field) => Ok(inputs(journal)?.get(field).cloned()),
+    with_value(head, journal, path, |value| value.map(Value::to_owned))
+}
+
+/// The same without a copy of the value. `read` must not use the journal.
+pub(crate) fn with_value<T>(
+    head: &Head,
+    journal: &Journal,
+    path: &DataPath,
+    read: impl FnOnce(Option<&Value>) -> T,
+) -> Result<T, Fatal> {
+    let (place, field) = match path {
+        DataPath::Input(field) => (Pointer { revision: 1, index: 0 }, field),
         DataPath::Output { step, field } => {
-            let Some(current) = head.steps.get(*step).and_then(|s| s.current) else { return Ok(None) };
-            let record = record_at(current.at, journal)?;
-            Ok(record.get("output").and_then(Value::as_object).and_then(|o| o.get(field)).cloned())
+            let Some(current) = head.steps.get(*step).and_then(|s| s.current) else { return Ok(read(None)) };
+            let place = journal.find(current.at, |event, _| {
+                let Event::Completed { record, .. } = event else { return None };
+                Some(if let Record::Delivered(Delivery::Held(held)) = record { held.place } else { current.at })
+            })?;
+            (place, field)
         }
+    };
+    journal.find(place, |event, _| Some(read(fields_of(event).and_then(|fields| fields.get(field)))))
+}
+
+/// The inputs, the output or the event data that an event brings.
+fn fields_of(event: &Event) -> Option<&Object> {
+    if let Event::Started(started) = event {
+        Some(&started.inputs)
+    } else if let Event::Completed { record: Record::Work(work), .. } = event {
+        Some(&work.output)
+    } else if let Event::Completed { record: Record::Delivered(Delivery::Now(data)), .. }
+    | Event::EventHeld { data, .. } = event
+    {
+        Some(data)
+    } else {
+        None
     }
 }
 

@@ -5,7 +5,7 @@ use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::Principal;
 use quorate_proto::comment::Comment;
-use quorate_proto::tools::{CallResult, ToolCall};
+use quorate_proto::tools::{CallResult, Settlement, ToolCall};
 use quorate_proto::{Attempt, ClientInfo, Report};
 use serde::{Deserialize, Serialize};
 
@@ -174,6 +174,26 @@ pub enum ToolEvent {
         input: u64,
         output: u64,
         cost: Option<u64>,
+    },
+    /// An agent has asked for this call again, and got its recorded result. Since feature level 5, like the events below.
+    Repeated {
+        number: u32,
+        tool: String,
+    },
+    /// This can come after the end of the run. It changes nothing if it needs a second person.
+    Settled {
+        number: u32,
+        tool: String,
+        settlement: Settlement,
+        needs_second_person: bool,
+    },
+    /// The step has completed although no call of this tool is done.
+    Omitted {
+        tool: String,
+    },
+    /// The holder has got a receipt. No receipt of this lease is valid after `expires`.
+    ReceiptIssued {
+        expires: Timestamp,
     },
 }
 

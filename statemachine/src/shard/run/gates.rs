@@ -4,18 +4,19 @@
 //! gate is closed is blocked: nobody gets it, and a finish does not end the run. Each change of the run checks that again.
 
 use agentprocess::json::{Object, Value};
-use agentprocess::{DataPath, Process, StepIndex, Target, Work};
-use quorate_proto::condition::split_path;
+use agentprocess::{DataPath, Fields, Process, StepIndex, Target, Work};
+use quorate_proto::FeatureLevels;
+use quorate_proto::condition::{Comparison, Relation, split_path};
 use quorate_proto::controls::{Gates, Need};
 
-use super::advance::{position, reach};
+use super::advance::position;
 use super::change::Change;
 use super::data;
 use super::event::{Event, Record};
 use super::head::{Head, StepState};
 use super::journal::Journal;
-use crate::gates::{Graph, Needs, approval, following};
-use crate::shard::tools;
+use crate::gates::{Graph, Needs, Ways, approval, cost, following};
+use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// The data of a run that gates read.
@@ -34,27 +35,49 @@ impl<'a> Facts<'a> {
     }
 
     pub(crate) fn value(self, path: &str) -> Result<Option<Value>, Fatal> {
-        let Some((step, field)) = split_path(path) else { return Ok(None) };
+        self.with_value(path, |value| value.map(Value::to_owned))
+    }
+
+    fn with_value<T>(self, path: &str, read: impl FnOnce(Option<&Value>) -> T) -> Result<T, Fatal> {
+        let Some((step, field)) = split_path(path) else { return Ok(read(None)) };
         let path = match (step.map(|id| self.process.step_index(id)), self.submitted) {
             (None, _) => DataPath::Input(field.to_owned()),
-            (Some(None), _) => return Ok(None),
-            (Some(Some(step)), Some((own, output))) if step == own => return Ok(output.get(field).cloned()),
+            (Some(None), _) => return Ok(read(None)),
+            (Some(Some(step)), Some((own, output))) if step == own => return Ok(read(output.get(field))),
             (Some(Some(step)), _) => DataPath::Output { step, field: field.to_owned() },
         };
-        data::at_path(self.head, self.journal, &path)
+        data::with_value(self.head, self.journal, &path, read)
+    }
+
+    fn judge<T>(self, comparison: &Comparison, how: fn(&Comparison, Option<&Value>) -> T) -> Result<T, Fatal> {
+        self.with_value(&comparison.path, |value| how(comparison, value.filter(|it| cost::can_judge(comparison, it))))
+    }
+
+    /// Whether somebody could give this value. Otherwise `exists` would open a gate for a run that skips the step, or has an older version.
+    fn was_asked_for(self, path: &str) -> bool {
+        let Some((step, name)) = split_path(path) else { return false };
+        let has_field = |fields: &Fields| fields.declared.iter().any(|field| field.name == name);
+        let Some(id) = step else { return has_field(&self.process.inputs) };
+        self.process.step_index(id).is_some_and(|step| {
+            let is_done = self.head.steps[step].current.is_some() || self.submitted.is_some_and(|(own, _)| own == step);
+            is_done && self.process.steps[step].work().is_none_or(|work| has_field(&work.output))
+        })
+    }
+
+    fn applies(self, need: &Need) -> Result<bool, Fatal> {
+        for comparison in &need.condition.0 {
+            let is_known = comparison.relation != Relation::Exists || self.was_asked_for(&comparison.path);
+            if is_known && self.judge(comparison, Comparison::holds)? == Some(false) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Why a need applies, with one sentence for each comparison. `None` if it does not.
     pub(crate) fn reasons(self, need: &Need) -> Result<Option<Vec<String>>, Fatal> {
-        let mut reasons = Vec::new();
-        for comparison in &need.condition.0 {
-            let value = self.value(&comparison.path)?;
-            if comparison.holds(value.as_ref()) == Some(false) {
-                return Ok(None);
-            }
-            reasons.push(comparison.explain(value.as_ref()));
-        }
-        Ok(Some(reasons))
+        let reasons = need.condition.0.iter().map(|comparison| self.judge(comparison, Comparison::explain));
+        self.applies(need)?.then(|| reasons.collect()).transpose()
     }
 
     /// An approval counts until a rejection rewinds it, or a step before it is done again.
@@ -74,7 +97,7 @@ impl<'a> Facts<'a> {
     }
 
     fn is_met(self, need: &Need) -> Result<bool, Fatal> {
-        Ok(self.reasons(need)?.is_none() || approval(self.process, need).map_or(Ok(false), |step| self.counts(step))?)
+        Ok(!self.applies(need)? || approval(self.process, need).map_or(Ok(false), |step| self.counts(step))?)
     }
 
     fn met(self, graph: &Graph<'_>) -> Result<Needs, Fatal> {
@@ -127,37 +150,6 @@ pub(crate) fn lacking_at(change: &Change, step: StepIndex) -> Result<Vec<String>
     Facts::of(change).lacking(needs.map_or(&[], Vec::as_slice))
 }
 
-/// Blocks one open step whose gate has closed, or opens one whose gate is open again. Returns whether there was one.
-///
-/// A claim runs on, since its agent may have paid already. So does a parallel step.
-pub(crate) fn enforce(change: &mut Change) -> Result<bool, Fatal> {
-    let gates = change.gates()?;
-    if gates.is_empty() && change.head.steps.iter().all(|step| step.state != Some(StepState::Blocked)) {
-        return Ok(false);
-    }
-    for (index, (step, state)) in change.process().steps.iter().zip(&change.head.steps).enumerate() {
-        let is_blocked = state.state == Some(StepState::Blocked);
-        if !state.is_open() || state.claim.is_some() || (step.is_parallel() && !is_blocked) {
-            continue;
-        }
-        let lacking = lacking_at(change, index)?;
-        if is_blocked && lacking.is_empty() {
-            reach(change, index)?;
-            debug_assert_ne!(change.head.steps[index].state, Some(StepState::Blocked), "a closed gate was opened");
-            return tools::after_block(change, index).map(|()| true);
-        }
-        if !is_blocked && !lacking.is_empty() {
-            debug_assert!(
-                matches!(state.state, Some(StepState::Ready | StepState::Waiting)),
-                "a gate blocks a step that is {:?}",
-                state.state
-            );
-            return change.emit(Event::Blocked { step: position(index)?, lacking }).map(|()| true);
-        }
-    }
-    Ok(false)
-}
-
 /// The issue of submitted work whose route leaves no way. There is none if the run had no way before: it is blocked at its gate.
 pub(crate) fn check_route(
     change: &Change,
@@ -174,19 +166,15 @@ pub(crate) fn check_route(
     let is_beside = |other: &StepIndex| {
         *other != step && change.head.steps[*other].is_open() && process.steps[*other].branch.is_some()
     };
-    let others: Vec<_> = (0..process.steps.len()).filter(is_beside).collect();
+    let current: Vec<_> = [step].into_iter().chain((0..process.steps.len()).filter(is_beside)).collect();
+    let ways = Ways::new(&graph, &current);
     let facts = Facts { submitted: Some((step, output)), ..Facts::of(change) };
     let met = facts.met(&graph)?;
-    let way =
-        |target| graph.entry(step, target, &others).map_or(Ok(()), |(entry, others)| graph.way(entry, &others, met));
-    let Err(stops) = way(target) else { return Ok(None) };
-    let mut remaining: Vec<_> = work
-        .next
-        .targets()
-        .into_iter()
-        .filter(|route| way(*route).is_ok())
-        .map(|route| process.target_name(route))
-        .collect();
+    let routes = || work.next.targets().into_iter().zip(ways.next(step));
+    let chosen = routes().find(|(route, _)| *route == target);
+    let Some(stops) = chosen.and_then(|(_, entry)| ways.stops(*entry, met)) else { return Ok(None) };
+    let mut remaining: Vec<_> =
+        routes().filter(|(_, entry)| ways.exists(**entry, met)).map(|(route, _)| process.target_name(route)).collect();
     remaining.dedup();
     let why = facts.explain(&graph, stops)?;
     if !remaining.is_empty() {
@@ -196,7 +184,7 @@ pub(crate) fn check_route(
             remaining.join(", ")
         )));
     }
-    let had_way = graph.way(step, &others, Facts::of(change).met(&graph)?).is_ok();
+    let had_way = ways.exists(step, Facts::of(change).met(&graph)?);
     Ok(had_way.then(|| format!("output: no route is allowed, since {why} The run has passed that approval by. If the output is right, escalate the step or end the run")))
 }
 
@@ -214,7 +202,7 @@ pub(crate) fn check_start(change: &Change) -> Result<Option<String>, Fatal> {
     }
     let graph = Graph::new(change.process(), gates).with_unknown_outputs();
     let facts = Facts::of(change);
-    graph.way(0, &[], facts.met(&graph)?).err().map(|stops| facts.explain(&graph, stops)).transpose()
+    Ways::new(&graph, &[]).stops(0, facts.met(&graph)?).map(|stops| facts.explain(&graph, stops)).transpose()
 }
 
 /// Why the conditions of gates ask for an approval in this run.
@@ -228,4 +216,13 @@ pub(crate) fn why_needed(facts: Facts<'_>, gates: &Gates, approval: &str) -> Res
         }
     }
     Ok(all)
+}
+
+/// An entry that changes up to `runs_max` runs counts this one so many times, so that costly gates do not block the shard.
+pub(crate) fn weight(change: &Change, runs_max: usize) -> Result<usize, Fatal> {
+    let gates = change.gates()?;
+    if gates.is_empty() || read::feature_level(change.store)? < FeatureLevels::GATE_COSTS {
+        return Ok(1);
+    }
+    Ok(1 + cost::units(change.process(), gates) * runs_max / cost::UNITS_MAX)
 }

@@ -1,4 +1,4 @@
-//! One run: its events, its head, how it moves from step to step, and its view.
+//! One run: its events, its head, and how it moves from step to step.
 
 pub mod advance;
 pub mod change;
@@ -10,6 +10,6 @@ pub mod head;
 pub mod held;
 pub mod input_files;
 pub mod journal;
+pub mod notices;
 pub mod rework;
-pub mod settle;
-pub mod view;
+pub mod timer;

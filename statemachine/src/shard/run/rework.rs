@@ -26,7 +26,7 @@ pub fn send_back(change: &mut Change, approval: StepIndex, target: StepIndex) ->
 ///   stay, too (REWORK-REJECTED).
 /// - A rejection inside a branch rewinds only steps of that branch (PAR-BRANCH-REJECT).
 /// - Going back to a parallel step, or to a step before it, rewinds all of its branches (PAR-AFTER).
-fn steps_to_rewind(change: &Change, approval: StepIndex, target: StepIndex) -> Result<Vec<u32>, Fatal> {
+pub(crate) fn steps_to_rewind(change: &Change, approval: StepIndex, target: StepIndex) -> Result<Vec<u32>, Fatal> {
     let Some(first) = completion_order(change, target) else { return Ok(Vec::new()) };
     let is_kept = |step: StepIndex| change.head.steps[step].current.is_some_and(|c| c.kept);
     let needed = if is_kept(target) { steps_leading_to(change.process(), target) } else { BTreeSet::new() };

@@ -9,9 +9,9 @@ use quorate_proto::{StuckCause, codec};
 use super::give_backs;
 use super::stuck::Failures;
 use crate::key_bytes::after_prefix;
-use crate::shard::read;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::storage::ranges::{ready_range, stuck_range};
+use crate::shard::storage::ranges::{ready_range, stuck_range, unsettled_range};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// How many rows are counted in each list, and in all lists together. After that, each list is counted up to `min`.
@@ -39,11 +39,13 @@ pub struct Backlog {
     pub oldest: Option<Timestamp>,
     /// In the order of [`StuckCause::ALL`].
     pub stuck: [u64; StuckCause::ALL.len()],
+    pub unsettled_calls: u64,
 }
 
 impl Backlog {
     pub fn add(&mut self, other: &Self) {
         self.ready += other.ready;
+        self.unsettled_calls += other.unsettled_calls;
         self.oldest = self.oldest.into_iter().chain(other.oldest).min();
         for (sum, count) in self.stuck.iter_mut().zip(other.stuck) {
             *sum += count;
@@ -58,6 +60,7 @@ pub struct Backlogs {
     pub by_process: BTreeMap<(String, String), Backlog>,
     ready_rows_read: usize,
     stuck_rows_read: usize,
+    call_rows_read: usize,
 }
 
 impl Backlogs {
@@ -68,6 +71,7 @@ impl Backlogs {
                 self.add_stuck(store, &org)?;
             }
             self.add_ready(store, &org, &process)?;
+            self.add_unsettled_calls(store, &org, &process)?;
             last = Some((org, process));
         }
         Ok(())
@@ -83,6 +87,13 @@ impl Backlogs {
         };
         let found = Backlog { ready: rows.len() as u64, oldest, ..Backlog::default() };
         self.by_process.entry((org.to_owned(), process.to_owned())).or_default().add(&found);
+        Ok(())
+    }
+
+    fn add_unsettled_calls(&mut self, store: &dyn Read, org: &str, process: &str) -> Result<(), Fatal> {
+        let count = store.scan(unsettled_range(org, process, None), false, READY.after(self.call_rows_read))?.len();
+        self.call_rows_read += count;
+        self.by_process.entry((org.to_owned(), process.to_owned())).or_default().unsettled_calls += count as u64;
         Ok(())
     }
 

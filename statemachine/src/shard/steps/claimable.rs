@@ -10,7 +10,8 @@ use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, StepState};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::{access, read, refuse};
+use crate::shard::storage::read;
+use crate::shard::{access, refuse};
 use crate::store::{Fatal, Read};
 
 /// A claim is outdated once its run has changed this often since the proposer read it.

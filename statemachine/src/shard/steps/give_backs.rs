@@ -6,11 +6,11 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::{Pauses, StuckCause, WorkKey, codec};
 use serde::{Deserialize, Serialize};
 
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, StepHead, StepState};
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// A step is given back at most this often in a row, so that its journal stays bounded.

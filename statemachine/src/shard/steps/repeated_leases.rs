@@ -9,14 +9,14 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::{FeatureLevels, codec};
 
 use super::stuck::{Failures, failures_key};
-use crate::shard::people::reminders::Receivers;
-use crate::shard::read;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::Event;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
+use crate::shard::run::notices::Receivers;
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// The default of the setting `repeated_leases`.

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use agentprocess::json::{Object, Value};
 use quorate_proto::{Report, RunId};
 
-use crate::shard::read;
 use crate::shard::run::data::set_if_some;
 use crate::shard::run::event::{Event, JournalRow};
 use crate::shard::run::head::Pointer;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// A report is found if the run has changed at most this often between it and the end of its claim.

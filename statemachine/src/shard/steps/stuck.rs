@@ -4,7 +4,7 @@
 //! The first three have index rows. Those of overdue and escalated steps are computed from the head of their run
 //! ([`crate::shard::storage::index`]). The row of a step that agents fail to complete counts the failures since the step became ready or was returned.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use agentprocess::Assignee;
@@ -16,22 +16,23 @@ use serde::{Deserialize, Serialize};
 use super::item::{escalation, handoff};
 use super::{give_backs, repeated_leases, unawaited};
 use crate::rights;
-use crate::shard::access::{Sight, readers};
+use crate::shard::access::{Sight, processes_in, readers};
 use crate::shard::lists::list::listed_head;
 use crate::shard::lists::search;
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
-use crate::shard::run::head::{Assigned, Head, Pointer, StepHead, StepState};
+use crate::shard::run::head::{Assigned, Head, Pointer, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::index::index_form;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{
     all_group_items, all_inboxes, item_range, items_by_process, ready_by_process, ready_range, stuck_range,
-    undated_range,
+    undated_range, unsettled_by_process, unsettled_range,
 };
+use crate::shard::storage::read;
+use crate::shard::tools::for_people;
 use crate::store::{Fatal, Read, Store};
 
 /// How many rows one read scans at most.
@@ -61,23 +62,6 @@ impl Failures {
         let (leases_ended, refused) =
             (self.leases_ended.saturating_add(other.leases_ended), self.refused.saturating_add(other.refused));
         Self { leases_ended, refused }
-    }
-}
-
-/// Adds the index rows of a step that follow from the head alone.
-pub(crate) fn add_rows(head: &Head, (position, step): (u32, &StepHead), keys: &mut BTreeSet<Vec<u8>>) {
-    let mut add = |cause, since| {
-        let place = WorkKey { since, run: head.run, position };
-        keys.insert(Key::Stuck { org: head.org.clone(), cause, place }.encode());
-    };
-    if let Some(due) = step.due.filter(|_| step.overdue_notified && step.is_open()) {
-        add(StuckCause::Overdue, due);
-    }
-    if step.state == Some(StepState::Blocked) {
-        add(StuckCause::Blocked, step.ready_since);
-    }
-    if let Some(item) = step.item.as_ref().filter(|item| item.escalation.is_some()) {
-        add(StuckCause::Escalated, item.opened);
     }
 }
 
@@ -204,7 +188,7 @@ pub(crate) fn page_within(
         };
         if is_listed {
             let event = (*list == StuckList::Cause(StuckCause::UnawaitedEvent)).then(|| codec::decode(&value));
-            page.rows.push((place, item(store, definitions, place, failures, event.transpose()?, at)?));
+            page.rows.push((place, item(store, definitions, list, place, failures, event.transpose()?, at)?));
         }
     }
     page.more = end;
@@ -221,8 +205,12 @@ fn read_rows(
     list: &StuckList,
     (after, limit): (Option<&WorkKey>, usize),
 ) -> Result<Rows, Fatal> {
-    // This list has many ranges, and skips none of their rows.
-    let rows_max = if matches!(list, StuckList::Undecided { .. }) { limit + 1 } else { ROWS_PER_PAGE_MAX };
+    // These lists have many ranges, and skip none of their rows.
+    let rows_max = if matches!(list, StuckList::Undecided { .. } | StuckList::UnsettledCalls { .. }) {
+        limit + 1
+    } else {
+        ROWS_PER_PAGE_MAX
+    };
     let (mut found, mut end) = (BTreeMap::new(), None::<WorkKey>);
     for range in ranges(store, (org, sight), list, after)? {
         let rows = store.scan(range, false, rows_max)?;
@@ -232,6 +220,7 @@ fn read_rows(
                 Key::Stuck { place, .. }
                 | Key::Item { place, .. }
                 | Key::Inbox { place, .. }
+                | Key::UnsettledCall { place, .. }
                 | Key::Ready { place, .. },
             ) = Key::decode(&key)
             else {
@@ -280,6 +269,12 @@ fn ranges(
             }
             ranges
         }
+        StuckList::UnsettledCalls { process: only } => {
+            let mut processes = processes_in(store, &unsettled_by_process(org))?;
+            processes.retain(|process| only.as_ref().is_none_or(|only| only == process));
+            processes.retain(|process| sight.is_none_or(|sight| sight.shows(process)));
+            processes.iter().map(|process| unsettled_range(org, process, after)).collect()
+        }
         StuckList::Undecided { .. } => {
             assignees(store, org)?.iter().map(|one| undated_range(org, one, after)).collect()
         }
@@ -324,6 +319,7 @@ fn is_selected(
 fn item(
     store: &dyn Read,
     definitions: &Definitions,
+    list: &StuckList,
     place: WorkKey,
     failures: Failures,
     unawaited_event: Option<Pointer>,
@@ -348,6 +344,9 @@ fn item(
         fields.set("since", event.get("at").cloned()).set("event", event);
     }
     crate::shard::tools::view::add_counts(&mut fields, store, place.run, place.position)?;
+    if matches!(list, StuckList::UnsettledCalls { .. }) {
+        fields.set("calls", for_people::at_place(store, definitions, &head, place, at)?);
+    }
     fields.set("handoff", handoff(&state.handoff, &journal)?);
     let escalated = state.item.as_ref().and_then(|item| item.escalation);
     fields.set("escalation", escalated.map(|place| escalation(place, &journal)).transpose()?);

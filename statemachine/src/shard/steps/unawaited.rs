@@ -7,13 +7,13 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{Process, Step, StepKind, most_similar};
 use quorate_proto::{FeatureLevels, StuckCause, WorkKey, codec};
 
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, Pointer, StepState};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{all_held, held_range};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// A run shows this many of its held events.

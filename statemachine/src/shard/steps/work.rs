@@ -12,14 +12,13 @@ use super::item::{self, mode, overdue};
 use super::repeated_leases;
 use crate::shard::access::agents::{self, ReadySteps};
 use crate::shard::people::decidable;
-use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::head::{Assigned, Head};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::storage::index;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{item_range, ready_range};
+use crate::shard::storage::{index, read};
 use crate::store::{Fatal, Read};
 
 /// A work item contains a hash over all data of its run. This many bytes of run data count as one byte of the page, so

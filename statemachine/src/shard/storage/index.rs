@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use agentprocess::time::Timestamp;
-use quorate_proto::{RunsKey, WorkKey};
+use quorate_proto::{RunsKey, StuckCause, WorkKey};
 
 use super::keys::{Facet, Key};
-use crate::shard::run::head::{Assigned, Head, StepState};
-use crate::shard::steps::stuck;
-use crate::shard::timers::timer::{Timer, timers};
+use crate::shard::run::head::{Assigned, Head, StepHead, StepState};
+use crate::shard::run::timer::{Timer, timers};
 
 /// The due time of work items without one: they come last in an inbox.
 pub const NEVER: Timestamp = Timestamp(i64::MAX);
@@ -19,12 +18,10 @@ pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
     add_run_lists(head, &mut keys);
     if head.legal_hold {
         keys.insert(Key::LegalHold { run: head.run }.encode());
-    } else if let Some(ended) = &head.ended {
-        let (org, process) = (head.org.clone(), head.process.clone());
-        keys.insert(Key::Ended { org, process, at: ended.at, run: head.run }.encode());
     }
+    keys.extend(ended_key(head).as_ref().map(Key::encode));
     for (position, step) in (0..).zip(&head.steps) {
-        stuck::add_rows(head, (position, step), &mut keys);
+        add_stuck(head, (position, step), &mut keys);
         // A paused step is in no work list. So it costs `get_work` nothing, and the end of its pause wakes those who wait for work.
         if step.state == Some(StepState::Ready) && step.paused_until().is_none() {
             let place = WorkKey { since: step.ready_since, run: head.run, position };
@@ -46,6 +43,12 @@ pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
         keys.insert(Key::Timer { at, run: head.run, position, kind }.encode());
     }
     keys
+}
+
+/// The row by which retention finds a run. A run with an unsettled tool call does not have it.
+pub(crate) fn ended_key(head: &Head) -> Option<Key> {
+    let ended = head.ended.as_ref().filter(|_| !head.legal_hold)?;
+    Some(Key::Ended { org: head.org.clone(), process: head.process.clone(), at: ended.at, run: head.run })
 }
 
 /// An assignee as it appears in the keys of work lists. People are in lower case there: case does not distinguish them
@@ -71,5 +74,21 @@ fn add_run_lists(head: &Head, keys: &mut BTreeSet<Vec<u8>>) {
     let inputs = head.input_digests.iter().map(|digest| Facet::Input(*digest));
     for facet in facets.into_iter().chain(outcome).chain(inputs) {
         keys.insert(Key::RunList { org: head.org.clone(), facet, place }.encode());
+    }
+}
+
+fn add_stuck(head: &Head, (position, step): (u32, &StepHead), keys: &mut BTreeSet<Vec<u8>>) {
+    let mut add = |cause, since| {
+        let place = WorkKey { since, run: head.run, position };
+        keys.insert(Key::Stuck { org: head.org.clone(), cause, place }.encode());
+    };
+    if let Some(due) = step.due.filter(|_| step.overdue_notified && step.is_open()) {
+        add(StuckCause::Overdue, due);
+    }
+    if step.state == Some(StepState::Blocked) {
+        add(StuckCause::Blocked, step.ready_since);
+    }
+    if let Some(item) = step.item.as_ref().filter(|item| item.escalation.is_some()) {
+        add(StuckCause::Escalated, item.opened);
     }
 }

@@ -9,7 +9,7 @@ use quorate_proto::{Attempt, AuditKey, FileId, RunId, RunState, RunsKey, StuckCa
 use super::keys::Facet;
 use crate::key_bytes::{Part, Reader, Writer};
 use crate::shard::run::head::{Assigned, Pointer};
-use crate::shard::timers::timer::TimerKind;
+use crate::shard::run::timer::TimerKind;
 
 /// `Type => method`: the type has that method of [`Writer`] and of [`Reader`].
 macro_rules! scalars {

@@ -17,7 +17,7 @@ use quorate_proto::{Attempt, AuditKey, FileId, RunId, RunState, RunsKey, StuckCa
 
 use crate::key_bytes::{Part, Reader, Writer};
 use crate::shard::run::head::{Assigned, Pointer};
-use crate::shard::timers::timer::TimerKind;
+use crate::shard::run::timer::TimerKind;
 
 /// How rows of a kind are used, so that they can be read fast.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -101,6 +101,8 @@ rows! {
     0x17 Rare GateReviews,
     /// `ToolRules`, as in the rules; since feature level 4.
     0x18 Rare ToolRules { org: String, process: String },
+    /// The key of the next `ToolCalls` that is searched for unsettled calls; since feature level 5.
+    0x1e Plain CallBackfill,
     /// The key of the next run that `reindex` reads; since feature level 2.
     0x1f Plain Reindex,
     /// `Head`.
@@ -145,7 +147,7 @@ rows! {
     0x40 Plain RunList { org: String, facet: Facet, place: RunsKey },
     /// Run and revision of an entry of the audit log (`(RunId, u64)`).
     0x41 Plain Audit { org: String, place: AuditKey },
-    /// Nothing; ended runs without a legal hold.
+    /// Nothing; ended runs without a legal hold and without an unsettled call.
     0x42 Plain Ended { org: String, process: String, at: Timestamp, run: RunId },
     /// Nothing.
     0x43 Plain LegalHold { run: RunId },
@@ -155,6 +157,12 @@ rows! {
     0x45 Plain Limited { org: String, process: String },
     /// The last run that got its `Readers` (`Option<RunsKey>`); since feature level 3.
     0x46 Plain ReaderBackfill { org: String, process: String },
+    /// Nothing; a call that waits for a person, by the time at which it began; since feature level 5.
+    0x47 Queue UnsettledCall { org: String, process: String, place: WorkKey, number: u32 },
+    /// The size of a run's events about tool calls (`u64`); since feature level 5.
+    0x48 Rare CallBytes { run: RunId },
+    /// The names of those who chose the assignee of an approval (`Vec<String>`); since feature level 5.
+    0x4f Rare Choosers { run: RunId, item: u32 },
     /// Nothing.
     0x50 Queue Timer { at: Timestamp, run: RunId, position: u32, kind: TimerKind },
     /// Nothing; the next reminder of an open work item.

@@ -1,10 +1,12 @@
 //! The rows of a shard: their keys, their indexes, and what is computed from all of them.
 
+pub(super) mod batch;
 pub mod definitions;
 pub mod index;
 mod key_parts;
 pub mod keys;
 pub mod ranges;
+pub(super) mod read;
 pub mod rows;
 pub mod usage;
 pub mod verify;

@@ -75,6 +75,15 @@ pub fn stuck_range(org: &str, cause: StuckCause, after: Option<&WorkKey>) -> Ran
     work_range(stuck(org, cause), after)
 }
 
+/// The calls of a process that wait for a person, after `after`, the oldest first.
+pub(crate) fn unsettled_range(org: &str, process: &str, after: Option<&WorkKey>) -> Range<Vec<u8>> {
+    work_range(unsettled_by_process(org).text(process), after)
+}
+
+pub(crate) fn unsettled_by_process(org: &str) -> Writer {
+    Tag::UnsettledCall.prefix().text(org)
+}
+
 /// Open work items of all groups after a group.
 pub fn all_group_items(org: &str, after: Option<&str>) -> Range<Vec<u8>> {
     let groups = Tag::Item.prefix().text(org).byte(0);

@@ -6,9 +6,9 @@ use std::ops::RangeInclusive;
 
 use quorate_proto::{RunId, Usage, codec};
 
+use super::batch::WriteBatch;
 use super::keys::{Key, Tag};
-use crate::shard::read;
-use crate::shard::run::change::WriteBatch;
+use super::read;
 use crate::shard::run::event::JournalRow;
 use crate::shard::run::head::Head;
 use crate::store::{Fatal, Read, Store};

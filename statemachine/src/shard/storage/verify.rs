@@ -5,8 +5,8 @@ use std::ops::{AddAssign, Range};
 use quorate_proto::{FileId, codec};
 use sha2::{Digest, Sha256};
 
-use super::index;
 use super::keys::{Key, Tag};
+use super::read;
 use super::rows::FileRow;
 use crate::digest::key_after;
 use crate::shard::access::readers;
@@ -14,6 +14,7 @@ use crate::shard::request_ids::run_keys;
 use crate::shard::run::fold::fold_rows;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
+use crate::shard::tools::unsettled;
 use crate::store::{Fatal, Read};
 
 /// Number of rows to read at once.
@@ -42,6 +43,7 @@ pub fn verify(shard: &dyn Read) -> Result<Contents, Fatal> {
         contents.runs += 1;
         verify_run(shard, &codec::decode(head)?)
     })?;
+    for_each(shard, Tag::UnsettledCall.all(), |key, _| verify_unsettled_call(shard, key))?;
     for_each(shard, Tag::Request.all(), |_, _| {
         contents.request_ids += 1;
         Ok(())
@@ -92,12 +94,22 @@ fn verify_run(shard: &dyn Read, head: &Head) -> Result<(), Fatal> {
     if !readers::is_intact(shard, head)? {
         return Err(Fatal(format!("the readers of run {} differ from its journal", head.run)));
     }
-    for key in index::rows(head) {
+    for key in unsettled::index_rows(shard, head)? {
         if shard.get(&key)?.is_none() {
             return Err(Fatal(format!("run {} is missing in a list", head.run)));
         }
     }
     Ok(())
+}
+
+fn verify_unsettled_call(shard: &dyn Read, key: &[u8]) -> Result<(), Fatal> {
+    if let Some(Key::UnsettledCall { place, .. }) = Key::decode(key)
+        && let Some(head) = read::any_head(shard, place.run)?
+        && unsettled::index_rows(shard, &head)?.contains(key)
+    {
+        return Ok(());
+    }
+    Err(Fatal("the list of unsettled calls has one that does not wait".to_owned()))
 }
 
 fn verify_file(shard: &dyn Read, file: FileId, row: &FileRow) -> Result<(), Fatal> {

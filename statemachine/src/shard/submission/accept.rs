@@ -11,6 +11,7 @@ use crate::shard::run::advance::{completed, follow, position};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, EvidenceRecord, Record, WorkRecord};
 use crate::shard::run::gates;
+use crate::shard::tools::required;
 use crate::store::Fatal;
 
 /// Work that a caller submitted for an agent or task step.
@@ -26,6 +27,7 @@ pub struct Submitted<'a> {
 /// Completes a step with accepted work, and starts the next one.
 pub fn complete(change: &mut Change, step: StepIndex, (completed, target): (Event, Target)) -> Result<(), Fatal> {
     change.emit(completed)?;
+    required::record_omitted(change, step)?;
     super::blind::draw(change, step)?;
     follow(change, step, target)
 }
@@ -52,6 +54,11 @@ pub fn accept(
             gates::check_route(change, (step, work), submission.output.as_ref().unwrap_or(&nothing), target)?
     {
         issues.add(issue);
+    }
+    if !is_person {
+        for issue in required::issues(change, step)? {
+            issues.add(issue);
+        }
     }
     let completed = completed(change, step, by, Record::Work(work_record(work, submission, *check)))?;
     if change.bytes_after(&completed)? > bytes_max {

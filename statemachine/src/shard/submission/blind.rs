@@ -8,13 +8,15 @@ use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::RunId;
 use sha2::{Digest, Sha256};
 
+use crate::shard::finish::finish;
+use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, JournalRow, Record};
 use crate::shard::run::head::{Head, Pointer, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::{read, rules};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// A verdict that people must not see yet.
@@ -123,6 +125,6 @@ pub(crate) fn end_samples(
     for step in steps {
         change.emit(Event::SampleEnded { step })?;
     }
-    change.finish(SERVER)?.apply(store);
+    finish(change, SERVER)?.apply(store);
     Ok(())
 }

@@ -4,10 +4,10 @@ use agentprocess::Question;
 use agentprocess::json::{Object, Value};
 use quorate_proto::RunRevision;
 
-use crate::shard::read::head_at;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read::head_at;
 use crate::store::{Fatal, Read};
 
 /// The run that submitted work belongs to, and the questions about it.

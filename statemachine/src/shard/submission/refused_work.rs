@@ -9,18 +9,18 @@ use quorate_proto::shard::Write;
 use quorate_proto::{RunId, codec};
 
 use crate::shard::command::run_of;
-use crate::shard::read;
+use crate::shard::finish::finish;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, JournalRow};
 use crate::shard::run::fold::fold;
 use crate::shard::run::head::{Head, Pointer, StepHead};
 use crate::shard::run::journal::Journal;
-use crate::shard::run::settle::settle;
+use crate::shard::settle::settle;
 use crate::shard::steps::stuck;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::usage;
+use crate::shard::storage::{read, usage};
 use crate::store::{Fatal, Store};
 
 /// Records the issues of work that `by` submitted for a step.
@@ -66,7 +66,7 @@ pub(crate) fn record_event(
     let mut change = Change::open(store, definitions, head, at)?;
     change.emit(event)?;
     settle(&mut change)?;
-    change.finish(by)?.apply(store);
+    finish(change, by)?.apply(store);
     Ok(())
 }
 

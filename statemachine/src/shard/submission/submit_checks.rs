@@ -7,11 +7,11 @@ use quorate_proto::shard::Token;
 use quorate_proto::{Caller, CallerKind, RunId, WorkItemId};
 
 use crate::shard::people::assignee::is_assignee;
-use crate::shard::read;
 use crate::shard::run::data;
 use crate::shard::run::head::Assigned;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// Whether the token's claim is the current claim of its step. Does not check the lease: the group's clock decides

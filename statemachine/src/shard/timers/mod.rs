@@ -2,4 +2,3 @@
 
 pub mod due_timers;
 pub mod tick;
-pub mod timer;

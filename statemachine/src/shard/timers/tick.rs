@@ -3,19 +3,21 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::RunId;
 
-use super::timer::first_due;
-use crate::shard::read;
+use crate::shard::finish::finish;
 use crate::shard::run::change::{Change, SERVER};
-use crate::shard::run::settle::settle;
+use crate::shard::run::gates;
+use crate::shard::run::timer::first_due;
+use crate::shard::settle::settle;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::ranges::timer_range;
+use crate::shard::storage::read;
 use crate::store::{Fatal, Store};
 
 /// One entry stops after this many timers of other runs, so that many due timers do not block the shard.
 pub const TIMERS_PER_ENTRY_MAX: usize = 64;
 
-/// Fires all due timers of a run, in one journal row. Returns how many fired.
+/// Fires all due timers of a run, in one journal row. Returns how many fired, and at least the [`gates::weight`] of the run.
 pub(crate) fn fire_timers_of(
     store: &mut dyn Store,
     definitions: &Definitions,
@@ -31,8 +33,8 @@ pub(crate) fn fire_timers_of(
     }
     let mut change = Change::open(store, definitions, head, at)?;
     // A gate that has closed can take the timer away.
-    let fired = settle(&mut change)?.max(1);
-    change.finish(SERVER)?.apply(store);
+    let fired = settle(&mut change)?.max(gates::weight(&change, TIMERS_PER_ENTRY_MAX)?);
+    finish(change, SERVER)?.apply(store);
     Ok(fired)
 }
 

@@ -4,62 +4,126 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{StepIndex, truncate_for_issue};
-use quorate_proto::condition::split_path;
+use quorate_proto::condition::{at, split_path};
 use quorate_proto::controls::Gates;
-use quorate_proto::tools::{Approved, CallOutcome, ToolCall, ToolRule, ToolRules};
+use quorate_proto::tools::{Approved, CallOutcome, CallResult, ToolCall, ToolRule, ToolRules, Try};
 
-use super::conceal::{digest, digests};
+use super::conceal::{self, digest, digests};
+use super::repeats::{self, Plan};
 use super::{CallRow, Calls, view};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
 use crate::store::Fatal;
 
-/// In all attempts of a step, freed calls included.
+/// In all attempts of a step, also those that no longer count.
 const CALLS_MAX: usize = 1000;
 
-/// Why the call must not be made, in words for a model and for people.
-pub(crate) fn refusal(
+pub(crate) enum Permission {
+    Make(Box<CallRow>),
+    /// The agent gets the result of the call with this number.
+    Repeat(u32),
+    /// Why, in words for a model and for people.
+    Refused(String),
+}
+
+pub(crate) fn permission(
     change: &Change,
-    step: StepIndex,
     rules: &ToolRules,
     calls: &Calls,
-    (call, row): (&ToolCall, &CallRow),
-) -> Result<Option<String>, Fatal> {
+    call: &ToolCall,
+    in_try: Option<Try>,
+) -> Result<Permission, Fatal> {
+    let step = calls.position as StepIndex;
     let (id, tool) = (&change.process().steps[step].id, &call.tool);
     let rule = rules.rule(id, tool);
     let is_open_to_others = rules.steps.is_empty() || rules.writes(tool) == Some(false);
     if rule.is_none() && (rules.steps.contains_key(id) || !is_open_to_others) {
-        return Ok(Some(format!("The step {id} does not have the tool {tool}. Do the step without it, or escalate.")));
+        let reason = format!("The step {id} does not have the tool {tool}. Do the step without it, or escalate.");
+        return Ok(Permission::Refused(reason));
     }
     let unlimited = ToolRule::default();
     let rule = rule.unwrap_or(&unlimited);
     let values = match approved_values(Facts::of(change), change.gates()?, id, &rule.approved)? {
         Ok(values) => values,
-        Err(why) => return Ok(Some(format!("{why} Escalate the step."))),
+        Err(why) => return Ok(Permission::Refused(format!("{why} Escalate the step."))),
     };
-    let counted = || calls.rows.iter().filter(|old| old.tool == *tool && old.freed.is_none());
-    let is_done_before = |old: &&CallRow| {
-        old.identity == row.identity && old.round == row.round && !old.is_of_claim && old.outcome() == CallOutcome::Done
+    let row = CallRow::new(change, step, rules, call, in_try)?;
+    let plan = if calls.has_details {
+        repeats::plan(calls, &row, in_try, rule.calls == Some(1))
+    } else {
+        repeats::plan_at_level_4(calls, &row, &change.head.steps[step])
     };
-    if let Some(done) = counted().find(is_done_before).filter(|_| !row.is_repeatable) {
-        let result = view::result(&change.journal, done)?.map(|result| result.text).unwrap_or_default();
-        return Ok(Some(format!(
-            "An earlier try has made this call, and it succeeded. Continue with its result: {result}"
-        )));
+    let reason = match plan {
+        Plan::Make { identity, effect } => {
+            let row = CallRow { identity, effect, ..row };
+            let reason = too_many(calls, rule, &row)
+                .or_else(|| misplaced_key(rule, call, in_try))
+                .or_else(|| wrong_arguments(change, rule, &values, call));
+            return Ok(reason.map_or_else(|| Permission::Make(Box::new(row)), Permission::Refused));
+        }
+        Plan::Repeat(number) if in_try.is_some() => return Ok(Permission::Repeat(number)),
+        Plan::Repeat(number) => {
+            format!("An earlier try has made this call, and {}", what_became(change, calls, number)?)
+        }
+        Plan::Unsettled(number) => format!("It repeats call {number}, and {}", what_became(change, calls, number)?),
+        Plan::Ambiguous(number) => format!(
+            "It differs from call {number} only in free arguments, so it may be a repeat. If you mean a further call, ask for call \
+             {number} again first, with the same arguments. That call was made, and {}",
+            what_became(change, calls, number)?
+        ),
+    };
+    Ok(Permission::Refused(reason))
+}
+
+fn what_became(change: &Change, calls: &Calls, number: u32) -> Result<String, Fatal> {
+    let recorded = calls.get(number).and_then(CallRow::recorded);
+    // Revisions start at 1, and a backtest has none.
+    if recorded == Some(0) {
+        return Ok("it has ended.".to_owned());
     }
+    let result = recorded.map(|revision| view::result(&change.journal, revision)).transpose()?.map(conceal::shortened);
+    Ok(match result {
+        Some(CallResult { outcome: CallOutcome::Done, text, .. }) => {
+            format!("it succeeded. Continue with its result: {text}")
+        }
+        Some(CallResult { outcome: CallOutcome::Failed, text, .. }) => {
+            format!("it failed. It may have had an effect, so only a person can allow a repeat. Its result was: {text}")
+        }
+        Some(_) | None => {
+            "its outcome is unknown. An owner must say whether it happened. Escalate the step.".to_owned()
+        }
+    })
+}
+
+fn too_many(calls: &Calls, rule: &ToolRule, new: &CallRow) -> Option<String> {
+    let tool = &new.tool;
+    let counted = || calls.rows.iter().filter(|old| old.tool == *tool && old.counts()).chain([new]);
     // Calls that are safe to repeat count once for each idempotency key.
-    let keys: BTreeSet<_> = counted().chain([row]).filter(|call| call.is_repeatable).map(CallRow::key).collect();
-    let count = keys.len() + counted().chain([row]).filter(|call| !call.is_repeatable).count();
+    let keys: BTreeSet<_> = counted().filter(|call| call.is_repeatable).map(CallRow::key_parts).collect();
+    let count = keys.len() + counted().filter(|call| !call.is_repeatable).count();
     if let Some(max) = rule.calls.filter(|max| count > *max as usize) {
         let limit = if max == 1 { "once".to_owned() } else { format!("{max} times") };
-        return Ok(Some(format!(
+        return Some(format!(
             "The step may call {tool} {limit}, and has done so. A failed call counts too. Submit what is done, or escalate."
-        )));
+        ));
     }
-    if calls.rows.len() >= CALLS_MAX {
-        return Ok(Some(format!("The step has made {CALLS_MAX} calls that may write. Escalate it.")));
+    (calls.rows.len() >= CALLS_MAX).then(|| format!("The step has made {CALLS_MAX} calls that may write. Escalate it."))
+}
+
+/// An agent of 0.3.0 would send no key. A key that a model has made up would turn each repeat into a different call.
+fn misplaced_key(rule: &ToolRule, call: &ToolCall, in_try: Option<Try>) -> Option<String> {
+    let pointer = rule.effect.key_argument.as_ref()?;
+    if in_try.is_none() {
+        return Some(
+            "Its rule has a key_argument, which needs a worker of 0.4.0 or later. Escalate the step.".to_owned(),
+        );
     }
-    Ok(wrong_arguments(change, rule, &values, call))
+    let mut arguments = call.arguments.clone();
+    for (name, hash) in &call.hashed {
+        arguments.set(name.as_str(), hash.as_str());
+    }
+    let is_given = at(&arguments.into(), pointer).is_some();
+    is_given.then(|| format!("Leave out the argument {pointer}: it takes the idempotency key."))
 }
 
 fn wrong_arguments(change: &Change, rule: &ToolRule, values: &Object, call: &ToolCall) -> Option<String> {

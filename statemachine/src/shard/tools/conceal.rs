@@ -4,19 +4,21 @@
 use std::collections::BTreeMap;
 
 use agentprocess::json::{Value, canonical};
-use quorate_proto::RunId;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallEntry, CallResult, ToolCall, ToolRule};
+use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule};
+use quorate_proto::{FeatureLevels, RunId};
 use sha2::{Digest, Sha256};
 
-use super::Calls;
-use crate::shard::read;
+use super::{CallRow, Calls, size};
 use crate::shard::run::data::{hex, value_bytes};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// Of the values that one call keeps.
 const ARGUMENTS_BYTES_MAX: u64 = 8 * 1024;
 const RESULT_BYTES_MAX: usize = 4 * 1024;
+/// Of a result that a repeat can get.
+const REPEATED_BYTES_MAX: usize = 64 * 1024;
 const IDENTITY_BYTES: usize = 16;
 
 /// SHA-256 over the id of the run and the canonical value. With the id, equal values of two runs cannot be linked.
@@ -29,7 +31,7 @@ pub(super) fn digests(run: RunId, call: &ToolCall) -> BTreeMap<&str, String> {
     call.arguments.iter().map(|(name, value)| (name, digest(run, value))).chain(hashed).collect()
 }
 
-/// Leaves out the free arguments beside bound ones: a payment with another note is the same payment.
+/// Leaves out the free arguments beside bound ones: a payment with another note may be the same payment.
 pub(crate) fn identity((run, step): (RunId, u32), call: &ToolCall, rule: Option<&ToolRule>) -> String {
     let bound = rule.map(|rule| &rule.approved.values).filter(|values| !values.is_empty());
     let mut parts = vec![Value::from(run.to_string()), u64::from(step).into(), call.tool.as_str().into()];
@@ -43,21 +45,46 @@ pub(crate) fn identity((run, step): (RunId, u32), call: &ToolCall, rule: Option<
 pub fn entry(store: &dyn Read, org: &str, token: &Token, mut entry: CallEntry) -> Result<CallEntry, Fatal> {
     let head = read::head(store, org, token.run)?;
     let rules = head.map(|head| super::rules(store, org, &head.process)).transpose()?.unwrap_or_default();
+    if read::feature_level(store)? < FeatureLevels::OUTCOMES {
+        entry = at_level_4(entry);
+    }
     match &mut entry {
-        CallEntry::Begin(call) => hash_arguments(token.run, rules.is_secret(&call.tool), call),
-        CallEntry::End { number, result } => {
-            let mut calls = Calls::of_step(store, token.run, token.step)?;
-            cut(calls.get_mut(*number).is_none_or(|row| row.is_secret), result);
+        CallEntry::Begin(call) | CallEntry::BeginInTry(call, _) => {
+            hash_arguments(token.run, rules.is_secret(&call.tool), call);
         }
+        CallEntry::End { number, result } | CallEntry::EndWithStatus { number, result, .. } => {
+            let bytes_max = match Calls::of_step(store, token.run, token.step)?.get(*number) {
+                // An answer often repeats the arguments.
+                None | Some(CallRow { is_secret: true, .. }) => 0,
+                Some(row) if row.details.has_try && !size::is_full(store, token.run)? => REPEATED_BYTES_MAX,
+                Some(_) => RESULT_BYTES_MAX,
+            };
+            cut(result, bytes_max);
+        }
+        CallEntry::Receipt => {}
         CallEntry::Reads(reads) => {
             for (call, result) in reads {
                 let is_secret = rules.is_secret(&call.tool);
                 hash_arguments(token.run, is_secret, call);
-                cut(is_secret, result);
+                cut(result, if is_secret { 0 } else { RESULT_BYTES_MAX });
             }
         }
     }
     Ok(entry)
+}
+
+/// The entry as replicas of 0.3.0 can read it.
+fn at_level_4(entry: CallEntry) -> CallEntry {
+    match entry {
+        CallEntry::BeginInTry(call, _) => CallEntry::Begin(call),
+        CallEntry::EndWithStatus { number, mut result, .. } => {
+            if result.outcome == CallOutcome::NotMade {
+                result.outcome = CallOutcome::Failed;
+            }
+            CallEntry::End { number, result }
+        }
+        CallEntry::Begin(_) | CallEntry::End { .. } | CallEntry::Reads(_) | CallEntry::Receipt => entry,
+    }
 }
 
 /// Keeps the smallest values that fit.
@@ -75,9 +102,14 @@ fn hash_arguments(run: RunId, is_secret: bool, call: &mut ToolCall) {
     }
 }
 
-/// An answer often repeats the arguments.
-fn cut(is_secret: bool, result: &mut CallResult) {
-    let end = result.text.floor_char_boundary(if is_secret { 0 } else { RESULT_BYTES_MAX });
+/// For a message or a list.
+pub(super) fn shortened(mut result: CallResult) -> CallResult {
+    cut(&mut result, RESULT_BYTES_MAX);
+    result
+}
+
+fn cut(result: &mut CallResult, bytes_max: usize) {
+    let end = result.text.floor_char_boundary(bytes_max);
     result.is_cut |= end < result.text.len();
     result.text.truncate(end);
 }

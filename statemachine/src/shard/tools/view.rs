@@ -1,23 +1,19 @@
-//! Shows tool calls, their rules and receipts as JSON.
+//! Shows tool calls and their rules as JSON.
 
 use std::collections::BTreeMap;
 
 use agentprocess::Process;
 use agentprocess::json::{Object, Value};
-use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallResult, ToolCall, ToolRules};
+use quorate_proto::tools::{CallOutcome, CallResult, ToolCall};
 use quorate_proto::{Claim, EventName, RunId};
 
-use super::{CallRow, Calls, check};
+use super::{CallRow, Calls, conceal, receipts};
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Event, ToolEvent};
-use crate::shard::run::gates::Facts;
 use crate::shard::run::head::{Head, Pointer};
 use crate::shard::run::journal::Journal;
-use crate::shard::steps::item::mode;
 use crate::shard::steps::reports;
-use crate::shard::storage::definitions::Definitions;
-use crate::shard::{gate_review, read};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// A claim lists the latest calls of its step, up to about this size.
@@ -31,6 +27,10 @@ pub(crate) fn name(event: &ToolEvent) -> EventName {
         ToolEvent::Freed { .. } => EventName::CallFreed,
         ToolEvent::Read { .. } => EventName::ToolRead,
         ToolEvent::TokensUsed { .. } => EventName::TokensUsed,
+        ToolEvent::Repeated { .. } => EventName::CallRepeated,
+        ToolEvent::Settled { .. } => EventName::CallSettled,
+        ToolEvent::Omitted { .. } => EventName::CallOmitted,
+        ToolEvent::ReceiptIssued { .. } => EventName::ReceiptIssued,
     }
 }
 
@@ -53,6 +53,13 @@ pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
         ToolEvent::TokensUsed { input, output, cost } => {
             fields.set("inputTokens", *input).set("outputTokens", *output).set("costMillionths", *cost);
         }
+        ToolEvent::Repeated { number, tool } => _ = fields.set("call", u64::from(*number)).set("tool", tool.as_str()),
+        ToolEvent::Settled { number, tool, settlement, needs_second_person } => {
+            fields.set("call", u64::from(*number)).set("tool", tool.as_str()).set("answer", settlement.answer.as_str());
+            fields.set("note", settlement.note.as_str()).set("needsSecondPerson", *needs_second_person);
+        }
+        ToolEvent::Omitted { tool } => _ = fields.set("tool", tool.as_str()),
+        ToolEvent::ReceiptIssued { expires } => _ = fields.set("expiresAt", expires.to_string()),
     }
 }
 
@@ -73,20 +80,47 @@ fn object<K: AsRef<str>, V: Clone + Into<Value>>(entries: &BTreeMap<K, V>) -> Ob
     object
 }
 
-fn event_at(journal: &Journal, revision: u64) -> Result<ToolEvent, Fatal> {
+pub(super) fn event_at(journal: &Journal, revision: u64) -> Result<ToolEvent, Fatal> {
     let tool = |event: &Event, _| if let Event::Tool { event, .. } = event { Some((**event).clone()) } else { None };
     journal.find(Pointer { revision, index: 0 }, tool)
 }
 
-pub(super) fn result(journal: &Journal, row: &CallRow) -> Result<Option<CallResult>, Fatal> {
-    let event = row.ended.map(|(_, revision)| event_at(journal, revision)).transpose()?;
-    Ok(if let Some(ToolEvent::Ended { result, .. }) = event { Some(result) } else { None })
+/// `revision` is that of [`CallRow::recorded`].
+pub(super) fn result(journal: &Journal, revision: u64) -> Result<CallResult, Fatal> {
+    result_of(event_at(journal, revision)?)
+}
+
+fn result_of(event: ToolEvent) -> Result<CallResult, Fatal> {
+    if let ToolEvent::Settled { settlement, .. } = event {
+        return Ok(CallResult { outcome: CallOutcome::Done, text: settlement.note, is_cut: false });
+    }
+    let ToolEvent::Ended { result, .. } = event else { return Err(Fatal("a call has lost its result".to_owned())) };
+    Ok(result)
+}
+
+/// What a repeat gets. `None` if the run has been deleted since.
+pub fn recorded(store: &dyn Read, run: RunId, revision: u64) -> Result<Option<Object>, Fatal> {
+    if read::any_head(store, run)?.is_none() {
+        return Ok(None);
+    }
+    let event = event_at(&Journal::new(store, run), revision)?;
+    let mut fields = Object::new();
+    fields.set("byPerson", matches!(event, ToolEvent::Settled { .. }));
+    add_result(&mut fields, &result_of(event)?);
+    Ok(Some(fields))
+}
+
+/// The `key_argument` of the rule with which a call began. Its claim may have shown an older rule.
+pub fn key_argument(store: &dyn Read, run: RunId, position: u32, number: u32) -> Result<Option<Value>, Fatal> {
+    let Some(begun) = Calls::of_step(store, run, position)?.get(number).map(|row| row.begun) else { return Ok(None) };
+    let ToolEvent::Begun { rule, .. } = event_at(&Journal::new(store, run), begun)? else { return Ok(None) };
+    Ok(rule.and_then(|mut rule| rule.remove("key_argument")))
 }
 
 /// Sets `toolCalls` to the number of writing calls of each tool, if the step has any.
 pub(crate) fn add_counts(fields: &mut Object, store: &dyn Read, run: RunId, position: u32) -> Result<(), Fatal> {
     let mut counts = BTreeMap::<String, u64>::new();
-    for row in Calls::of_step(store, run, position)?.rows.into_iter().filter(|row| row.freed.is_none()) {
+    for row in Calls::of_step(store, run, position)?.rows.into_iter().filter(CallRow::counts) {
         *counts.entry(row.tool).or_default() += 1;
     }
     if !counts.is_empty() {
@@ -121,10 +155,8 @@ pub(crate) fn add_to_claim(
         fields.set("only", only.as_ref().map(object)).set("writes", object(&writes));
         extensions.set("tools", fields);
     }
-    // A repeated claim gets no receipt once the approval is void, so this reads the present state.
     if rules.receipts.contains_key(id)
-        && let Some(present) = read::any_head(store, head.run)?
-        && let Some(receipt) = statement(store, (&present, process), &rules, (claim.step, &claim.holder))?
+        && let Some(receipt) = receipts::of_claim(store, head, process, claim)?
     {
         extensions.set("receipt", receipt);
     }
@@ -158,9 +190,14 @@ fn add_earlier_calls(extensions: &mut Object, calls: &Calls, revision: u64, jour
         let mut fields = Object::new();
         add_details(&mut fields, &event_at(journal, row.begun)?);
         fields.remove("rule");
-        fields.set("outcome", "unknown").set("freed", row.freed.is_some_and(|freed| freed < revision));
-        if let Some((_, ended)) = row.ended.filter(|(_, ended)| *ended < revision) {
-            add_details(&mut fields, &event_at(journal, ended)?);
+        let mut then = (*row).clone();
+        then.ended.take_if(|(_, ended)| *ended >= revision);
+        then.details.confirmed.take_if(|confirmed| *confirmed >= revision);
+        let is_done_later = |freed| then.outcome() == CallOutcome::Done && then.recorded() > Some(freed);
+        let is_freed = row.freed.is_some_and(|freed| freed < revision && !is_done_later(freed));
+        fields.set("outcome", "unknown").set("freed", is_freed);
+        if let Some(recorded) = then.recorded() {
+            add_result(&mut fields, &conceal::shortened(result(journal, recorded)?));
         }
         let call = Value::from(fields);
         bytes += value_bytes(&call);
@@ -171,46 +208,4 @@ fn add_earlier_calls(extensions: &mut Object, calls: &Calls, revision: u64, jour
         extensions.set("toolCalls", listed);
     }
     Ok(())
-}
-
-/// What a receipt for the claim of this token says now (RECEIPT). `None` if the bindings ask for none, or an approval is missing.
-pub fn receipt(store: &dyn Read, definitions: &Definitions, org: &str, token: &Token) -> Result<Option<Object>, Fatal> {
-    let Some(head) = read::head(store, org, token.run)? else { return Ok(None) };
-    let (definition, rules) = (definitions.of(store, &head)?, super::rules(store, org, &head.process)?);
-    statement(store, (&head, &definition.process), &rules, (token.step, &token.holder))
-}
-
-fn statement(
-    store: &dyn Read,
-    (head, process): (&Head, &Process),
-    rules: &ToolRules,
-    (position, holder): (u32, &str),
-) -> Result<Option<Object>, Fatal> {
-    let claim = head.steps.get(position as usize).and_then(|state| state.claim.as_ref());
-    let step = process.steps.get(position as usize).filter(|_| claim.is_some_and(|claim| claim.holder == holder));
-    let Some((step, approved)) = step.and_then(|step| Some((&step.id, rules.receipts.get(&step.id)?))) else {
-        return Ok(None);
-    };
-    let journal = Journal::new(store, head.run);
-    let facts = Facts { process, head, journal: &journal, submitted: None };
-    let gates = gate_review::gates(store, &head.org, &head.process)?;
-    let Ok(values) = check::approved_values(facts, &gates, step, approved)? else { return Ok(None) };
-    let mut approvers = Vec::new();
-    for (approval, state) in process.steps.iter().zip(&head.steps) {
-        let Some(given) = state.current.filter(|_| approved.approvals.contains(&approval.id)) else { continue };
-        approvers.push(journal.find(given.at, |event, at| {
-            let Event::Completed { by, .. } = event else { return None };
-            let mut fields = Object::new();
-            fields.set("step", approval.id.as_str()).set("by", by.as_str()).set("at", at.to_string());
-            Some(Value::from(fields))
-        })?);
-    }
-    // All organizations share the key, so no binding can choose the audience. A stock library then refuses a test run's receipt, too.
-    let prefix = if head.test { "test:" } else { "" };
-    let audience = format!("{prefix}{}/{}/{step}", head.org, head.process);
-    let mut fields = Object::new();
-    fields.set("aud", audience).set("sub", holder).set("jti", format!("{}/{step}", head.run));
-    fields.set("run", head.run.to_string()).set("step", step.as_str()).set("mode", mode(head));
-    fields.set("version", u64::from(head.version)).set("approvers", approvers).set("values", values);
-    Ok(Some(fields))
 }

@@ -9,10 +9,12 @@ use quorate_proto::webhooks::{DeliveryCounts, DeliveryResult, WebhookId};
 use quorate_proto::{RunId, ShardedId, codec};
 
 use super::{damaged, rows_of};
-use crate::shard::people::reminders::{Receivers, add_rows};
+use crate::shard::people::reminders::add_rows;
+use crate::shard::rules;
 use crate::shard::run::change::WriteBatch;
+use crate::shard::run::notices::Receivers;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::{read, rules};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row, Store};
 
 /// The kind of the notice. It names no run.

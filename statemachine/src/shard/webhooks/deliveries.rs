@@ -4,9 +4,9 @@ use quorate_proto::codec;
 use quorate_proto::webhooks::{InboundDelivery, WebhookId};
 
 use super::{damaged, rows_of};
-use crate::shard::read;
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row, Store};
 
 /// For each webhook and result.

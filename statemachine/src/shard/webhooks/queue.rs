@@ -9,9 +9,9 @@ use quorate_proto::{RunId, codec};
 
 use super::damaged;
 use crate::key_bytes::{Writer, after_prefix, range};
-use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row, Store};
 
 pub fn counters(store: &dyn Read, webhook: &WebhookId) -> Result<Option<WebhookQueue>, Fatal> {

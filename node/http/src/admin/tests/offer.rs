@@ -7,7 +7,7 @@ use quorate_raft::raft::{Options, RaftGroups};
 use quorate_service::api::tools;
 use serde_json::json;
 
-use super::{BASE, TestServer};
+use super::{BASE, TestCaller, TestServer};
 
 fn all_tools() -> Vec<&'static str> {
     tools().iter().map(|tool| tool.name).collect()
@@ -50,7 +50,8 @@ async fn check_needs_an_evaluator() {
             "quorate-claims-1",
             "quorate-access-1",
             "quorate-tools-1",
-            "quorate-take-1"
+            "quorate-take-1",
+            "quorate-outcomes-1"
         ])
     );
 
@@ -95,9 +96,21 @@ async fn evidence_and_events_need_their_tools() {
             "quorate-claims-1",
             "quorate-access-1",
             "quorate-tools-1",
-            "quorate-take-1"
+            "quorate-take-1",
+            "quorate-outcomes-1"
         ])
     );
+}
+
+#[tokio::test]
+async fn a_second_person_needs_feature_level_5() {
+    let clock = Arc::new(Clock::system());
+    let levels = FeatureLevels { oldest: 1, newest: 4 };
+    let options = Options { levels, ..Options::alone(1, Arc::clone(&clock), Arc::new(Memory::new())) };
+    let server = TestServer::over(RaftGroups::start(options).await.unwrap(), clock);
+    server.import(BASE).await;
+    let (_, answer) = server.call(TestCaller::Operator, "PUT", "/processes/p/bindings", "second_person: true").await;
+    assert!(answer["error"].to_string().contains("level 5"), "{answer}");
 }
 
 /// Nodes of the previous release could not read the log entry that installs a workflow.

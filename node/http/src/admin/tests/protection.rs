@@ -1,6 +1,7 @@
 //! An employee, an owner, an operator and a CI key each try to get a payment through alone (GATES).
 
-use quorate_proto::GroupId;
+use quorate_proto::catalog::CatalogCommand;
+use quorate_proto::{Command, GroupId};
 use quorate_statemachine::shard::rules;
 use quorate_statemachine::store::Read as _;
 
@@ -81,6 +82,36 @@ async fn nobody_weakens_a_protected_process_alone() {
         assert_eq!(server.ok("GET", BINDINGS, "").await, before);
         assert_eq!(server.list_processes("demo").await[0]["version"], 1);
     }
+}
+
+#[tokio::test]
+async fn the_first_entry_of_a_section_can_need_a_second_person() {
+    let file = FILE.replace("events:", "#");
+    let server = bound(&file).await;
+    for entry in [
+        "events: { paid: [kim@example.com] }",
+        "tools: { pay: { bank/pay: { writes: false } } }",
+        "tools: { pay: { bank/pay: { repeatable: true } } }",
+        "tools: { pay: { bank/pay: { hash_only: true } } }",
+    ] {
+        assert_eq!(server.error("PUT", BINDINGS, format!("{file}{entry}")).await.1, ["second_owner_needed"], "{entry}");
+    }
+    server.ok("PUT", BINDINGS, format!("{FILE}tools: {{ pay: {{ bank/pay: {{ calls: 1 }} }} }}")).await;
+}
+
+#[tokio::test]
+async fn the_owner_is_told_of_an_older_version_that_avoids_four_eyes() {
+    let server = bound("roles: { lead: g_1 }").await;
+    let file = "four_eyes: { sign: { requester: true } }";
+    let source = SOURCE.replace("  - { id: pay,", "  - { id: sign, approve: Sure?, person: lead }\n  - { id: pay,");
+    let applied = server.ok("POST", APPLY, body(&source, file)).await;
+    assert!(applied["warnings"].to_string().contains("quorate process retire p --version 1"), "{applied}");
+    // Version 2 has the approval, but also a route around it.
+    server.import(&source.replace("[ok, pay]", "ok")).await;
+    let published = server.ok("POST", "/processes/p/publish", "").await;
+    assert!(published["warnings"].to_string().contains("still start version 2"), "{published}");
+    let gated = server.ok("PUT", BINDINGS, format!("{file}\ngates: {{ pay: [{{ needs: sign }}] }}")).await;
+    assert!(!gated.to_string().contains("still start"), "{gated}");
 }
 
 #[tokio::test]
@@ -204,4 +235,82 @@ async fn renaming_a_needed_approval_asks_for_its_former_id() {
             server.ok("POST", APPLY, json!({ "source": source, "bindings": file, "dryRun": true }).to_string()).await;
         assert_eq!(plan["warnings"].to_string().contains("add formerly: [ok]"), warns, "{plan}");
     }
+}
+
+#[tokio::test]
+async fn an_owner_cannot_reassign_approvals_to_herself_and_the_dry_run_says_so() {
+    let server = TestServer::new();
+    let source = SOURCE.replace("  - { id: sort, agent: Sort it, next: [ok, pay] }\n", "");
+    server.ok("POST", APPLY, body(&source, &format!("{FILE}second_person: true"))).await;
+    let mut items = Vec::new();
+    for id in ["one", "two"] {
+        let start = json!({ "process": "p", "inputs": { "amount": 900 }, "requestId": id });
+        let run = tool(&server, server.token(TestCaller::Operator), "start_run", start).await;
+        items.push(run["data"]["workItems"][0]["id"].clone());
+    }
+    for (who, dry_run, refusals) in
+        [(TestCaller::Person, true, 2), (TestCaller::Person, false, 2), (TestCaller::Operator, false, 0)]
+    {
+        let request =
+            json!({ "items": items, "to": { "person": "mira@example.com" }, "reason": "r", "dryRun": dry_run });
+        let (status, answer) = server.call(who, "POST", "/work/reassign", request.to_string()).await;
+        assert_eq!(status, 200, "{answer}");
+        assert_eq!(answer.to_string().matches("demand a second person").count(), refusals, "{answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_new_key_warns_of_work_that_the_bindings_deny_it() {
+    let server = bound(
+        "roles: { lead: g_1 }\naccess: { starters: [agent:key:bot], agents: { '*': [], sort: [agent:key:bot] } }",
+    )
+    .await;
+    for (name, rights, warning) in [
+        ("bot", json!({ "processes": ["p/sort"], "starts": ["p"] }), None),
+        ("bot", json!({ "processes": ["p"] }), None),
+        ("a", json!({ "processes": ["p/pay"] }), Some("work on pay; add agent:key:a to access.agents.pay")),
+        ("b", json!({ "processes": ["p"] }), Some("work on any step; add agent:key:b to access.agents")),
+        ("c", json!({ "starts": ["p"] }), Some("start runs; add agent:key:c to access.starters")),
+    ] {
+        let created = server.ok("POST", "/agent-keys", json!({ "name": name, "rights": rights }).to_string()).await;
+        let expected = warning.map(|text| format!("the bindings of p do not let this key {text}"));
+        assert_eq!(created["warnings"][0].as_str(), expected.as_deref(), "{rights}");
+    }
+}
+
+#[tokio::test]
+async fn gates_that_cost_too_much_are_refused_unless_they_are_published_already() {
+    let step = |n: usize| {
+        let later: Vec<_> = (n + 1..64).map(|later| format!("s{later}, ")).collect();
+        format!("  - {{ id: s{n}, agent: Choose, next: [{}sort, ok] }}\n", later.concat())
+    };
+    let source = SOURCE.replace("steps:\n", &format!("steps:\n{}", (0..64).map(step).collect::<String>()));
+    let file = FILE.replace("protected: true", "");
+    let server = bound(&file).await;
+    let numbers = format!("{{ one_of: {:?} }}", (0..100).collect::<Vec<_>>());
+    let needs =
+        format!("{{ needs: ok, if: {{ inputs.amount: {numbers}, steps.bank.output.n: {numbers} }} }}, ").repeat(11);
+    for (attempt, reason) in [
+        (body(&source, &file), "at most 2000 routes, and this one has 2146"),
+        (body(SOURCE, &file.replace("pay: [", &format!("pay: [{needs}"))), "compare with fewer values"),
+    ] {
+        let (status, answer) = server.call(TestCaller::Operator, "POST", APPLY, attempt).await;
+        assert!(status == 422 && answer.to_string().contains(reason), "{answer}");
+    }
+
+    // An earlier release has published it.
+    server.ok("POST", "/drafts", source).await;
+    let publish = CatalogCommand::Publish {
+        org: "demo".to_owned(),
+        process: "p".to_owned(),
+        roles: [("lead".to_owned(), "g_1".to_owned())].into(),
+        escalations: None,
+        by: "ops".to_owned(),
+        hash: None,
+    };
+    server.groups.propose(GroupId::Catalog, Command::Catalog(publish)).await.unwrap().unwrap();
+    let changed = server.ok("PUT", BINDINGS, file.replace("agent:bank", "agent:other")).await;
+    assert!(changed["warnings"].to_string().contains("at most 2000 routes"), "{changed}");
+    let start = json!({ "process": "p", "inputs": { "amount": 900 }, "requestId": "large" });
+    assert_eq!(tool(&server, server.token(TestCaller::Operator), "start_run", start).await["ok"], true);
 }

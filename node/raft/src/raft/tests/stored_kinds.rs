@@ -51,6 +51,7 @@ kinds! {
         Participant AttachedFile Aliases FourEyes ItemMarks Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
         Fence FenceAge Fences Homes FreedRequest File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
         WebhookMessage MessageOfRun WebhookQueue Deliveries DeliveryCounts OutboxDigestsFrom Gates GateReviews ToolRules ToolCalls
+        UnsettledCall CallBytes Choosers CallBackfill
         Doubts LostRun FollowUp Question Days
         Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime RunKey;
     Facet: All Process State ProcessState Input Outcome Person Word Reader;
@@ -64,11 +65,12 @@ kinds! {
     Command: Catalog Shard ComputeDigest ReplaceRows;
     ShardCommand: InstallVersion Write Tick StoreChunk OutboxSent Request DeleteRuns ReleaseRequests EraseRuns
         DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock Homes CountRuns HandOver
-        HandOverWithAlias ReviewApprovals FenceTime
+        HandOverWithAlias HandOverNamed ReviewApprovals FenceTime
         InstallRules Webhook Tell EndSamples SetDays;
     Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
         EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
-        TakeItem ReleaseItem StartBound SendEventByKey RemoveReader RecordCalls FreeCall ReportTokens Comment TakeStep SubmitAndTake;
+        TakeItem ReleaseItem StartBound SendEventByKey RemoveReader RecordCalls FreeCall ReportTokens Comment TakeStep SubmitAndTake
+        SettleCall;
     Decision: Completed Approved Rejected Returned Failed ApprovedAmong;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
@@ -76,18 +78,18 @@ kinds! {
     CatalogCommand: AddKey ImportDraft Publish MapRoles Retire Node NodeByOperator Once ChangeKeys RememberPerson
         ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
         RetireVersion SetDeputy ReserveChange ReportSettings CreateAgentKey RevokeAgentKey RecordKeyUse
-        Schedule SetBindings AdoptRules ProposeBindings Note EndSessions SkipUndone Suggest;
+        Schedule SetBindings AdoptRules ProposeBindings Note EndSessions SkipUndone Suggest MarkAuditor;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
         RaiseFeatureLevel RemoveChecked SetKey RemoveFinally;
     KeyChange: Rotate Withdraw;
 }
 
 catalog_keys! {
-    Clock, FeatureLevel, SigningKey(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
+    Clock, FeatureLevel, SigningKey(0), SigningKeyAdded(0), WithdrawnKey(0), Node(0), Drain(0), NodeKey(0), ReplicationFactor, Placement(0),
     InitialVoters(0), FinalRemoval(0), Shards, HomeMove, Draft("", ""), Head("", ""), Active("", ""), Version("", "", 0), Source("", "", 0),
     Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Settings(0), Deletion, Name("", ""), Address("", ""),
     RetiredVersion("", "", 0), Absence("", false, ""), NameCount(""), SignIn("", Timestamp(0), ""), PersonCount(""),
-    AgentKey("", ""), AgentKeyOrg(""),
+    AgentKey("", ""), AgentKeyOrg(""), AbsenceAuthor("", false, ""), Auditors(""),
     Schedule("", "", ""), ScheduleHistory("", "", ""), ScheduleRevision,
     Bindings("", ""), BindingsChanges, Proposal("", ""), SessionsEnded("", ""), Restore, Undone(0), Suggestion("", "", ""), SuggestedSource("", "", "")
 }

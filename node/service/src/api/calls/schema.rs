@@ -26,6 +26,7 @@ pub(crate) enum Schema {
         min: u64,
         max: u64,
     },
+    Boolean,
 }
 
 impl Schema {
@@ -51,6 +52,7 @@ impl Schema {
                 Self::String { min: number("minLength").unwrap_or(0), max: number("maxLength"), one_of }
             }
             "integer" => Self::Integer { min: number("minimum")?, max: number("maximum")? },
+            "boolean" => Self::Boolean,
             _ => return None,
         })
     }
@@ -83,6 +85,11 @@ impl Schema {
                 Some(s) => validate_string(*min, *max, one_of, path, s, issues),
                 None => issues.add(format!("{path}: expected string")),
             },
+            Self::Boolean => {
+                if value.as_bool().is_none() {
+                    issues.add(format!("{path}: expected true or false"));
+                }
+            }
             Self::Integer { min, max } => {
                 if !value.as_u64().is_some_and(|n| (*min..=*max).contains(&n)) {
                     issues.add(format!("{path}: must be an integer from {min} to {max}"));

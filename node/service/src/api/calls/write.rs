@@ -111,6 +111,14 @@ impl Api {
             Reply::Reported => {}
             Reply::CallBegun { number, key } => _ = data.set("call", u64::from(number)).set("key", key),
             Reply::CallEnded { is_escalated } => _ = data.set("escalated", is_escalated),
+            Reply::OutcomeRecorded { outcome, is_escalated } => {
+                data.set("escalated", is_escalated).set("outcome", outcome.as_str());
+            }
+            Reply::CallRepeated { number, key, status, run, recorded } => {
+                let mut recorded = self.recorded_result(run, recorded).await?;
+                recorded.set("status", status.map(u64::from));
+                data.set("call", u64::from(number)).set("key", key).set("recorded", recorded);
+            }
             Reply::Renewed { claim } => {
                 data.set("token", self.token(&call.caller.org, &claim).await?)
                     .set("expiresAt", claim.expires.to_string());
@@ -129,6 +137,7 @@ impl Api {
             | Reply::Leaving(_)
             | Reply::EventSentTo { .. }
             | Reply::Taken { .. }
+            | Reply::CallSettled(_)
             | Reply::Reminded(_) => {
                 return Err(retry("unexpected reply of the shard").into());
             }
@@ -158,7 +167,7 @@ impl Api {
             if let Some(Value::Object(extensions)) = view.get_mut("extensions")
                 && let Some(Value::Object(statement)) = extensions.remove("receipt")
             {
-                extensions.set("receipt", self.sign_receipt(statement, &call.public_url, revision.at).await?);
+                extensions.set("receipt", self.sign_receipt(statement, &call.public_url, revision.at, claim.expires)?);
             }
             if !call.caller.has(Grant::Journal) {
                 shorten_history(&mut view);

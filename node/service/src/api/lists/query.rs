@@ -247,6 +247,7 @@ fn is_heavy(query: &Query) -> bool {
         | Query::Reports { .. }
         | Query::Cases { .. }
         | Query::StepCases { .. }
+        | Query::ToolCalls { .. }
         | Query::FileRights { .. }
         | Query::RunAccess { .. }
         | Query::RunCount { .. }
@@ -318,6 +319,7 @@ fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
         | Query::Reports { .. }
         | Query::Cases { .. }
         | Query::StepCases { .. }
+        | Query::ToolCalls { .. }
         | Query::FileRights { .. }
         | Query::RunAccess { .. }
         | Query::RunCount { .. }

@@ -12,9 +12,10 @@ use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups};
-use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
 use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::catalog::{auditors, bindings};
+use quorate_statemachine::rights;
 use quorate_statemachine::shard::subject::subject;
 
 use crate::api::Api;
@@ -67,8 +68,9 @@ impl Names {
 }
 
 impl Api {
-    /// Stores the name and the address in a person's token, unless they are known.
+    /// Stores the name and the address in a person's token, and whether she is an auditor, unless that is known.
     pub async fn name_person(&self, caller: &Caller, name: Option<String>) -> Result<(), Refusal> {
+        self.mark_auditor(caller).await?;
         // A name does not say whether such an id is also a verified address. Reassignment has to know.
         if caller.person.is_none() && agentprocess::is_valid_person(&caller.id) {
             let known = self.read(GroupId::Catalog, |state| catalog::person(state, &caller.org, &caller.id)).await?;
@@ -87,6 +89,20 @@ impl Api {
         let (org, id) = (caller.org.clone(), caller.id.clone());
         let command = CatalogCommand::NamePerson { org, id, name: new.name, address: new.address };
         self.groups.propose(GroupId::Catalog, Command::Catalog(command)).await?.map(|_| ())
+    }
+
+    async fn mark_auditor(&self, caller: &Caller) -> Result<(), Refusal> {
+        if self.groups.feature_level() < FeatureLevels::AUDITORS {
+            return Ok(());
+        }
+        let is_auditor = rights::change(caller).is_err();
+        let changed =
+            self.read(GroupId::Catalog, |state| auditors::changed(state, &caller.org, &caller.id, is_auditor));
+        if changed.await?.is_some() {
+            let command = CatalogCommand::MarkAuditor { org: caller.org.clone(), id: caller.id.clone(), is_auditor };
+            self.groups.propose(GroupId::Catalog, Command::Catalog(command)).await??;
+        }
+        Ok(())
     }
 
     /// The identity ids of those who started these runs. Omits the runs of shards that do not answer soon.

@@ -63,6 +63,9 @@ impl Api {
             )
         } else if matches!(text("state"), "active" | "waiting") {
             ("not_ended", format!("Run {run} has not ended. Cancel it first: quorate runs cancel {run} --reason TEXT"))
+        } else if self.run_calls(&server_reader(org), run, None).await?.calls.iter().any(|call| call.unsettled) {
+            let advice = format!("Say first whether it happened. To see it: quorate runs calls {run}");
+            ("unsettled_call", format!("Run {run} has a tool call of unknown outcome. {advice}"))
         } else {
             return Ok(text("process").to_owned());
         };
@@ -92,7 +95,9 @@ impl Api {
         match self.check_erasure(&caller.org, run).await {
             Err(refusal) if refusal.code == Code::NotFound => Ok(()),
             Err(refusal) => Err(refusal),
-            Ok(_) => Err(retry("the run had a legal hold for a moment")),
+            Ok(_) => {
+                Err(retry("the run had a legal hold for a moment, or the upgrade has not read its tool calls yet"))
+            }
         }
     }
 }

@@ -3,6 +3,7 @@
 mod backtest;
 mod blind;
 pub(crate) mod by_key;
+mod calls;
 mod cases;
 pub mod counting;
 pub(crate) mod deletion;

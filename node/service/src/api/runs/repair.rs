@@ -3,7 +3,7 @@
 use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, FeatureLevels, Refusal, RunId};
+use quorate_proto::{Caller, FeatureLevels, Refusal, Reply, RunId};
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -15,6 +15,16 @@ use crate::api::envelope::{ToolError, retry};
 impl Api {
     /// Executes an action on a run. A repeated change takes effect once for each run, or for each work item that it reassigns.
     pub async fn repair_run(&self, caller: &Caller, id: ChangeId, run: RunId, action: Action) -> Result<(), Refusal> {
+        self.repair_with_reply(caller, id, run, action).await.map(drop)
+    }
+
+    pub(crate) async fn repair_with_reply(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        run: RunId,
+        action: Action,
+    ) -> Result<Reply, Refusal> {
         rights::change(caller)?;
         self.require_level(FeatureLevels::REPAIRS).await?;
         if !self.shard_exists(run.0.shard).await? {
@@ -32,7 +42,7 @@ impl Api {
             action,
         };
         match self.coordinate(write, run.0.shard).await {
-            Ok(_) => Ok(()),
+            Ok(reply) => Ok(reply),
             Err(ToolError::Refused(refusal)) => Err(refusal),
             Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),
         }

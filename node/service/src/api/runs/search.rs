@@ -52,7 +52,7 @@ pub struct FoundRuns {
 #[derive(Debug)]
 pub struct StuckSteps {
     /// `stop_requested`, `no_members`, `no_approver`, `blocked`, `overdue`, `undecided`, `escalated`, `failing`, `given_back`,
-    /// `unawaited_event` or `unclaimed`.
+    /// `unawaited_event`, `unsettled_call` or `unclaimed`.
     pub cause: &'static str,
     /// The group without members.
     pub group: Option<String>,
@@ -164,6 +164,9 @@ impl Api {
         let (groups, is_new_level) =
             (self.groups_without_members(&reader.org).await?, self.check_repair_level().is_ok());
         let mut lists = Vec::new();
+        if self.check_level(FeatureLevels::OUTCOMES).is_ok() {
+            lists.push(("unsettled_call", StuckList::UnsettledCalls { process: None }));
+        }
         lists.extend(is_new_level.then_some(("stop_requested", StuckList::Cause(StuckCause::StopRequested))));
         lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
         if self.check_level(FeatureLevels::BINDINGS).is_ok() {

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use agentprocess::time::{Span, Timestamp};
 use hmac::{Hmac, KeyInit, Mac};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{Code, Command, GroupId, Refusal};
@@ -78,6 +79,7 @@ pub(crate) struct KeyRing(Mutex<KnownKeys>);
 #[derive(Default)]
 struct KnownKeys {
     secrets: BTreeMap<u32, [u8; 32]>,
+    added_at: BTreeMap<u32, Timestamp>,
     withdrawn: BTreeSet<u32>,
 }
 
@@ -90,6 +92,14 @@ impl KeyRing {
         self.lock().secrets.last_key_value().map(|(id, secret)| Key { id: *id, secret: *secret })
     }
 
+    /// The newest key of at least this age, or else the oldest one.
+    pub(super) fn of_age(&self, age: Span, now: Timestamp) -> Option<Key> {
+        let known = self.lock();
+        let has_age = |id: &u32| known.added_at.get(id).is_none_or(|at| at.plus(age) <= now);
+        let found = known.secrets.iter().rfind(|(id, _)| has_age(id)).or_else(|| known.secrets.first_key_value());
+        found.map(|(id, secret)| Key { id: *id, secret: *secret })
+    }
+
     fn is_withdrawn(&self, id: u32) -> bool {
         self.lock().withdrawn.contains(&id)
     }
@@ -97,10 +107,12 @@ impl KeyRing {
     /// The state of the catalog may be older than what this node knows.
     fn update(&self, state: &dyn Read) -> Result<(), Fatal> {
         let (keys, withdrawn) = (catalog::keys(state)?, catalog::withdrawn_keys(state)?);
+        let times = catalog::key_times(state)?;
         let mut known = self.lock();
-        let KnownKeys { secrets, withdrawn: all_withdrawn } = &mut *known;
+        let KnownKeys { secrets, added_at, withdrawn: all_withdrawn } = &mut *known;
         all_withdrawn.extend(withdrawn.into_keys());
         secrets.extend(keys);
+        added_at.extend(times);
         secrets.retain(|id, _| !all_withdrawn.contains(id));
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Signs receipts as JWTs with Ed25519 (RECEIPT, RFC 8037). Each key of the key ring gives one key that signs nothing else.
 
 use agentprocess::json::{Object, Value};
-use agentprocess::time::Timestamp;
+use agentprocess::time::{Span, Timestamp};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
@@ -9,8 +9,11 @@ use quorate_proto::Refusal;
 
 use super::keys::{Key, KeyUse};
 use crate::api::Api;
+use crate::api::envelope::retry;
 
-const LIFE_S: u64 = 300;
+const LIFE_MAX: Span = Span(300_000);
+/// How long a key is published before it signs. By default, the JWT libraries of Python and Node.js cache a key set at most this long.
+const KEY_AGE_MIN: Span = Span(600_000);
 const ALGORITHM: &str = "EdDSA";
 
 fn signing_key(key: &Key) -> SigningKey {
@@ -24,22 +27,26 @@ fn public(key: &SigningKey) -> String {
 
 impl Api {
     /// Has no `iat`, since libraries refuse one that is ahead of their clock.
-    pub(crate) async fn sign_receipt(
+    pub(crate) fn sign_receipt(
         &self,
         mut claims: Object,
         issuer: &str,
         at: Timestamp,
+        lease_end: Timestamp,
     ) -> Result<String, Refusal> {
-        let key = signing_key(&self.signing_key().await?);
+        // The node has read the key ring for the claim's token.
+        let key = signing_key(&self.key_ring.of_age(KEY_AGE_MIN, at).ok_or_else(|| retry("no signing key"))?);
+        let expires = lease_end.min(at.plus(LIFE_MAX));
         let mut header = Object::new();
         header.set("alg", ALGORITHM).set("typ", "JWT").set("kid", public(&key));
-        claims.set("iss", issuer).set("exp", u64::try_from(at.0 / 1000).unwrap_or(0) + LIFE_S);
+        claims.set("iss", issuer).set("exp", u64::try_from(expires.0 / 1000).unwrap_or(0));
         let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(key.sign(signed.as_bytes()).to_bytes())))
     }
 
-    /// The public keys as a JWK set.
-    pub async fn receipt_keys(&self) -> Object {
+    /// The public keys as a JWK set. It is never empty: a library would cache that, and refuse the first receipt.
+    pub async fn receipt_keys(&self) -> Result<Object, Refusal> {
+        self.signing_key().await?;
         let jwk = |key: &Key| {
             let (public, mut fields) = (public(&signing_key(key)), Object::new());
             fields.set("kty", "OKP").set("crv", "Ed25519").set("alg", ALGORITHM).set("use", "sig");
@@ -48,6 +55,6 @@ impl Api {
         };
         let mut set = Object::new();
         set.set("keys", self.valid_keys().await.iter().map(jwk).collect::<Vec<_>>());
-        set
+        Ok(set)
     }
 }

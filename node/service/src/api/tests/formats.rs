@@ -120,6 +120,8 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("StuckAssigned", Query::Stuck { org: org(), list: StuckList::Assigned(work), after, limit: 9 }),
         ("StuckUndecided", Query::Stuck { org: org(), list: StuckList::Undecided { since: AT }, after, limit: 9 }),
         ("StuckGivenBack", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::GivenBack), after, limit: 9 }),
+        ("StuckCalls", Query::Stuck { org: org(), list: StuckList::UnsettledCalls { process: None }, after, limit: 9 }),
+        ("ToolCalls", Query::ToolCalls { org: org(), run: RUN, only: Some(("pay".to_owned(), 1)) }),
         ("Reports", Query::Reports { org: org(), run: RUN }),
         ("KeyHolder", Query::KeyHolder { org: org(), id: "key".to_owned() }),
         ("ForReader", Query::ForReader { reader: Box::new(caller("a1")), query: Box::new(Query::Clock) }),
@@ -188,6 +190,7 @@ fn answers() -> Vec<(&'static str, QueryAnswer)> {
         ("ExpiredRuns", QueryAnswer::ExpiredRuns(vec![expired])),
         ("Starters", QueryAnswer::Starters(vec![(RUN, "mira".to_owned())])),
         ("Figures", QueryAnswer::Figures(counts())),
+        ("ToolCalls", QueryAnswer::ToolCalls(Some(object()))),
         ("Reports", QueryAnswer::Reports(object())),
         (
             "KeyHolder",

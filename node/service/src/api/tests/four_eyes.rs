@@ -6,7 +6,7 @@ use agentprocess::time::Span;
 use quorate_proto::bindings::{Bindings, Exclusion, Principal};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SetBindings};
 use quorate_proto::shard::{Action, ShardCommand};
-use quorate_proto::{Absence, Assigned, Caller, Command, GroupId, WorkItemId};
+use quorate_proto::{Absence, Assigned, Caller, Command, Grant, GroupId, WorkItemId};
 use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::read;
 
@@ -32,6 +32,10 @@ fn bind<G: TestGroups>(server: &TestServer<G>, is_strict: bool) {
         let rule = Exclusion { requester: true, approvers_of: ["first".to_owned()].into() };
         bindings.rules.four_eyes.insert("second".to_owned(), rule);
     }
+    set_bindings(server, bindings);
+}
+
+fn set_bindings<G: TestGroups>(server: &TestServer<G>, bindings: Bindings) {
     let set = SetBindings { org: "demo".to_owned(), process: "eyes".to_owned(), bindings, ..SetBindings::default() };
     server.catalog(CatalogCommand::SetBindings(Box::new(set)));
     wait(server.api.spread_rules("demo", "eyes")).unwrap();
@@ -62,10 +66,15 @@ fn as_fin<G: TestGroups>(server: &TestServer<G>, run: &str, number: u8, action: 
 /// Kim is absent for an hour, and the catalog knows the id of her deputy.
 fn name_deputy<G: TestGroups>(server: &TestServer<G>) {
     wait(server.api.name_person(&caller("sam"), None)).unwrap();
-    let [person, deputy] = ["kim@example.com", "sam@example.com"].map(|who| Assigned::Person(who.to_owned()));
+    set_deputy(server, "kim", "kim", "sam");
+}
+
+fn set_deputy<G: TestGroups>(server: &TestServer<G>, by: &str, person: &str, deputy: &str) {
+    wait(server.api.name_person(&caller(by), None)).unwrap();
+    let [person, deputy] = [person, deputy].map(|who| Assigned::Person(format!("{who}@example.com")));
     let since = server.clock.now();
     let absence = Some(Absence { deputy, since, until: Some(since.plus(Span(3_600_000))) });
-    server.catalog(CatalogCommand::SetDeputy { org: "demo".to_owned(), by: "kim".to_owned(), person, absence });
+    server.catalog(CatalogCommand::SetDeputy { org: "demo".to_owned(), by: by.to_owned(), person, absence });
 }
 
 /// One round of both jobs, as by a new leader. Returns the number of approvals that are stuck then.
@@ -97,7 +106,16 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     approve(server, "mira", &start(server, "a1", "mira"));
     start(server, "sam", "kim");
     name_deputy(server);
+    start(server, "mira", "lee");
+    set_deputy(server, "olga", "lee", "olga");
+    wait(server.api.name_person(&auditor("ida"), None)).unwrap();
     assert_eq!(run_jobs(server), 1);
+}
+
+fn auditor(who: &str) -> Caller {
+    let mut caller = caller(who);
+    caller.grant(Grant::Auditor);
+    caller
 }
 
 #[test]
@@ -140,4 +158,50 @@ fn a_deputy_is_recognized_by_id_and_the_approval_is_stuck_until_the_absence_ends
     assert_eq!(receivers(&server, "deputy_excluded"), ["g_ops"]);
     server.advance(60);
     assert_eq!((run_jobs(&server), item(&server, &run, "assignedTo.person").as_str()), (0, "kim@example.com"));
+}
+
+#[test]
+fn an_operator_gets_no_approval_through_a_deputy_whom_she_has_named() {
+    // Kim's deputy is Sam, and his is Olga. These are the two people who name them.
+    for (first, second, stuck) in [("kim", "sam", 0), ("olga", "sam", 1), ("kim", "olga", 1), ("otto", "otto", 0)] {
+        let server = TestServer::new();
+        let run = start(&server, "mira", "kim");
+        let mut bindings = Bindings::default();
+        bindings.rules.second_person = true;
+        set_bindings(&server, bindings);
+        set_deputy(&server, first, "kim", "sam");
+        set_deputy(&server, second, "sam", "olga");
+        assert_eq!([run_jobs(&server), run_jobs(&server)], [stuck; 2], "{first}, {second}");
+        assert_eq!(receivers(&server, "no_approver").len(), stuck);
+        if stuck == 0 {
+            approve(&server, "olga", &run);
+        }
+    }
+}
+
+#[test]
+fn the_approval_of_an_auditor_is_stuck_until_she_is_none() {
+    let server = TestServer::new();
+    let run = start(&server, "mira", "Kim");
+    assert_eq!(run_jobs(&server), 0);
+    wait(server.api.name_person(&auditor("kim"), None)).unwrap();
+    assert_eq!([run_jobs(&server), run_jobs(&server)], [1, 1]);
+    assert_eq!(receivers(&server, "no_approver"), ["g_ops"]);
+    wait(server.api.name_person(&caller("kim"), None)).unwrap();
+    assert_eq!(run_jobs(&server), 0);
+    approve(&server, "kim", &run);
+}
+
+#[test]
+fn an_auditor_counts_neither_as_a_member_nor_as_a_deputy() {
+    let server = TestServer::new();
+    approve(&server, "kim", &start(&server, "mira", "kim"));
+    wait(server.api.name_person(&auditor("fin"), None)).unwrap();
+    wait(server.api.remember_person(&auditor("fin"), None)).unwrap();
+    assert_eq!(run_jobs(&server), 1);
+    wait(server.api.remember_person(&Caller { groups: caller("fin").groups, ..caller("lee") }, None)).unwrap();
+    start(&server, "sam", "kim");
+    assert_eq!(run_jobs(&server), 0);
+    set_deputy(&server, "kim", "kim", "fin");
+    assert_eq!(run_jobs(&server), 1);
 }

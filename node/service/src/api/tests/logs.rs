@@ -21,6 +21,19 @@ impl Write for Lines {
     }
 }
 
+/// Returns what this thread logs during `work`, at all levels.
+pub(crate) async fn log_of(work: impl Future<Output = ()>) -> String {
+    // With only one subscriber, a thread without it could disable a log statement for all threads.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+    let lines = Lines::default();
+    let writer = lines.clone();
+    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_max_level(tracing::Level::TRACE);
+    let _default = tracing::subscriber::set_default(subscriber.with_writer(move || writer.clone()).finish());
+    work.await;
+    let bytes = lines.0.lock().unwrap().clone();
+    String::from_utf8(bytes).unwrap()
+}
+
 /// Runs `f` and returns its warnings.
 fn warnings(f: impl FnOnce()) -> Vec<String> {
     let lines = Lines::default();
@@ -82,4 +95,10 @@ fn operators_are_notified_of_an_escalation_to_an_empty_group() {
         let kinds: Vec<_> = rows.map(|(_, notification)| notification.kind).collect();
         assert_eq!(kinds, ["escalation_unattended"; 1][..notifications]);
     }
+}
+
+#[test]
+fn the_error_about_an_unreadable_view_quotes_no_value() {
+    let error = quorate_model::view::read::<Vec<u32>>(&r#"["Canary"]"#).unwrap_err().to_string();
+    assert!(error.contains("u32") && !error.contains("Canary"), "{error}");
 }

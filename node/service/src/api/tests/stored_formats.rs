@@ -182,6 +182,10 @@ fn write_name_and_reindex_samples(server: &RaftServer) {
     let keys = key.clone()..vec![0x20];
     let rows = vec![quorate_proto::StateRow { key, value: vec![0x20] }];
     wait(server.groups.propose(GroupId::Shard(0), Command::ReplaceRows { keys, rows })).unwrap().unwrap();
+    let key = quorate_statemachine::shard::keys::Key::CallBackfill.encode();
+    let keys = key.clone()..vec![key[0] + 1];
+    let rows = vec![quorate_proto::StateRow { key, value: vec![0x2b] }];
+    wait(server.groups.propose(GroupId::Shard(0), Command::ReplaceRows { keys, rows })).unwrap().unwrap();
     let key = quorate_statemachine::shard::keys::Key::OutboxDigestsFrom.encode();
     let keys = key.clone()..vec![key[0] + 1];
     let rows = vec![quorate_proto::StateRow { key, value: vec![1] }];

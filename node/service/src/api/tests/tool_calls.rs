@@ -23,7 +23,7 @@ use super::retention::{clean, keep_for, on_node, rows};
 use super::server::{TestGroups, TestServer, at, caller, text, value, wait};
 use crate::api::runs::counting::count;
 
-const PROCESS: &str = "---
+pub(super) const PROCESS: &str = "---
 name: refund
 description: d
 inputs: { order: string }
@@ -35,15 +35,16 @@ steps:
   - { id: done, finish: paid }
 ---
 ";
-const RULE: &str = "approval: ok, arguments: { amount: steps.assess.output.amount, order: inputs.order }, free: [note]";
-const RECEIPT: &str = "receipts: { pay: { approval: ok, values: { amount: steps.assess.output.amount } } }";
-const RIGHT: &str = r#"{"order":"A","amount":48}"#;
+pub(super) const RULE: &str =
+    "approval: ok, arguments: { amount: steps.assess.output.amount, order: inputs.order }, free: [note]";
+pub(super) const RECEIPT: &str = "receipts: { pay: { approval: ok, values: { amount: steps.assess.output.amount } } }";
+pub(super) const RIGHT: &str = r#"{"order":"A","amount":48}"#;
 
-fn tools(more: &str) -> String {
+pub(super) fn tools(more: &str) -> String {
     format!("tools: {{ assess: {{ shop/get: {{}} }}, pay: {{ shop/refund: {{ {RULE}{more} }} }} }}\n")
 }
 
-fn read_bindings(file: &str) -> Result<BindingsFile, String> {
+pub(super) fn read_bindings(file: &str) -> Result<BindingsFile, String> {
     let context = Context {
         process: &Document::read(PROCESS.as_bytes()).unwrap().process,
         older: &[],
@@ -58,15 +59,15 @@ fn read_bindings(file: &str) -> Result<BindingsFile, String> {
 }
 
 /// One run, and an agent that says that it records its calls.
-struct Refund<'a, G: TestGroups> {
-    server: &'a TestServer<G>,
-    agent: Caller,
-    run: String,
+pub(super) struct Refund<'a, G: TestGroups> {
+    pub(super) server: &'a TestServer<G>,
+    pub(super) agent: Caller,
+    pub(super) run: String,
     requests: Cell<u8>,
 }
 
 impl<'a, G: TestGroups> Refund<'a, G> {
-    fn new(server: &'a TestServer<G>, bindings: &str) -> Self {
+    pub(super) fn new(server: &'a TestServer<G>, bindings: &str) -> Self {
         server.publish(PROCESS);
         let start = r#"{"process":"refund","inputs":{"order":"A"},"requestId":"refund"}"#;
         let (run, mut agent) = (text(&server.ok("mira", "start_run", start), "run.id"), caller("a1"));
@@ -76,7 +77,7 @@ impl<'a, G: TestGroups> Refund<'a, G> {
         refund
     }
 
-    fn bind(&self, file: &str) {
+    pub(super) fn bind(&self, file: &str) {
         let bindings = read_bindings(file).unwrap().bindings;
         let set =
             SetBindings { org: "demo".to_owned(), process: "refund".to_owned(), bindings, ..SetBindings::default() };
@@ -84,35 +85,35 @@ impl<'a, G: TestGroups> Refund<'a, G> {
         wait(self.server.api.spread_rules("demo", "refund")).unwrap();
     }
 
-    fn next_request(&self) -> u8 {
+    pub(super) fn next_request(&self) -> u8 {
         self.requests.replace(self.requests.get() + 1)
     }
 
     /// Returns the envelope.
-    fn write(&self, who: &Caller, tool: &str, fields: &str) -> Value {
+    pub(super) fn write(&self, who: &Caller, tool: &str, fields: &str) -> Value {
         let arguments = format!(r#"{{{fields},"requestId":"{}:{}"}}"#, self.run, self.next_request());
         value(&wait(self.server.api.call(who, tool, arguments)).unwrap())
     }
 
-    fn claim(&self, step: &str) -> Value {
+    pub(super) fn claim(&self, step: &str) -> Value {
         let answer = self.write(&self.agent, "claim", &format!(r#""runId":"{}","stepId":"{step}""#, self.run));
         at(&answer, "data").unwrap_or_else(|| panic!("{answer}")).clone()
     }
 
-    fn with(&self, claim: &Value, tool: &str, fields: &str) -> Value {
+    pub(super) fn with(&self, claim: &Value, tool: &str, fields: &str) -> Value {
         self.write(&self.agent, tool, &format!(r#""token":"{}",{fields}"#, text(claim, "token")))
     }
 
-    fn submit(&self, claim: &Value, output: &str) -> Value {
+    pub(super) fn submit(&self, claim: &Value, output: &str) -> Value {
         self.with(claim, "submit", &format!(r#""output":{output},"summary":"s""#))
     }
 
-    fn item(&self) -> Value {
+    pub(super) fn item(&self) -> Value {
         let view = self.server.ok("olga", "get_run", &format!(r#"{{"runId":"{}"}}"#, self.run));
         at(&view, "workItems.0").cloned().unwrap_or(Value::Null)
     }
 
-    fn decide(&self, who: &str, decision: &str) {
+    pub(super) fn decide(&self, who: &str, decision: &str) {
         let [id, snapshot] = ["id", "snapshot"].map(|field| text(&self.item(), field));
         let about = format!(r#""runId":"{}","workItemId":"{id}","snapshot":"{snapshot}""#, self.run);
         let answer = self.write(&caller(who), "decide", &format!(r#"{about},"decision":"{decision}","note":"n""#));
@@ -120,35 +121,35 @@ impl<'a, G: TestGroups> Refund<'a, G> {
     }
 
     /// Returns the claim of the payment.
-    fn approve(&self) -> Value {
+    pub(super) fn approve(&self) -> Value {
         self.submit(&self.claim("assess"), r#"{"amount":48}"#);
         self.decide("fin", "approved");
         self.claim("pay")
     }
 
-    fn pay(&self, claim: &Value, arguments: &str) -> Value {
+    pub(super) fn pay(&self, claim: &Value, arguments: &str) -> Value {
         self.with(claim, "quorate_begin_call", &format!(r#""tool":"shop/refund","arguments":{arguments}"#))
     }
 
-    fn end(&self, claim: &Value, call: u32, outcome: &str) -> Value {
+    pub(super) fn end(&self, claim: &Value, call: u32, outcome: &str) -> Value {
         self.with(claim, "quorate_end_call", &format!(r#""call":{call},"outcome":"{outcome}","result":"P-1 s3cret""#))
     }
 
-    fn give_back(&self, claim: &Value) {
+    pub(super) fn give_back(&self, claim: &Value) {
         assert_eq!(refusal(&self.with(claim, "quorate_give_back", r#""pauseSeconds":0"#)), "");
     }
 
-    fn free(&self, who: &str, number: u32) -> Result<(), Code> {
+    pub(super) fn free(&self, who: &str, number: u32) -> Result<(), Code> {
         let (run, id) = (self.run.parse().unwrap(), ChangeId { request: [self.next_request(); 16], body: [77; 16] });
         let action = Action::FreeCall { run, step: "pay".to_owned(), number, reason: "Not paid.".to_owned() };
         wait(self.server.api.repair_run(&caller(who), id, run, action)).map_err(|refusal| refusal.code)
     }
 
-    fn journal(&self) -> String {
+    pub(super) fn journal(&self) -> String {
         wait(self.server.api.read_resource(&caller("olga"), &format!("journal://{}", self.run))).unwrap().text
     }
 
-    fn stores(&self, text: &str) -> bool {
+    pub(super) fn stores(&self, text: &str) -> bool {
         let shard = GroupId::Shard(self.run.parse::<quorate_proto::RunId>().unwrap().0.shard);
         let rows =
             self.server.groups.local_state(shard).unwrap().scan(vec![0]..vec![u8::MAX], false, usize::MAX).unwrap();
@@ -157,24 +158,26 @@ impl<'a, G: TestGroups> Refund<'a, G> {
 }
 
 /// Empty if the call was accepted.
-fn refusal(envelope: &Value) -> String {
+pub(super) fn refusal(envelope: &Value) -> String {
     at(envelope, "error.message").and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
 #[track_caller]
-fn assert_refused(envelope: &Value, reason: &str) {
+pub(super) fn assert_refused(envelope: &Value, reason: &str) {
     assert!(refusal(envelope).contains(reason), "{envelope}");
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     let refund = Refund::new(server, &(tools("") + RECEIPT));
-    let claim = refund.approve();
+    let claim = refund.renew(&refund.approve());
+    refund.receipt_at(server, &claim);
     refund.with(&claim, "quorate_record_reads", r#""calls":[{"tool":"shop/get","arguments":{},"outcome":"done"}]"#);
     refund.with(&claim, "quorate_report", r#""model":"m","inputTokens":4,"outputTokens":5"#);
     refund.pay(&claim, "{}");
     refund.pay(&claim, RIGHT);
     refund.end(&claim, 1, "failed");
     refund.free("olga", 1).unwrap();
+    super::outcomes::write_samples(&refund, &claim);
 }
 
 #[test]
@@ -213,10 +216,10 @@ fn only_the_approved_call_is_accepted_and_only_once() {
     refund.decide("fin", "rejected");
     let claim = refund.approve();
     assert_eq!(text(&claim, "extensions.toolCalls.0.outcome"), "failed");
-    assert_refused(&refund.pay(&claim, RIGHT), "may call shop/refund once");
+    assert_refused(&refund.pay(&claim, RIGHT), "only a person can allow a repeat");
     assert_eq!([refund.free("fin", 1), refund.free("olga", 2)], [Err(Code::Forbidden), Err(Code::NotFound)]);
     refund.free("olga", 1).unwrap();
-    assert!(text(&refund.pay(&claim, RIGHT), "data.key").ends_with("-2"), "the tool must not repeat its error");
+    assert!(text(&refund.pay(&claim, RIGHT), "data.key").ends_with("-1"), "the failed call may have paid");
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl Api {
 
     /// Whether the home of a request id knows a call with it, or has handed it over. Such a claim needs the log: its refusal depends on
     /// the other call (ERR-ORDER).
-    async fn is_used_at_home(&self, (org, request): (&str, &str)) -> Result<bool, Refusal> {
+    pub(crate) async fn is_used_at_home(&self, (org, request): (&str, &str)) -> Result<bool, Refusal> {
         let home = self.home_of(org, request);
         let query = Query::RequestUsedOrMoved { org: org.to_owned(), request: request.to_owned() };
         Ok(self.query(GroupId::Shard(home), query).await? != QueryAnswer::RequestUsed(false))

@@ -25,6 +25,8 @@ impl Api {
         profiles.extend(self.has_access_profile().then(|| ACCESS_PROFILE.into()));
         profiles.extend(self.has_tools_profile().then(|| TOOLS_PROFILE.into()));
         profiles.extend((self.groups.feature_level() >= FeatureLevels::TAKE).then(|| TAKE_PROFILE.into()));
+        profiles
+            .extend((self.groups.feature_level() >= FeatureLevels::OUTCOMES).then(|| tools::OUTCOMES_PROFILE.into()));
         let mut data = Object::new();
         data.set("protocol", "agentprocess")
             .set("version", "core-2")

@@ -7,6 +7,7 @@ mod get_run;
 mod get_work;
 mod list_processes;
 mod list_runs;
+mod receipt;
 mod run_writes;
 mod start_run;
 mod take;

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Token};
-use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall};
-use quorate_proto::{FeatureLevels, GroupId, Refusal};
-use quorate_raft::groups::GroupState;
+use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
+use quorate_proto::{FeatureLevels, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
-use quorate_statemachine::shard::tools::{conceal, view};
+use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_statemachine::shard::tools::{conceal, success, view};
 use quorate_statemachine::store::{Fatal, Read};
 
 use crate::api::Api;
@@ -28,6 +28,10 @@ fn text<'a>(fields: &'a Object, name: &str) -> &'a str {
     fields.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
+fn is_set(fields: &Object, name: &str) -> bool {
+    fields.get(name) == Some(&Value::Bool(true))
+}
+
 fn tool_call(fields: &Object) -> Result<ToolCall, Refusal> {
     let (tool, arguments) = (text(fields, "tool"), fields.get("arguments").and_then(Value::as_object));
     let arguments = arguments.cloned().unwrap_or_default();
@@ -44,7 +48,7 @@ fn tool_call(fields: &Object) -> Result<ToolCall, Refusal> {
 
 fn call_result(fields: &Object) -> CallResult {
     let outcome = CallOutcome::parse(text(fields, "outcome")).unwrap_or(CallOutcome::Unknown);
-    CallResult { outcome, text: text(fields, "result").to_owned(), is_cut: false }
+    CallResult { outcome, text: text(fields, "result").to_owned(), is_cut: is_set(fields, "resultCut") }
 }
 
 impl Api {
@@ -53,20 +57,48 @@ impl Api {
     }
 
     pub(crate) async fn begin_call(&self, call: &Call) -> ToolResult {
-        let entry = CallEntry::Begin(tool_call(call.arguments.fields())?);
+        let fields = call.arguments.fields();
+        let entry = match call.arguments.number("try").and_then(|number| u32::try_from(number).ok()) {
+            Some(number) => {
+                CallEntry::BeginInTry(tool_call(fields)?, Try { number, is_program: is_set(fields, "program") })
+            }
+            None => CallEntry::Begin(tool_call(fields)?),
+        };
         let token = self.verify_token(call).await?;
         let mut answer = self.record_calls(call, &token, entry).await?;
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;
-        if let Value::Object(fields) = &mut answer {
-            fields.set("receipt", self.receipt_in(state, call, &token).await?);
+        if let Value::Object(fields) = &mut answer
+            && fields.get("recorded").is_none()
+        {
+            let number = fields.get("call").and_then(|number| u32::try_from(number.as_u64()?).ok()).unwrap_or(0);
+            if let Some(pointer) =
+                view::key_argument(&state, token.run, token.step, number).map_err(|e| storage_error(&e))?
+            {
+                fields.set("keyArgument", pointer);
+            }
+            fields.set("receipt", self.receipt_in(state, call, &token, call.arguments.str("tool")).await?);
         }
         Ok(answer)
     }
 
     pub(crate) async fn end_call(&self, call: &Call) -> ToolResult {
         let number = call.arguments.number("call").and_then(|number| u32::try_from(number).ok()).unwrap_or(0);
-        let entry = CallEntry::End { number, result: call_result(call.arguments.fields()) };
-        self.record_calls(call, &self.verify_token(call).await?, entry).await
+        let status = call.arguments.number("status").and_then(|status| u8::try_from(status).ok());
+        let token = self.verify_token(call).await?;
+        let mut result = call_result(call.arguments.fields());
+        let structured = call.arguments.fields().get("structured");
+        // A new leader may not have applied the beginning of the call yet.
+        let judge = |state: &dyn Read| success::outcome(state, &token, number, &result, structured);
+        let local =
+            judge(&self.groups.state_with_own_writes(group_of(token.run)).await?).map_err(|e| storage_error(&e))?;
+        result.outcome =
+            if local == result.outcome { local } else { self.read(group_of(token.run), |state| judge(state)).await? };
+        self.record_calls(call, &token, CallEntry::EndWithStatus { number, result, status }).await
+    }
+
+    pub(crate) async fn recorded_result(&self, run: RunId, revision: u64) -> Result<Object, Refusal> {
+        let state = self.groups.state_with_own_writes(group_of(run)).await?;
+        view::recorded(&state, run, revision).map_err(|e| storage_error(&e))?.ok_or_else(run_not_found)
     }
 
     pub(crate) async fn record_reads(&self, call: &Call) -> ToolResult {
@@ -84,21 +116,6 @@ impl Api {
         let entry = conceal::entry(&state, &call.caller.org, token, entry).map_err(|e| storage_error(&e))?;
         drop(state);
         self.write(call, token.run.0.shard, Action::RecordCalls { token: token.clone(), entry: Box::new(entry) }).await
-    }
-
-    pub(crate) async fn receipt(&self, call: &Call) -> ToolResult {
-        let (token, state) = self.current_claim(call).await?;
-        let mut data = Object::new();
-        data.set("receipt", self.receipt_in(state, call, &token).await?);
-        Ok(data.into())
-    }
-
-    async fn receipt_in(&self, state: GroupState, call: &Call, token: &Token) -> Result<Option<String>, Refusal> {
-        let statement = view::receipt(&state, &self.definitions, &call.caller.org, token);
-        let at = state.at;
-        drop(state);
-        let Some(statement) = statement.map_err(|e| storage_error(&e))? else { return Ok(None) };
-        self.sign_receipt(statement, &call.public_url, at).await.map(Some)
     }
 
     /// Lets a worker find a misspelt `--step`. Runs may still be at the steps of older versions.

@@ -6,6 +6,7 @@ use agentprocess::json::{self, Object, Value};
 use futures_util::future::BoxFuture;
 use quorate_model::inbound::{self, Content, Delivery, Request, Wish};
 use quorate_proto::bindings::InboundAction;
+use quorate_proto::inbound::InboundMode;
 use quorate_proto::webhooks::WebhookId;
 use quorate_proto::{Caller, Code, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_statemachine::catalog::read;
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 use super::{Accepted, Verified};
 use crate::api::calls::arguments::Arguments;
 use crate::api::calls::call::Call;
-use crate::api::envelope::{invalid, retry};
+use crate::api::envelope::retry;
 use crate::api::lists::query::QUERY_LIMIT;
 use crate::api::{Api, ToolId, tools};
 
@@ -66,14 +67,16 @@ impl Api {
 
     async fn deliver_once(&self, verified: &Verified, id: Option<&str>, wish: Wish) -> Result<Accepted, Refusal> {
         let WebhookId { org, process, name } = &verified.request.webhook;
-        let mode = if verified.request.test { "test " } else { "" };
-        // Longer than the request ids of clients, so that nobody can use it first and so suppress a delivery.
-        let request =
-            format!("webhook:{}", hex(&Sha512::digest(format!("{mode}{process}/{name}/{}", id.unwrap_or_default()))));
+        let delivery = format!("{process}/{name}/{}", id.unwrap_or_default());
+        let request = request_id(&delivery);
         let refusal = match wish {
             Wish::Ignored(reason) => return Ok(Accepted::Ignored(reason)),
+            Wish::Act(_) if verified.request.test && verified.mode() == Some(InboundMode::Live) => {
+                Refusal::new(Code::Invalid, "This webhook has mode: live. Remove mode=test from the URL.")
+            }
+            Wish::Act(_) if self.was_test_of_earlier_release(org, &delivery).await? => return Ok(Accepted::Repeated),
             Wish::Act(content) => match self.deliver(verified, &content, &request).await {
-                Ok(run) => return Ok(Accepted::Run(run)),
+                Ok(accepted) => return Ok(accepted),
                 Err(refusal) => for_sender(refusal, &verified.binding.action, content.absent),
             },
             Wish::Invalid(refusal) => refusal,
@@ -88,8 +91,29 @@ impl Api {
         Err(refusal)
     }
 
-    async fn deliver(&self, delivery: &Verified, content: &Content, request: &str) -> Result<RunId, Refusal> {
-        let (caller, test) = (&delivery.caller, delivery.request.test);
+    /// Release 0.3.0 gave a delivery to `?mode=test` another request id. Usually, this asks only the home shard of that id.
+    async fn was_test_of_earlier_release(&self, org: &str, delivery: &str) -> Result<bool, Refusal> {
+        let request = request_id(&format!("test {delivery}"));
+        Ok(self.is_used_at_home((org, &request)).await? && self.has_taken_effect(org, request).await?)
+    }
+
+    /// A run that a delivery names by its id has its own mode. It is not found if the bindings or the URL choose the other one.
+    async fn is_for_test_run(&self, delivery: &Verified, content: &Content) -> Result<bool, Refusal> {
+        let chosen = delivery.mode().map(|mode| mode == InboundMode::Test);
+        if !matches!(delivery.binding.action, InboundAction::EventByRun { .. }) {
+            return Ok(chosen.unwrap_or(false));
+        }
+        let run = self.find_run(&delivery.caller, content.target.parse().map_err(|_| run_not_found())?).await?;
+        let is_test = run.get("mode").and_then(Value::as_str) == Some("test");
+        if chosen.is_none_or(|chosen| chosen == is_test) { Ok(is_test) } else { Err(run_not_found()) }
+    }
+
+    async fn deliver(&self, delivery: &Verified, content: &Content, request: &str) -> Result<Accepted, Refusal> {
+        let test = self.is_for_test_run(delivery, content).await?;
+        if content.is_test_only && !test {
+            return Ok(Accepted::Ignored(inbound::TEST_IGNORED.to_owned()));
+        }
+        let caller = &delivery.caller;
         let process = delivery.request.webhook.process.as_str();
         let mut arguments = Object::new();
         let (event, run): (&String, RunId) = match &delivery.binding.action {
@@ -100,20 +124,16 @@ impl Api {
                 }
                 let view = self.call_as_trigger(caller, ToolId::StartRun, arguments, request, None).await?;
                 let run = inbound::at(&view, "/run/id").and_then(|id| id.as_str()?.parse().ok());
-                return run.ok_or_else(|| retry("the answer names no run"));
+                return run.map(Accepted::Run).ok_or_else(|| retry("the answer names no run"));
             }
             InboundAction::EventByKey { name, .. } => {
                 (name, self.run_by_key(caller, process, &content.target, test).await?)
-            }
-            InboundAction::EventByRun { .. } if test => {
-                let issue = "mode: remove it; the id of the run decides whether this is a test".to_owned();
-                return Err(invalid(vec![issue]));
             }
             InboundAction::EventByRun { name, .. } => (name, content.target.parse().map_err(|_| run_not_found())?),
         };
         arguments.set("runId", run.to_string()).set("name", event.as_str()).set("data", content.fields.clone());
         self.call_as_trigger(caller, ToolId::SendEvent, arguments, request, None).await?;
-        Ok(run)
+        Ok(Accepted::Run(run))
     }
 
     /// Calls a tool with a request id of any length, and returns its `data`. `shard` chooses the shard of a new run.
@@ -151,6 +171,11 @@ impl Api {
         }
         Err(Refusal::new(Code::Retry, "A shard does not answer. Send the delivery again later."))
     }
+}
+
+/// Longer than the request ids of clients, so that nobody can use it first and so suppress a delivery.
+fn request_id(delivery: &str) -> String {
+    format!("webhook:{}", hex(&Sha512::digest(delivery)))
 }
 
 /// The refusal of a list has an issue for each refused element, and the code of the last one.

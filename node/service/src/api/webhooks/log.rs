@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_proto::inbound::InboundMode;
 use quorate_proto::webhooks::{DeliveryResult, InboundDelivery, WebhookCommand, WebhookId};
 use quorate_proto::{FeatureLevels, GroupId, Refusal};
 use quorate_raft::groups::home_shard;
@@ -113,7 +114,7 @@ impl Api {
             counts.remove(&DeliveryResult::Accepted);
             counts.insert(DeliveryResult::Refused, 1);
         }
-        counts.retain(|_, _| !verified.request.test);
+        counts.retain(|_, _| verified.mode() != Some(InboundMode::Test));
         self.log_deliveries(&verified.request.webhook, &verified.bound, entries, counts).await;
     }
 

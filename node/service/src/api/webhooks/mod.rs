@@ -11,6 +11,7 @@ mod verify;
 use std::collections::BTreeMap;
 
 use quorate_proto::bindings::InboundWebhook;
+use quorate_proto::inbound::InboundMode;
 use quorate_proto::webhooks::WebhookId;
 use quorate_proto::{Caller, Refusal, RunId};
 
@@ -30,7 +31,7 @@ pub struct InboundRequest {
     pub body: Option<Vec<u8>>,
     /// The sender's IP address, for the audit log.
     pub address: Option<String>,
-    /// Whether it starts a test run, or sends its event to one.
+    /// Whether its URL has `mode=test`. No signature covers that.
     pub test: bool,
 }
 
@@ -46,6 +47,11 @@ pub struct Verified {
 impl Verified {
     pub fn body(&self) -> &[u8] {
         self.request.body.as_deref().unwrap_or_default()
+    }
+
+    /// `None` if neither the bindings nor the URL choose one.
+    fn mode(&self) -> Option<InboundMode> {
+        self.binding.modes.fixed.or(self.request.test.then_some(InboundMode::Test))
     }
 }
 

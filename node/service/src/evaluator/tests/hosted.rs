@@ -5,6 +5,7 @@ use futures_util::future::BoxFuture;
 use serde_json::json;
 
 use super::*;
+use crate::api::tests::logs::log_of;
 use crate::evaluator::EvaluatorError;
 
 const NO: &str = r#"{"answer": "no", "confidence": 1}"#;
@@ -113,4 +114,11 @@ async fn a_slow_model_can_use_the_whole_time_limit() {
         let evaluator = evaluator(Slow(Duration::from_secs(seconds)), 20_000);
         assert_eq!((ask(&evaluator).await.is_some(), evaluator.metrics.errors.get()), (answers, errors));
     }
+}
+
+#[tokio::test]
+async fn an_error_that_quotes_the_material_stays_out_of_the_log() {
+    let (openai, _) = deployment(|_| Some("Invalid input: Canary earns 90,000")).await;
+    let log = log_of(async { assert!(ask(&evaluator(openai, 60_000)).await.is_none()) }).await;
+    assert!(log.contains("status 400") && !log.contains("Canary"), "{log}");
 }

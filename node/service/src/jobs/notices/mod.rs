@@ -152,8 +152,8 @@ impl<'a> Notices<'a> {
             let is_last = rows.len() < READ_ROWS_MAX;
             for (sequence, notice) in rows {
                 if !self.context.delivery.get().has_mail() {
-                    let Notification { kind, org, run, process, step, groups, people, details, .. } = &notice;
-                    tracing::info!(kind, org, %run, process, step, ?groups, ?people, %details, "notice");
+                    let Notification { kind, org, run, process, step, groups, .. } = &notice;
+                    tracing::info!(kind, org, %run, process, step, ?groups, "notice");
                 }
                 self.next_unread = sequence + 1;
                 self.waiting.insert(sequence, notice);

@@ -11,6 +11,7 @@ use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::access::{is_restricted, readers};
+use quorate_statemachine::shard::tools::unsettled::UNSETTLED_CALL;
 use quorate_statemachine::store::Fatal;
 
 use super::letter::write_letter;
@@ -58,15 +59,18 @@ fn hint(Notification { kind, process, .. }: &Notification, title: &str, public_u
     let news = match kind.as_str() {
         "work_opened" | "work_reminder" | "work_reassigned" => "Work waits",
         "step_overdue" => "A step is overdue",
+        UNSETTLED_CALL => "A tool call needs an answer",
         _ => "A run needs help",
     };
+    // The run of such a call may have ended.
+    let page = if kind == UNSETTLED_CALL { "stuck".to_owned() } else { format!("runs?process={process}&state=open") };
     let ask = format!("{news} in {title}");
     Item {
         title: ask.clone(),
         ask,
         process: process.clone(),
         run: String::new(),
-        url: format!("{public_url}/runs?process={process}&state=open"),
+        url: format!("{public_url}/{page}"),
         waits_for: String::new(),
         due: None,
         is_overdue: false,

@@ -142,7 +142,7 @@ impl Notices<'_> {
     fn record(&mut self, receiver: NoticeReceiver, message: LastMessage, outcome: Outcome, now: Timestamp) {
         self.in_flight.remove(&receiver);
         let (metrics, is_mail) = (&self.context.metrics, !is_channel(&receiver.address));
-        let is_done = match outcome {
+        let is_done = match outcome.map_err(DeliveryError::for_log) {
             Ok(sent) => {
                 if sent == Sent::Accepted {
                     metrics.sent.inc();

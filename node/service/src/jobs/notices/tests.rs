@@ -1,5 +1,6 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod calls;
 mod quiet_shard;
 mod requester;
 mod restricted;

@@ -14,6 +14,7 @@ use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::people::follow_up::{self, ANSWER, POSSIBLY_TWICE, QUESTION};
 use quorate_statemachine::shard::people::review::{self, DEPUTY_EXCLUDED, NO_APPROVER};
+use quorate_statemachine::shard::tools::unsettled::{self, UNSETTLED_CALL};
 use quorate_statemachine::shard::webhooks::counts::WEBHOOK_REFUSES;
 use quorate_statemachine::shard::{Definitions, read, search};
 use quorate_statemachine::store::Fatal;
@@ -66,7 +67,7 @@ pub(super) fn is_update(notice: &Notification) -> bool {
         || is_about_process(notice)
         || matches!(
             notice.kind.as_str(),
-            "work_reassigned" | "stop_requested" | NO_APPROVER | DEPUTY_EXCLUDED | POSSIBLY_TWICE
+            "work_reassigned" | "stop_requested" | NO_APPROVER | DEPUTY_EXCLUDED | POSSIBLY_TWICE | UNSETTLED_CALL
         )
 }
 
@@ -136,7 +137,7 @@ fn item(
             }
             url = format!("{public_url}/reassign?item={item}");
             let (ask, why) = if notice.kind == NO_APPROVER {
-                ("Nobody may approve", "A four-eyes rule excludes each known assignee.")
+                ("Nobody may approve", "Each known assignee is an auditor, or is excluded by a rule.")
             } else {
                 (
                     "An approval stays with an absent person",
@@ -167,6 +168,12 @@ fn item(
                 "{step} was completed after an earlier claim had ended without a result. Check its effects."
             ));
             format!("{step} was possibly done twice: {name}")
+        }
+        UNSETTLED_CALL if !unsettled::exists_in(state, notice.run)? => return Ok(None),
+        UNSETTLED_CALL => {
+            url.push_str("/calls");
+            note = Some(format!("{}: look for the call in the other system, and answer.", titles.step(&notice.step)));
+            format!("Did this tool call happen? {name}")
         }
         "stop_declined" => format!("Your run is not stopped: {name}"),
         _ => {

@@ -81,7 +81,7 @@ impl Queue for Notifications<'_> {
             tracing::info!(id, kind = notification.kind, "this cluster is a copy, so a notification is only logged");
             return Ok(());
         }
-        self.destination.get().send(id, notification).await
+        self.destination.get().send(id, notification).await.map_err(WebhookError::for_log)
     }
 
     async fn record(&self, sent: Vec<u64>, failed: Vec<(u64, String)>) -> Result<(), String> {
@@ -95,9 +95,9 @@ impl Queue for Notifications<'_> {
 
     async fn discard(&self, messages: Vec<(u64, Self::Message)>) -> Result<(), String> {
         let mut sequences = Vec::new();
-        for (sequence, (id, Notification { kind, at, org, run, process, step, groups, people, details })) in messages {
+        for (sequence, (id, Notification { kind, at, org, run, process, step, groups, .. })) in messages {
             tracing::error!(
-                id, kind, %at, org, %run, process, step, ?groups, ?people, %details,
+                id, kind, %at, org, %run, process, step, ?groups,
                 "the outbox is full; this notification is not sent"
             );
             self.metrics.dropped.inc();

@@ -22,6 +22,7 @@ use sha2::Sha256;
 use tokio::time::Instant;
 
 use super::*;
+use crate::api::tests::logs::log_of;
 
 const SECRET: &[u8] = b"0123456789abcdef";
 
@@ -219,4 +220,23 @@ async fn a_webhook_gets_the_pause_that_it_asks_for() {
     let (mut outbox, start) = (sender(&groups, &destination, &metrics, SHORT), Instant::now());
     assert_eq!(outbox.poll().await, Ok(false));
     assert!(outbox.paused_until >= start + Duration::from_secs(30));
+}
+
+#[tokio::test]
+async fn a_logged_or_dropped_notification_shows_ids_and_no_run_data() {
+    let groups = groups(1);
+    let shard = GroupId::Shard(0);
+    let destination = Live::fixed(Destination::Log).map(|destination| Arc::new(destination.clone()) as _);
+    let metrics = OutboxMetrics::default();
+    let outbox = Notifications { groups: &groups, shard, destination: &destination, metrics: &metrics };
+    let (sequence, mut notification) = read::outbox(&groups.store(shard), 0, 1).unwrap().remove(0);
+    notification.details = "canary".into();
+    notification.people = vec!["canary@example.com".to_owned()];
+    let run = notification.run.to_string();
+    let log = log_of(async {
+        Destination::Log.send("n", &notification).await.unwrap();
+        outbox.discard(vec![(sequence, ("n".to_owned(), notification))]).await.unwrap();
+    })
+    .await;
+    assert!(log.matches(&run).count() == 2 && !log.contains("canary"), "{log}");
 }

@@ -25,6 +25,7 @@ use quorate_statemachine::layout::Layout;
 use quorate_statemachine::shard::homes::freed_requests;
 use quorate_statemachine::shard::retention as rows;
 use quorate_statemachine::shard::rows::DeletedRun;
+use quorate_statemachine::shard::tools::backfill;
 use quorate_statemachine::store::Fatal;
 
 use super::settings::ARCHIVE;
@@ -95,6 +96,9 @@ impl Retention {
         // Also during a pause: these runs are gone for clients already, and an operator may have erased them.
         self.finish_deletions(shard).await?;
         let state = self.state(shard).await?;
+        if !self.knows_unsettled_calls(shard, &state).await? {
+            return Ok(false);
+        }
         let Some(rules) = self.rules_at(state.at).await? else { return Ok(false) };
         if !(self.shares_store)(ARCHIVE) {
             return Ok(false);
@@ -130,6 +134,15 @@ impl Retention {
             }
         }
         Ok(more)
+    }
+
+    /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then searches its old calls.
+    async fn knows_unsettled_calls(&self, shard: u16, state: &GroupState) -> Result<bool, String> {
+        if self.api.check_level(FeatureLevels::OUTCOMES).is_ok() && backfill::needs_entry(state).map_err(text)? {
+            self.propose(shard, ShardCommand::Tick { run: None }).await?;
+            return Ok(false);
+        }
+        Ok(!backfill::is_running(state).map_err(text)?)
     }
 
     /// The rules of the cluster. `None` if nothing may be deleted because it is old at the time `at`.

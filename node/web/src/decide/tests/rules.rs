@@ -75,6 +75,22 @@ fn each_form_says_its_change_before_it_writes_the_bindings() {
 }
 
 #[test]
+fn the_form_of_a_gate_repairs_or_questions_a_pasted_value() {
+    let site = expenses(&format!("{OWNED}key: zweck\n"));
+    for (path, relation, limit, answer) in [
+        ("inputs.zweck", "equals", "payroll ", "if Zweck is payroll."),
+        ("inputs.zweck", "equals", "RU, BY", "For several values, choose “one of”"),
+        ("inputs.zweck", "one_of", "RU,BY", "if Zweck is one of RU, BY."),
+        ("inputs.betrag", "above", "1.000,00\u{a0}€", "000.00."),
+        ("inputs.金額", "exists", "no", "if 金額 has no value."),
+    ] {
+        let gate = [("edit", "gate"), ("step", "zahlung"), ("needs", "freigabe")];
+        let form = [gate, [("path", path), ("relation", relation), ("limit", limit)]].concat();
+        assert_has(&propose(&site, &form).0, &[answer, "Only one run is open for each Zweck."]);
+    }
+}
+
+#[test]
 fn a_wrong_answer_is_explained_and_kept() {
     let site = expenses(OWNED);
     let gate = |step, limit| {

@@ -2,7 +2,7 @@ use quorate_env::clock::system_time;
 use quorate_env::webhook_signature::{plain, standard};
 use quorate_proto::bindings::{Bindings, InboundAction, InboundWebhook, Principal, Signature};
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::inbound::InboundOptions;
+use quorate_proto::inbound::{InboundModes, InboundOptions};
 use quorate_proto::shard::Notification;
 use quorate_proto::webhooks::WebhookId;
 use quorate_proto::{Code, GroupId, RunId, codec};
@@ -14,10 +14,10 @@ use quorate_statemachine::store::Read as _;
 use super::super::server::{TestServer, page, simple, text, wait};
 use super::{SECRET, WAIT, bind, erase, server, status};
 
-const INVOICE: &str = r#"{"a/b":["A-4711"],"sum":12345678901234567890.10}"#;
-const PAYMENT: &str = r#"{"for":"A-4711"}"#;
+pub(super) const INVOICE: &str = r#"{"a/b":["A-4711"],"sum":12345678901234567890.10}"#;
+pub(super) const PAYMENT: &str = r#"{"for":"A-4711"}"#;
 
-fn bindings(has_key: bool) -> Bindings {
+pub(super) fn bindings(has_key: bool) -> Bindings {
     let fields = [("invoice", "/a~1b/0"), ("amount", "/sum")].map(|(name, at)| (name.to_owned(), at.to_owned()));
     let hmac = |id: &str| Signature::Hmac { header: "X-Signature".to_owned(), id: id.to_owned() };
     let mut bindings = Bindings::default();
@@ -35,6 +35,7 @@ fn bindings(has_key: bool) -> Bindings {
             action,
             fields: fields.clone().into(),
             options: InboundOptions::default(),
+            modes: InboundModes::default(),
         };
         bindings.inbound.insert(name.to_owned(), webhook);
     }
@@ -42,7 +43,7 @@ fn bindings(has_key: bool) -> Bindings {
 }
 
 /// Has both kinds of signature.
-fn signed(name: &str, id: &str, body: &str, age_s: i64) -> InboundRequest {
+pub(super) fn signed(name: &str, id: &str, body: &str, age_s: i64) -> InboundRequest {
     let timestamp = (system_time().0 / 1000 - age_s).to_string();
     let headers = [
         ("x-signature", format!("sha256={}", hex(&plain(SECRET.as_bytes(), body.as_bytes())))),
@@ -60,12 +61,12 @@ fn signed(name: &str, id: &str, body: &str, age_s: i64) -> InboundRequest {
     }
 }
 
-fn send(server: &TestServer, request: InboundRequest) -> Result<Accepted, InboundError> {
+pub(super) fn send(server: &TestServer, request: InboundRequest) -> Result<Accepted, InboundError> {
     let verified = wait(server.api.verify_delivery(request))?;
     Ok(wait(server.api.accept_delivery(verified))?)
 }
 
-fn accepted(server: &TestServer, name: &str, id: &str, body: &str) -> RunId {
+pub(super) fn accepted(server: &TestServer, name: &str, id: &str, body: &str) -> RunId {
     let outcome = send(server, signed(name, id, body, 0));
     let Ok(Accepted::Run(run)) = outcome else { panic!("{name} {id}: {outcome:?}") };
     run
@@ -77,11 +78,11 @@ fn refused(server: &TestServer, name: &str, id: &str, body: &str) -> Code {
     refusal.code
 }
 
-fn runs(server: &TestServer) -> usize {
+pub(super) fn runs(server: &TestServer) -> usize {
     page(&server.ok("olga", "list_runs", "{}")).0
 }
 
-fn view(server: &TestServer, run: RunId) -> agentprocess::json::Value {
+pub(super) fn view(server: &TestServer, run: RunId) -> agentprocess::json::Value {
     server.ok("olga", "get_run", &format!(r#"{{"runId":"{run}"}}"#))
 }
 

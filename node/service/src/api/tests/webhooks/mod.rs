@@ -1,6 +1,7 @@
 //! Inbound and outbound webhooks.
 
 mod inbound;
+mod modes;
 mod outbound;
 
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use quorate_env::live::Live;
 use quorate_model::admin::WebhookStatus;
 use quorate_proto::bindings::{Bindings, InboundAction, InboundWebhook, Occasion, OutboundWebhook, Signature};
 use quorate_proto::catalog::{CatalogCommand, SetBindings};
-use quorate_proto::inbound::{InboundOptions, Scheme};
+use quorate_proto::inbound::{InboundMode, InboundModes, InboundOptions, Scheme};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::webhooks::{DeliveryResult, InboundDelivery, WebhookCommand, WebhookId};
 use quorate_proto::{Command, GroupId, RunId};
@@ -114,9 +115,12 @@ pub(super) fn write_samples_of_options<G: TestGroups>(server: &TestServer<G>) {
             action: InboundAction::Start,
             fields: [].into(),
             options,
+            modes: InboundModes::default(),
         };
         bindings.inbound.insert(name.to_owned(), webhook);
     }
+    let modes = InboundModes { fixed: Some(InboundMode::Live), tests_are_live: true };
+    bindings.inbound.insert("c".to_owned(), InboundWebhook { modes, ..bindings.inbound["a"].clone() });
     bind_process(server, "filtered", bindings);
     for result in [DeliveryResult::Ignored, DeliveryResult::Refused] {
         let command = WebhookCommand::Count { result, count: 5 };

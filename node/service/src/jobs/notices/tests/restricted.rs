@@ -3,6 +3,7 @@
 use quorate_proto::bindings::{InstallRules, RunRules};
 
 use super::*;
+use crate::api::tests::logs::log_of;
 use crate::jobs::notices::restricted::letter_for;
 
 async fn restrict(world: &World) {
@@ -48,4 +49,16 @@ async fn only_a_person_whom_the_run_names_gets_its_content_by_mail() {
     );
     world.approve(run).await;
     assert_eq!(mail_to(&world, "finance-list@example.com").await, None);
+}
+
+#[tokio::test]
+async fn without_a_mail_server_the_log_has_ids_and_no_run_data() {
+    let mut world = World::new().await;
+    restrict(&world).await;
+    let run = world.start("Canary").await;
+    world.write(Action::RequestStop { run, reason: "Canary is ill.".to_owned() }).await;
+    let context = context(&[], None);
+    let log = log_of(Notices::new(&world.groups, 0, &context, &Definitions::new()).poll_and_wait()).await;
+    assert!(log.contains("stop_requested") && log.contains(&run.to_string()), "{log}");
+    assert!(!log.contains("Canary") && !log.contains("@example.com"), "{log}");
 }

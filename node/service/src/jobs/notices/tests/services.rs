@@ -9,6 +9,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
+use crate::api::tests::logs::log_of;
 
 /// What a mail server has seen.
 #[derive(Default)]
@@ -205,5 +206,23 @@ async fn a_permanent_error_of_a_channel_is_reported_once() {
         }
         let counts = (context.metrics.failed.get(), context.metrics.abandoned.get());
         assert_eq!(counts, if is_permanent { (1, 1) } else { (3, 0) }, "{format} {status}");
+    }
+}
+
+#[tokio::test]
+async fn the_log_has_no_error_of_a_channel_that_may_quote_the_message() {
+    for (format, status, answer, is_logged) in [
+        ("", 500, "Cannot store Canary", false),
+        ("teams+", 400, "Invalid text: Canary", false),
+        ("slack+", 400, "invalid_blocks", true),
+        ("teams+", 401, "The signature has expired", true),
+    ] {
+        let refuse = post(move || std::future::ready((StatusCode::from_u16(status).unwrap(), answer)));
+        let address = format!("{format}{}", serve(Router::new().route("/", refuse)).await);
+        let context = context(&[("g_finance", &address)], None);
+        let mut world = World::new().await;
+        world.start("Canary").await;
+        let log = log_of(Notices::new(&world.groups, 0, &context, &Definitions::new()).poll_and_wait()).await;
+        assert!(log.contains(&format!("status {status}")) && log.contains(answer) == is_logged, "{log}");
     }
 }

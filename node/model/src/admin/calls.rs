@@ -1,0 +1,138 @@
+//! Recorded tool calls, and what people say about them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use utoipa::{IntoParams, ToSchema};
+
+/// A call of a tool that may write.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecordedCall {
+    pub run: String,
+    pub process: String,
+    pub step: String,
+    /// Its number in the step, from 1.
+    pub call: u32,
+    /// `SERVER/TOOL`.
+    pub tool: String,
+    #[schema(value_type = Object)]
+    pub arguments: Box<RawValue>,
+    /// The hash of each other argument: those that are secret, or too large.
+    #[serde(default)]
+    pub hashed: BTreeMap<String, String>,
+    /// The idempotency key.
+    pub key: String,
+    /// When it began (RFC 3339).
+    pub at: String,
+    /// `running`, `unknown`, `not_made` or `failed`. `done`: its result meets the rule of success. `answered`: the tool has answered,
+    /// and has no such rule. `happened`: a person has said so.
+    pub outcome: String,
+    /// The first 4 KiB of the tool's answer, or a person's reference.
+    #[serde(default)]
+    pub result: String,
+    /// Whether it waits for a person.
+    pub unsettled: bool,
+    /// Whether a person has let it no longer count.
+    pub freed: bool,
+    /// What an owner can answer now.
+    pub answers: Vec<CallAnswer>,
+    /// The first of two people who must ask for a second effect.
+    pub again_asked_by: Option<String>,
+    /// What becomes of the same call after a return or a rework: `made`, `recorded` (it gets this result) or `refused`.
+    pub on_repeat: String,
+    /// The open approvals whose rejection sends the run back to its step, or to an earlier one.
+    pub reworked_by: Vec<String>,
+}
+
+/// `again` asks for a second effect of a call that is done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CallAnswer {
+    Happened,
+    NotHappened,
+    Again,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RunCalls {
+    pub process: String,
+    /// At most 100: the unsettled ones, and then the latest.
+    pub calls: Vec<RecordedCall>,
+    /// The number of the others.
+    pub omitted: u64,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct UnsettledQuery {
+    /// Name of a process.
+    pub process: Option<String>,
+    /// The `next` value of the previous page, with the same process.
+    pub cursor: Option<String>,
+    /// Number of calls: 1 to 100, which is the default. Calls of a step that began at the same time count as one.
+    pub limit: Option<usize>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct UnsettledCalls {
+    /// The oldest first.
+    pub items: Vec<RecordedCall>,
+    /// The `cursor` value for the next page. `null` on the last page.
+    pub next: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SettleCallRequest {
+    /// Id of the step.
+    pub step: String,
+    /// The number of the call in its step, from 1.
+    pub call: u32,
+    pub answer: CallAnswer,
+    /// For `happened` the reference, which agents get as the result. For `again` the reason. Optional for `not_happened`. The run and
+    /// the audit log show it.
+    #[serde(default)]
+    pub note: String,
+    /// `true`: only show the call, and check that the answer fits its outcome.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SettledCall {
+    pub run: String,
+    pub step: String,
+    pub call: u32,
+    pub result: SettleResult,
+    /// After a dry run: the call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub found: Option<RecordedCall>,
+}
+
+/// `resumed`: the step is back with the agents. `recorded`: it stays where it is. `needs_second_person`: nothing changes until another
+/// owner gives the same answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum SettleResult {
+    Resumed,
+    Recorded,
+    NeedsSecondPerson,
+    DryRun,
+}
+
+impl SettleResult {
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::Resumed => "Your answer is recorded. The agents go on with the step.",
+            Self::Recorded => "Your answer is recorded.",
+            Self::NeedsSecondPerson => {
+                "Your request is recorded. The call still counts until another owner or operator asks for the same."
+            }
+            Self::DryRun => "Nothing was changed.",
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! The section `access` (ACCESS).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::Value;
+use quorate_proto::bindings::{Access, Principal};
+use quorate_proto::titles::Titles;
+
+use super::order::{Weaker, common};
+use super::reader::{Node, Reader};
+use super::versions::agent_steps;
+use super::write::{filled, object, section};
+use crate::sentence::list;
+
+pub(super) const NAMES_MAX: usize = 100;
+pub(super) const STEPS_MAX: usize = 200;
+const PRINCIPAL: &str = "an e-mail address, group:NAME, id:PERSON or agent:ID, without a space after the colon";
+
+impl Reader<'_> {
+    pub(super) fn access(&mut self, node: &Node<'_>) -> Access {
+        self.has_only(node, &["starters", "owners", "readers", "agents"]);
+        let access = Access {
+            starters: self.principals(&node.get("starters")),
+            owners: self.set(&node.get("owners"), NAMES_MAX, Self::owner),
+            readers: self.principals(&node.get("readers")),
+            agents: self.agents(&node.get("agents")),
+        };
+        if access.readers.is_some() && !access.agents.contains_key("*") {
+            let message =
+                "with readers, each agent step needs its agents; add a list such as [agent:ID] for it, or for \"*\"";
+            for step in agent_steps(self.context.process).into_iter().filter(|step| !access.agents.contains_key(*step))
+            {
+                self.issue(&node.get("agents").get(step), message);
+            }
+        }
+        if access.readers.is_none() && self.context.present.bindings.rules.access.readers.is_some() {
+            self.warn(
+                &node.get("readers"),
+                "without it, everybody in the organization reads all runs, also existing ones".to_owned(),
+            );
+        }
+        access
+    }
+
+    fn agents(&mut self, node: &Node<'_>) -> BTreeMap<String, BTreeSet<Principal>> {
+        let mut agents = BTreeMap::new();
+        for (step, entry) in self.entries(node, STEPS_MAX) {
+            if step != "*" {
+                for new in
+                    self.successors(&entry, "agent step", step, agent_steps).into_iter().filter(|new| !node.has(new))
+                {
+                    self.issue(&node.get(new), format!("missing; this step may replace {step}, so name its agents"));
+                }
+            }
+            agents.insert(step.to_owned(), self.set(&entry, NAMES_MAX, Self::agent));
+        }
+        for step in self.context.present.bindings.rules.access.agents.keys().filter(|step| !node.has(step)) {
+            self.warn_of_older_runs(node, step, agent_steps);
+        }
+        agents
+    }
+
+    fn principals(&mut self, node: &Node<'_>) -> Option<BTreeSet<Principal>> {
+        node.value.map(|_| self.set(node, NAMES_MAX, Self::principal))
+    }
+
+    pub(super) fn principal(&mut self, node: &Node<'_>) -> Option<Principal> {
+        self.typed(node, PRINCIPAL, Value::as_str)?;
+        let text = self.name(node)?;
+        let principal = Principal::parse(&text);
+        self.accept(node, principal.ok_or_else(|| format!("must be {PRINCIPAL}")))
+    }
+
+    fn owner(&mut self, node: &Node<'_>) -> Option<Principal> {
+        let owner = self.principal(node)?;
+        if matches!(owner, Principal::Agent(_)) {
+            self.issue(node, "an agent cannot be an owner; name a person or a group");
+        }
+        Some(owner)
+    }
+
+    fn agent(&mut self, node: &Node<'_>) -> Option<Principal> {
+        let agent = self.principal(node)?;
+        if matches!(agent, Principal::Person(_) | Principal::Identity(_)) {
+            self.issue(node, "a person cannot work an agent step; write agent:ID or group:NAME");
+        }
+        Some(agent)
+    }
+}
+
+pub(super) fn write(Access { starters, owners, readers, agents }: &Access) -> Value {
+    filled(object(vec![
+        ("starters", starters.as_ref().map(principals).into()),
+        ("owners", filled(principals(owners))),
+        ("readers", readers.as_ref().map(principals).into()),
+        ("agents", section(agents, principals)),
+    ]))
+}
+
+fn principals(principals: &BTreeSet<Principal>) -> Value {
+    principals.iter().map(|principal| Value::from(principal.to_string())).collect::<Vec<_>>().into()
+}
+
+pub(super) fn sentences(Access { starters, owners, readers, agents }: &Access, titles: &Titles) -> Vec<String> {
+    let mut lines = vec![
+        match starters {
+            Some(starters) => format!("Runs are started by {}.", people(starters)),
+            None => "Everybody can start runs.".to_owned(),
+        },
+        match readers {
+            Some(readers) => {
+                format!("Besides those who take part, owners and auditors, runs are read by {}.", people(readers))
+            }
+            None => "Everybody can read all runs.".to_owned(),
+        },
+        format!("Besides the operators, the process is owned by {}.", people(owners)),
+    ];
+    for (step, agents) in agents {
+        let step = if step == "*" { "Each step for agents without its own list".to_owned() } else { titles.step(step) };
+        lines.push(format!("{step} is done by {}.", people(agents)));
+    }
+    lines
+}
+
+pub(super) fn people(all: &BTreeSet<Principal>) -> String {
+    let name = |who: &Principal| match who {
+        Principal::Group(group) => format!("the group {group}"),
+        Principal::Person(name) | Principal::Identity(name) => name.clone(),
+        Principal::Agent(id) => {
+            webhook_of(who).map_or(format!("the agent {id}"), |name| format!("the webhook “{name}”"))
+        }
+    };
+    if all.is_empty() { "nobody".to_owned() } else { list(&all.iter().map(name).collect::<Vec<_>>()) }
+}
+
+/// The name of the inbound webhook that this sender stands for.
+pub(super) fn webhook_of(sender: &Principal) -> Option<&str> {
+    let Principal::Agent(id) = sender else { return None };
+    Some(id.strip_prefix("trigger:")?.split_once('/')?.1)
+}
+
+pub(super) fn restrict(own: &mut Access, limit: &Access, is_protected: bool, weaker: &mut Weaker) {
+    let before = own.clone();
+    let Access { starters, owners, readers, agents } = own;
+    let both = common(readers.as_ref(), limit.readers.as_ref());
+    weaker.narrow(readers, both, "access.readers: others can read all runs");
+    let both = common(starters.as_ref(), limit.starters.as_ref());
+    weaker.narrow(starters, both, "access.starters: others can start runs");
+    for step in before.agents.keys().chain(limit.agents.keys()).collect::<BTreeSet<_>>() {
+        let allowed = agents_of(&before, step);
+        let both = common(allowed, agents_of(limit, step));
+        weaker.report(both.as_ref() != allowed, &format!("access.agents.{step}: other agents can work"));
+        agents.insert(step.clone(), both.unwrap_or_default());
+    }
+    // With fewer owners, fewer people are told of the next change.
+    weaker.report_if_strict(*owners != limit.owners, "access.owners: the owners change");
+    weaker.report(!owners.is_subset(&limit.owners), "access.owners: the owners change");
+    if !limit.owners.is_empty() {
+        let both = &*owners & &limit.owners;
+        // A protected process needs an owner for each change.
+        *owners = if both.is_empty() && is_protected { limit.owners.clone() } else { both };
+    }
+}
+
+/// `None` stands for all agents.
+fn agents_of<'a>(access: &'a Access, step: &str) -> Option<&'a BTreeSet<Principal>> {
+    static NOBODY: BTreeSet<Principal> = BTreeSet::new();
+    access.agents.get(step).or(access.agents.get("*")).or(access.readers.as_ref().map(|_| &NOBODY))
+}

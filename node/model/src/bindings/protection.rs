@@ -1,0 +1,72 @@
+//! The sections `protected` and `second_person`.
+
+use agentprocess::{Assignee, StepKind};
+use quorate_proto::bindings::RunRules;
+use quorate_proto::condition::split_path;
+use quorate_proto::controls::Controls;
+
+use super::order::Weaker;
+use super::reader::{Node, Reader};
+
+const ALONE: &str = "one owner can take over an approval, or free a call that is done";
+
+impl Reader<'_> {
+    pub(super) fn check_protection(&mut self, root: &Node<'_>, rules: &RunRules) {
+        let controls = &rules.controls;
+        if !controls.protected {
+            if rules.second_person {
+                let message = "one owner can remove this rule, or give a role to her own group; add protected: true";
+                self.warn(&root.get("second_person"), message.to_owned());
+            }
+            return;
+        }
+        if rules.access.owners.is_empty() {
+            self.issue(&root.get("protected"), "weaker rules need a second owner; name two or more in access.owners");
+        }
+        if !root.has("second_person") {
+            self.warn(&root.get("protected"), format!("{ALONE}; add second_person: true"));
+        }
+        let process = self.context.process;
+        // An owner can take over any step of her own run, and so give a gate the value that opens it.
+        let comparisons = controls.gates.values().flatten().flat_map(|need| &need.condition.0);
+        for position in comparisons.filter_map(|comparison| process.step_index(split_path(&comparison.path)?.0?)) {
+            let step = &process.steps[position];
+            if let StepKind::WaitFor { event, .. } = &step.kind {
+                if !controls.senders.contains_key(event) {
+                    self.issue(&root.get("events").get(event), "missing; a gate reads this event, so name its senders");
+                }
+            } else if !rules.four_eyes.contains_key(&step.id) && step.person() != Some(&Assignee::Initiator) {
+                self.issue(
+                    &root.get("four_eyes").get(&step.id),
+                    "missing; a gate reads this step, so add { requester: true }, or {} if the requester may do it",
+                );
+            }
+        }
+        let has_trigger = |(_, webhook): &(&str, Node<'_>)| !webhook.has("event");
+        let starts_runs =
+            root.has("schedules") || self.entries(&root.get("inbound"), usize::MAX).iter().any(has_trigger);
+        if starts_runs && rules.four_eyes.values().all(|rule| rule.approvers_of.is_empty()) {
+            let message = "a run of a schedule or a webhook has no requester, so one person can approve it; to need two, use approvers_of";
+            self.warn(&root.get("protected"), message.to_owned());
+        }
+    }
+}
+
+pub(super) fn sentences(rules: &RunRules) -> Vec<String> {
+    let lines = [
+        rules.controls.protected.then_some("Weaker rules and new versions need a second person."),
+        rules.second_person.then_some("Nobody alone takes over an approval, or frees a call that is done."),
+    ];
+    lines.into_iter().flatten().map(str::to_owned).collect()
+}
+
+pub(super) fn restrict(protected: &mut bool, second_person: &mut bool, limit: &RunRules, weaker: &mut Weaker) {
+    weaker.narrow(protected, *protected || limit.controls.protected, "protected: one person can change all rules");
+    weaker.narrow(second_person, *second_person || limit.second_person, &format!("second_person: {ALONE}"));
+}
+
+/// Some refusals come with any control, and go with the last one.
+pub(super) fn compare_strictness(own: &Controls, weaker: &mut Weaker) {
+    weaker
+        .report_if_strict(!own.is_strict(), "no control is left, so older versions start, and all agents send events");
+}

@@ -1,0 +1,81 @@
+//! What the story remembers of the tool calls of one step. The shard decides about "possibly done twice" by the same rules.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::tools::CallOutcome;
+
+use crate::view::ToolCall;
+
+/// By their numbers.
+#[derive(Default)]
+pub(super) struct StepCalls(BTreeMap<u32, Call>);
+
+struct Call {
+    tool: String,
+    key: String,
+    has_success_rule: bool,
+    is_repeatable: bool,
+    outcome: CallOutcome,
+    is_freed: bool,
+}
+
+impl Call {
+    fn counts(&self) -> bool {
+        !self.is_freed && self.outcome != CallOutcome::NotMade
+    }
+}
+
+impl StepCalls {
+    pub(super) fn begin(&mut self, ToolCall { call: number, tool, key, rule, .. }: &ToolCall) {
+        if rule.get("writes") == Some(&false.into()) {
+            return;
+        }
+        let call = Call {
+            tool: tool.clone(),
+            key: key.clone(),
+            has_success_rule: rule.get("success").is_some(),
+            is_repeatable: rule.get("repeatable").is_some(),
+            outcome: CallOutcome::Unknown,
+            is_freed: false,
+        };
+        self.0.insert(*number, call);
+    }
+
+    pub(super) fn has_success_rule(&self, number: u32) -> bool {
+        self.0.get(&number).is_some_and(|call| call.has_success_rule)
+    }
+
+    /// Returns whether a person had written off this call in error, and it was made again.
+    pub(super) fn end(&mut self, number: u32, outcome: CallOutcome) -> bool {
+        let Some(call) = self.0.get_mut(&number).filter(|call| call.outcome != CallOutcome::Done) else { return false };
+        call.outcome = outcome;
+        let counts_again = outcome == CallOutcome::Done && std::mem::take(&mut call.is_freed);
+        let call = &self.0[&number];
+        counts_again && !call.is_repeatable && self.counted_after(number).any(|other| other.key == call.key)
+    }
+
+    pub(super) fn free(&mut self, number: u32) {
+        if let Some(call) = self.0.get_mut(&number) {
+            call.is_freed = true;
+        }
+    }
+
+    pub(super) fn is_done(&self, number: u32) -> bool {
+        self.0.get(&number).is_some_and(|call| call.outcome == CallOutcome::Done)
+    }
+
+    /// Whether the calls show that lost claims had no second effect. The last claim has made the calls `seen`, or has got their results.
+    pub(super) fn rule_out_a_second_effect(&self, seen: &[u32]) -> bool {
+        let is_harmless = |(number, call): (&u32, &Call)| {
+            let is_same_effect = |other: &Call| call.is_repeatable && other.key == call.key;
+            let mut later = self.counted_after(*number).filter(|other| other.tool == call.tool);
+            let is_unknown = call.outcome == CallOutcome::Unknown && !call.is_repeatable;
+            !call.counts() || seen.contains(number) || (!is_unknown && later.all(is_same_effect))
+        };
+        !self.0.is_empty() && self.0.iter().all(is_harmless)
+    }
+
+    fn counted_after(&self, number: u32) -> impl Iterator<Item = &Call> {
+        self.0.range(number..).skip(1).map(|(_, call)| call).filter(|call| call.counts())
+    }
+}

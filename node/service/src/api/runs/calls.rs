@@ -1,0 +1,68 @@
+//! Reads the recorded tool calls that people settle (TOOL-JOURNAL). Below feature level 5 it finds none.
+
+use agentprocess::json::Object;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorate_model::admin::{RunCalls, StuckStep, UnsettledQuery};
+use quorate_model::view;
+use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId, StuckList, WorkListItem, codec};
+use quorate_statemachine::shard::refuse::run_not_found;
+use serde::de::DeserializeOwned;
+
+use super::search::read_position;
+use crate::api::Api;
+use crate::api::calls::route::group_of;
+use crate::api::envelope::retry;
+use crate::api::lists::list::Position;
+use crate::api::lists::page::page_of;
+
+const LIMIT_MAX: usize = 100;
+
+impl Api {
+    /// `only` is the step id and the number of one call.
+    pub async fn run_calls(
+        &self,
+        reader: &Caller,
+        run: RunId,
+        only: Option<(String, u32)>,
+    ) -> Result<RunCalls, Refusal> {
+        if self.check_level(FeatureLevels::OUTCOMES).is_err() {
+            return Ok(RunCalls::default());
+        }
+        if !self.shard_exists(run.0.shard).await? {
+            return Err(run_not_found());
+        }
+        let query = self.for_reader(reader, Query::ToolCalls { org: reader.org.clone(), run, only });
+        let QueryAnswer::ToolCalls(found) = self.query(group_of(run), query).await? else {
+            return Err(retry("unexpected answer of the shard"));
+        };
+        read(&found.ok_or_else(run_not_found)?)
+    }
+
+    /// The steps with calls that wait for a person, and the cursor of the next page. An owner gets those of their processes.
+    pub async fn unsettled_calls(
+        &self,
+        reader: &Caller,
+        UnsettledQuery { process, cursor, limit }: &UnsettledQuery,
+    ) -> Result<(Vec<StuckStep>, Option<String>), Refusal> {
+        if self.check_level(FeatureLevels::OUTCOMES).is_err() {
+            return Ok((Vec::new(), None));
+        }
+        let limit = limit.unwrap_or(LIMIT_MAX).clamp(1, LIMIT_MAX);
+        let query = |after| {
+            let list = StuckList::UnsettledCalls { process: process.clone() };
+            self.for_reader(reader, Query::Stuck { org: reader.org.clone(), list, after, limit })
+        };
+        let from = cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;
+        let (rows, next) = self.list::<WorkListItem>(query, &from, page_of(limit)).await?;
+        if rows.is_empty() && next.as_ref().is_some_and(Position::is_partial) {
+            return Err(retry("some shards do not answer"));
+        }
+        let steps = rows.iter().filter_map(|(_, row)| row.item.as_object()).map(read).collect::<Result<_, _>>()?;
+        Ok((steps, next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)))))
+    }
+}
+
+fn read<T: DeserializeOwned>(answer: &Object) -> Result<T, Refusal> {
+    view::read(answer).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+}

@@ -1,0 +1,75 @@
+//! Follows which tool calls of a step count for the limit of their rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::Object;
+
+use super::verify::string;
+
+/// By their numbers.
+#[derive(Default)]
+pub(super) struct StepCalls(BTreeMap<u64, Call>);
+
+struct Call {
+    tool: String,
+    key: String,
+    is_repeatable: bool,
+    is_done: bool,
+    standing: Standing,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Standing {
+    Counts,
+    /// It counts again if its agent reports that it is done.
+    Denied,
+    /// In a record of 0.3.0, a freed call stays so even then.
+    Void,
+}
+
+impl StepCalls {
+    pub(super) fn begin(&mut self, number: u64, event: &Object, is_repeatable: bool) {
+        let [tool, key] = ["tool", "key"].map(|name| string(event, name).to_owned());
+        self.0.insert(number, Call { tool, key, is_repeatable, is_done: false, standing: Standing::Counts });
+    }
+
+    /// For a later event about a call. Returns whether that call has begun.
+    pub(super) fn update(&mut self, number: u64, event: &Object) -> bool {
+        let Some(call) = self.0.get_mut(&number) else { return false };
+        match (string(event, "what"), string(event, "outcome"), string(event, "answer")) {
+            ("call_ended", "not_made", _) if !call.is_done => call.standing = Standing::Void,
+            ("call_ended", "done", _) => {
+                call.is_done = true;
+                if call.standing == Standing::Denied {
+                    call.standing = Standing::Counts;
+                }
+            }
+            ("call_settled", _, "happened") => {
+                call.is_done = true;
+                call.standing = Standing::Counts;
+            }
+            ("call_settled", ..) if event.get("needsSecondPerson") == Some(&true.into()) => {}
+            ("call_settled", _, "not_happened") => self.free(number, Standing::Denied),
+            ("call_settled", _, "again") | ("call_freed", ..) => self.free(number, Standing::Void),
+            _ => {}
+        }
+        true
+    }
+
+    /// An answer also covers the earlier calls with the same key, unless one of them is known to be done.
+    fn free(&mut self, number: u64, standing: Standing) {
+        let mut calls = self.0.range_mut(..=number).map(|(_, call)| call);
+        let Some(freed) = calls.next_back() else { return };
+        freed.standing = standing;
+        for call in calls.filter(|call| call.key == freed.key && (freed.is_done || !call.is_done)) {
+            call.standing = Standing::Void;
+        }
+    }
+
+    /// Calls that are safe to repeat count once for each key.
+    pub(super) fn count(&self, tool: &str) -> usize {
+        let counted = || self.0.values().filter(|call| call.tool == tool && call.standing == Standing::Counts);
+        let keys: BTreeSet<_> = counted().filter(|call| call.is_repeatable).map(|call| &call.key).collect();
+        keys.len() + counted().filter(|call| !call.is_repeatable).count()
+    }
+}

@@ -1,0 +1,121 @@
+//! Lists, settles and frees recorded tool calls (TOOL-JOURNAL).
+
+use quorate_model::admin::{
+    CallAnswer, FreeCallRequest, FreedCall, RecordedCall, RunCalls, SettleCallRequest, SettleResult, SettledCall,
+    UnsettledCalls, UnsettledQuery,
+};
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::shard::Action;
+use quorate_proto::tools::{self, Settled, Settlement};
+use quorate_proto::{Code, FeatureLevels, Refusal, Reply, RunId};
+use quorate_statemachine::shard::refuse::run_not_found;
+
+use super::runs::check_reason;
+use super::{Inspector, OperationError, Operations, Owner};
+use crate::api::envelope::retry;
+
+const NOTE_CHARS_MAX: usize = 1000;
+
+impl Operations {
+    /// Lists the calls that wait for a person, also in runs that have ended.
+    pub async fn unsettled_calls(
+        &self,
+        caller: &Inspector,
+        query: &UnsettledQuery,
+    ) -> Result<UnsettledCalls, OperationError> {
+        self.api.require_level(FeatureLevels::OUTCOMES).await?;
+        let (steps, next) = self.api.unsettled_calls(caller, query).await?;
+        Ok(UnsettledCalls { items: steps.into_iter().flat_map(|step| step.calls).collect(), next })
+    }
+
+    /// Lists the calls of a run, and what a return or a rework does with each.
+    pub async fn run_calls(&self, caller: &Inspector, run: &str) -> Result<RunCalls, OperationError> {
+        self.api.require_level(FeatureLevels::OUTCOMES).await?;
+        Ok(self.api.run_calls(caller, run.parse().map_err(|_| run_not_found())?, None).await?)
+    }
+
+    /// Records whether a call happened, or allows a second effect. A step that has waited only for this goes back to the agents.
+    pub async fn settle_call(
+        &self,
+        caller: &Owner,
+        id: ChangeId,
+        run: &str,
+        request: SettleCallRequest,
+    ) -> Result<SettledCall, OperationError> {
+        self.api.require_level(FeatureLevels::OUTCOMES).await?;
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        let settlement = Box::new(settlement(&request)?);
+        let step = request.step.clone();
+        let settled =
+            SettledCall { run: run.to_string(), step, call: request.call, result: SettleResult::DryRun, found: None };
+        if request.dry_run {
+            return Ok(SettledCall { found: Some(self.call_to_settle(caller, run, request).await?), ..settled });
+        }
+        let action = Action::SettleCall { run, step: request.step, number: request.call, settlement };
+        let Reply::CallSettled(result) = self.api.repair_with_reply(caller, id, run, action).await? else {
+            return Err(retry("unexpected reply of the shard").into());
+        };
+        let result = match result {
+            Settled::Recorded => SettleResult::Recorded,
+            Settled::Resumed => SettleResult::Resumed,
+            Settled::NeedsSecondPerson => SettleResult::NeedsSecondPerson,
+        };
+        Ok(SettledCall { result, ..settled })
+    }
+
+    async fn call_to_settle(
+        &self,
+        caller: &Owner,
+        run: RunId,
+        request: SettleCallRequest,
+    ) -> Result<RecordedCall, Refusal> {
+        let mut found = self.api.run_calls(caller, run, Some((request.step, request.call))).await?;
+        caller.check(&found.process)?;
+        let call =
+            found.calls.pop().ok_or_else(|| Refusal::new(Code::NotFound, "The run has no such step or call."))?;
+        if call.answers.contains(&request.answer) {
+            return Ok(call);
+        }
+        Err(Refusal::new(Code::Conflict, format!("The call does not take this answer now. {}", call.outcome_text())))
+    }
+
+    /// Lets a recorded tool call no longer count, so that its step can make another.
+    pub async fn free_call(
+        &self,
+        caller: &Owner,
+        id: ChangeId,
+        run: &str,
+        FreeCallRequest { step, call, reason }: FreeCallRequest,
+    ) -> Result<FreedCall, OperationError> {
+        self.api.require_level(FeatureLevels::TOOL_JOURNAL).await?;
+        let run: RunId = run.parse().map_err(|_| run_not_found())?;
+        check_reason(&reason)?;
+        let action = Action::FreeCall { run, step: step.clone(), number: call, reason };
+        // Clients of 0.3.0 take each success for a freed call.
+        if let Reply::CallSettled(Settled::NeedsSecondPerson) =
+            self.api.repair_with_reply(caller, id, run, action).await?
+        {
+            let refusal = Refusal::new(Code::Conflict, SettleResult::NeedsSecondPerson.text());
+            return Err(refusal.with_issues(vec!["needs_second_person".to_owned()]).into());
+        }
+        Ok(FreedCall { run: run.to_string(), step, call })
+    }
+}
+
+fn settlement(request: &SettleCallRequest) -> Result<Settlement, Refusal> {
+    let note = request.note.trim().to_owned();
+    let invalid = |message: &str| Err(Refusal::new(Code::Invalid, message));
+    let answer = match request.answer {
+        _ if note.chars().count() > NOTE_CHARS_MAX => {
+            return invalid(&format!("The note has more than {NOTE_CHARS_MAX} characters. Shorten it."));
+        }
+        CallAnswer::Happened if note.is_empty() => {
+            return invalid("A call that happened needs a note with its reference, such as the id of the payment.");
+        }
+        CallAnswer::Again if note.is_empty() => return invalid("A second effect needs a note with the reason."),
+        CallAnswer::Happened => tools::CallAnswer::Happened,
+        CallAnswer::NotHappened => tools::CallAnswer::NotHappened,
+        CallAnswer::Again => tools::CallAnswer::Again,
+    };
+    Ok(Settlement { answer, note })
+}

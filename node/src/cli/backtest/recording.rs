@@ -1,0 +1,162 @@
+//! Stands in for the tools and the server while a case is done again.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use agentprocess::EvidenceKind;
+use agentprocess::json::{Object, Value};
+use anyhow::Context;
+use quorate_proto::shard::{Evidence, FileCheck, Submission};
+use quorate_proto::tools::{CallOutcome, ToolCall, Try};
+use quorate_statemachine::shard::backtest::trial::{Begun, Draft, Trial};
+use quorate_statemachine::shard::subject::shorten;
+use quorate_worker::{Replay, Replayed};
+
+use super::cases::{objects, parse, text};
+
+/// Of a value in the report. The comparison uses all of it.
+pub(super) const SHOWN_MAX: usize = 2000;
+
+/// Answers from the journal of a case, and keeps what a try has done.
+pub(super) struct Recording<'a> {
+    draft: &'a Draft,
+    case: &'a Object,
+    log: Mutex<Log>,
+}
+
+#[derive(Default)]
+pub(super) struct Log {
+    /// The number of the script's present try. A model has one conversation for all its tries.
+    script_try: Option<u32>,
+    /// The calls that a shard would have allowed, with their repeats.
+    allowed: Vec<(ToolCall, Try, CallOutcome)>,
+    /// The calls that would have been made, with their answers.
+    pub(super) writes: Vec<(ToolCall, Replayed)>,
+    /// How often each call was made so far, by its identity.
+    made: BTreeMap<String, usize>,
+    pub(super) gate_refusals: Vec<String>,
+    pub(super) tool_refusals: Vec<String>,
+    pub(super) unanswered: Vec<String>,
+}
+
+fn read_call(call: &Object) -> ToolCall {
+    let part = |name| call.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
+    let hashed =
+        part("hashed").iter().filter_map(|(name, hash)| Some((name.to_owned(), hash.as_str()?.to_owned()))).collect();
+    ToolCall { tool: text(call, "tool").unwrap_or_default().to_owned(), arguments: part("arguments"), hashed }
+}
+
+pub(super) fn recorded_writes(case: &Object) -> Vec<ToolCall> {
+    let may_write = |call: &&Object| call.get("mayWrite").and_then(Value::as_bool) != Some(false);
+    objects(case, "calls").filter(may_write).map(read_call).collect()
+}
+
+pub(super) fn show(call: &ToolCall) -> String {
+    shorten(&format!("{} {}", call.tool, call.arguments), SHOWN_MAX)
+}
+
+impl<'a> Recording<'a> {
+    pub(super) fn new(draft: &'a Draft, case: &'a Object) -> Self {
+        Self { draft, case, log: Mutex::default() }
+    }
+
+    pub(super) fn into_log(self) -> Log {
+        self.log.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn log(&self) -> MutexGuard<'_, Log> {
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A trial cannot wait for another thread, so each use builds it anew.
+    pub(super) fn trial(&self, calls: &[(ToolCall, Try, CallOutcome)]) -> anyhow::Result<Trial<'a>> {
+        let run = text(self.case, "runId").and_then(|run| run.parse().ok()).context("it has no valid runId")?;
+        let data =
+            self.case.get("claim").and_then(|claim| claim.as_object()?.get("data")).context("it has no claim.data")?;
+        let open = self.case.get("openSteps").and_then(Value::as_array).unwrap_or_default();
+        let open: Vec<_> = open.iter().filter_map(|step| Some(step.as_str()?.to_owned())).collect();
+        let mut trial = Trial::new(self.draft, run, data, &open)?;
+        for (call, in_try, outcome) in calls {
+            trial.begin_call(call, *in_try, *outcome)?;
+        }
+        Ok(trial)
+    }
+
+    fn answer(&self, tool: &str, arguments: &str, is_write: bool) -> anyhow::Result<Replayed> {
+        let log = &mut *self.log();
+        let call = ToolCall { tool: tool.to_owned(), arguments: parse(arguments)?, hashed: BTreeMap::new() };
+        let mut trial = self.trial(if is_write { &log.allowed } else { &[] })?;
+        let identity = trial.identity(&call, is_write);
+        let same: Vec<_> =
+            objects(self.case, "calls").filter(|old| trial.identity(&read_call(old), is_write) == identity).collect();
+        // A tool can answer a repeated call differently.
+        let made = log.made.entry(identity).or_default();
+        let old =
+            same.get(*made).or(same.last()).filter(|old| old.get("resultCut").and_then(Value::as_bool) == Some(false));
+        let answer = match old.and_then(|old| text(old, "outcome").zip(text(old, "result"))) {
+            Some(("done", result)) => Replayed::Done(result.to_owned()),
+            Some((_, result)) => Replayed::Failed(result.to_owned()),
+            None => Replayed::NoAnswer,
+        };
+        if is_write {
+            let in_try = Try { number: log.script_try.unwrap_or(1), is_program: log.script_try.is_some() };
+            let outcome = if matches!(answer, Replayed::Failed(_)) { CallOutcome::Failed } else { CallOutcome::Done };
+            match trial.begin_call(&call, in_try, outcome)? {
+                Begun::Made => {
+                    log.allowed.push((call.clone(), in_try, outcome));
+                    log.writes.push((call.clone(), answer.clone()));
+                }
+                Begun::Repeated(number) => {
+                    log.allowed.push((call, in_try, outcome));
+                    return Ok(log.writes[number as usize - 1].1.clone());
+                }
+                Begun::Refused(reason) => {
+                    log.tool_refusals.push(format!("{}: {reason}", show(&call)));
+                    return Ok(Replayed::Refused(format!("Do not make this call. {reason}")));
+                }
+            }
+        }
+        *made += 1;
+        if matches!(answer, Replayed::NoAnswer) {
+            log.unanswered.push(show(&call));
+        }
+        Ok(answer)
+    }
+
+    fn check(&self, submission: &str) -> anyhow::Result<Vec<String>> {
+        let given = parse(submission)?;
+        let evidence = objects(&given, "evidence").map(|item| Evidence {
+            kind: if text(item, "kind") == Some("file") { EvidenceKind::File } else { EvidenceKind::Link },
+            reference: text(item, "ref").unwrap_or_default().to_owned(),
+            file: FileCheck::NotAFile,
+        });
+        let [summary, next, reason] = ["summary", "next", "reason"].map(|name| text(&given, name).map(str::to_owned));
+        let output = given.get("output").and_then(Value::as_object).cloned();
+        let submission = Submission { output, evidence: Some(evidence.collect()), summary, next, reason };
+        let mut log = self.log();
+        let Some(refused) = self.trial(&log.allowed)?.submit(&submission)? else { return Ok(Vec::new()) };
+        if refused.is_by_gate {
+            log.gate_refusals.extend(refused.issues.clone());
+        }
+        // The agent has claimed a result without a required call.
+        log.tool_refusals.extend(refused.issues.iter().filter(|issue| issue.starts_with("calls: ")).cloned());
+        Ok(refused.issues)
+    }
+}
+
+impl Replay for Recording<'_> {
+    fn begin_script(&self) {
+        *self.log().script_try.get_or_insert(0) += 1;
+    }
+
+    fn call(&self, tool: &str, arguments: &str, may_write: bool) -> Replayed {
+        self.answer(tool, arguments, may_write).unwrap_or_else(|error| {
+            self.log().tool_refusals.push(format!("{tool}: {error}"));
+            Replayed::Refused(format!("The call cannot be recorded: {error}"))
+        })
+    }
+
+    fn issues(&self, submission: &str) -> Vec<String> {
+        self.check(submission).unwrap_or_else(|error| vec![format!("the result is invalid: {error}")])
+    }
+}

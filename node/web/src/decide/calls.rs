@@ -1,0 +1,218 @@
+//! The tool calls of a run, at `/runs/{run}/calls`: an owner says whether one happened, or asks for a second effect.
+//!
+//! An escalated work item shows this page first if a call holds up its step.
+
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use askama::Template;
+use axum::extract::{Form, Path, Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use quorate_model::admin::{CallAnswer, RecordedCall, RunCalls, SettleCallRequest, SettleResult};
+use quorate_proto::bindings::Principal;
+use serde::Deserialize;
+use serde_json::json;
+use uuid::Uuid;
+
+use crate::Web;
+use crate::error::PageError;
+use crate::frame::{Frame, Section, html};
+use crate::item::decided::Done;
+use crate::item::run::{Item, Run};
+use crate::time::Moment;
+use crate::visitor::Visitor;
+
+#[derive(Template)]
+#[template(path = "calls.html")]
+pub(super) struct CallsPage {
+    frame: Frame,
+    /// The decision after which this page has opened.
+    pub(super) done: Option<Done>,
+    settled: Option<SettleResult>,
+    refused: Option<(String, Answer)>,
+    run: String,
+    name: String,
+    process: String,
+    is_test: bool,
+    has_ended: bool,
+    /// The calls that wait for an answer.
+    asked: Vec<Call>,
+    others: Vec<Call>,
+    omitted: u64,
+    /// Who can answer, if the visitor cannot.
+    answerers: Option<String>,
+    items: Vec<OpenItem>,
+    request: String,
+}
+
+pub(super) struct Call {
+    pub(super) found: RecordedCall,
+    pub(super) step: String,
+    pub(super) at: Moment,
+}
+
+/// A work item whose decision can make calls again.
+struct OpenItem {
+    id: String,
+    step: String,
+    /// Of its escalation.
+    note: Option<String>,
+}
+
+#[derive(Clone, Deserialize)]
+pub(super) struct Answer {
+    request: String,
+    step: String,
+    call: u32,
+    #[serde(rename = "answer")]
+    choice: CallAnswer,
+    #[serde(default)]
+    note: String,
+}
+
+#[derive(Deserialize)]
+pub(super) struct AfterAnswer {
+    settled: Option<SettleResult>,
+}
+
+impl Call {
+    pub(super) fn new(found: RecordedCall, run: &Run, visitor: &Visitor) -> Self {
+        let at = visitor.clock.exact(Timestamp::parse(&found.at).unwrap_or_default());
+        Self { step: run.titles.step(&found.step), at, found }
+    }
+
+    /// For templates.
+    fn takes(&self, answer: &str) -> bool {
+        self.found.answers.iter().any(|possible| json!(possible) == answer)
+    }
+}
+
+/// Whether it is unsettled, or has failed in a step that people have now. A retry with the same key takes the place of a failed call.
+fn needs_answer(call: &RecordedCall, all: &RunCalls, run: &Run) -> bool {
+    let is_escalated = run.view.work_items.iter().any(|item| item.step_id == call.step && item.is_escalated());
+    let is_retried =
+        all.calls.iter().any(|other| other.key == call.key && other.call > call.call && other.outcome != "not_made");
+    call.unsettled || (call.outcome == "failed" && !call.freed && is_escalated && !is_retried)
+}
+
+pub(super) fn hold_up(calls: &RunCalls, run: &Run, item: &Item) -> bool {
+    let is_asked = |call: &RecordedCall| call.step == item.view.step_id && needs_answer(call, calls, run);
+    item.view.candidate().is_none() && calls.calls.iter().any(is_asked)
+}
+
+/// Whether a return or a rejection at this step lets agents ask for the call again.
+pub(super) fn can_come_again(call: &RecordedCall, step: &str) -> bool {
+    call.outcome != "not_made" && (call.step == step || call.reworked_by.iter().any(|approval| approval == step))
+}
+
+impl CallsPage {
+    pub(super) async fn new(web: &Web, visitor: &Visitor, run: &Run, found: &RunCalls) -> Result<Self, PageError> {
+        let calls = found.calls.iter().map(|call| Call::new(call.clone(), run, visitor));
+        let (asked, others) = calls.partition(|call| needs_answer(&call.found, found, run));
+        let items = run.view.work_items.iter();
+        let items = items.filter(|item| found.calls.iter().any(|call| can_come_again(call, &item.step_id)));
+        let items = items.map(|item| OpenItem {
+            id: item.id.clone(),
+            step: run.titles.step(&item.step_id),
+            note: item.escalation.as_ref().map(|escalation| escalation.note.clone()),
+        });
+        let items = items.collect();
+        Ok(Self {
+            frame: visitor.frame(&format!("{}: tool calls", run.name()), Section::Inbox),
+            done: None,
+            settled: None,
+            refused: None,
+            run: run.view.run.id.clone(),
+            name: run.name(),
+            process: run.titles.process(&run.view.run.process),
+            is_test: run.view.run.mode == "test",
+            has_ended: run.view.run.ended.is_some(),
+            asked,
+            others,
+            omitted: found.omitted,
+            answerers: answerers(web, visitor, run).await?,
+            items,
+            request: Uuid::new_v4().to_string(),
+        })
+    }
+
+    async fn read(web: &Web, visitor: &Visitor, run: &str) -> Result<Self, PageError> {
+        let run = Run::read(web, &visitor.caller, run).await?;
+        Self::new(web, visitor, &run, &web.api.run_calls(&visitor.caller, run.id()?, None).await?).await
+    }
+
+    /// For templates: the note of a refused answer.
+    fn typed(&self, call: &Call, answer: &str) -> &str {
+        let sent = self.refused.as_ref().map(|(_, sent)| sent);
+        let is_here = |sent: &&Answer| {
+            sent.step == call.found.step && sent.call == call.found.call && json!(sent.choice) == answer
+        };
+        sent.filter(is_here).map_or("", |sent| &sent.note)
+    }
+}
+
+async fn answerers(web: &Web, visitor: &Visitor, run: &Run) -> Result<Option<String>, PageError> {
+    let caller = &visitor.caller;
+    let rules = web.api.bindings(&caller.org, &run.view.run.process).await?.rules;
+    let why = if quorate_statemachine::rights::manage(caller, &rules.access).is_err() {
+        "Only an operator or an owner of the process can answer."
+    } else if rules.controls.protected && run.view.run.started_by == caller.id {
+        "You have started this run, and its process is protected. Another owner or operator must answer."
+    } else {
+        return Ok(None);
+    };
+    let names = web.names(&caller.org).await;
+    let owners = rules.access.owners.iter().filter_map(|owner| match owner {
+        Principal::Group(who) | Principal::Person(who) | Principal::Identity(who) => Some(run.who(&names, who)),
+        Principal::Agent(_) => None,
+    });
+    let owners = owners.collect::<Vec<_>>().join(", ");
+    Ok(Some(if owners.is_empty() {
+        format!("{why} It has no owners.")
+    } else {
+        format!("{why} Its owners: {owners}.")
+    }))
+}
+
+pub(super) async fn show(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path(run): Path<String>,
+    Query(AfterAnswer { settled }): Query<AfterAnswer>,
+) -> Result<Response, PageError> {
+    Ok(html(&CallsPage { settled, ..CallsPage::read(&web, &visitor, &run).await? }))
+}
+
+pub(super) async fn send(
+    State(web): State<Arc<Web>>,
+    visitor: Visitor,
+    Path(run): Path<String>,
+    Form(sent): Form<Answer>,
+) -> Result<Response, PageError> {
+    let owner = visitor.owner().await?;
+    let Answer { request, step, call, choice, note } = sent.clone();
+    let input = SettleCallRequest { step, call, answer: choice, note, dry_run: false };
+    let change = visitor.form_change(&request, json!(["settle_call", run, input]));
+    let target = run.clone();
+    let error = match web
+        .change(change, async move |operations, id| operations.settle_call(&owner, id, &target, input).await)
+        .await
+    {
+        Ok(settled) => {
+            let result = json!(settled.result);
+            let address = format!("/runs/{}/calls?settled={}", settled.run, result.as_str().unwrap_or_default());
+            return Ok(Redirect::to(&address).into_response());
+        }
+        Err(PageError::Refused(error)) => error,
+        Err(error) => return Err(error),
+    };
+    let status = match error.code.as_str() {
+        "invalid" => StatusCode::UNPROCESSABLE_ENTITY,
+        "conflict" => StatusCode::CONFLICT,
+        "forbidden" => StatusCode::FORBIDDEN,
+        _ => return Err(PageError::Refused(error)),
+    };
+    let page = CallsPage::read(&web, &visitor, &run).await?;
+    Ok((status, html(&CallsPage { refused: Some((error.message, sent)), ..page })).into_response())
+}

@@ -1,0 +1,33 @@
+//! The tool calls that wait for an owner or an operator. They are no work items, since their runs may have ended.
+
+use quorate_model::admin::StuckStep;
+
+use crate::Web;
+use crate::visitor::Visitor;
+
+#[derive(Default)]
+pub(super) struct Unsettled {
+    pub(super) rows: Vec<Row>,
+    pub(super) has_more: bool,
+}
+
+pub(super) struct Row {
+    pub(super) run: String,
+    pub(super) name: String,
+    pub(super) calls: String,
+}
+
+/// `None` if the shards do not answer.
+pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<Unsettled> {
+    if !visitor.owns_any() {
+        return Some(Unsettled::default());
+    }
+    let (steps, has_more) = web.unsettled_calls(&visitor.caller).await?;
+    let names = web.names(&visitor.caller.org).await;
+    let row = |step: &StuckStep| Row {
+        run: step.run.id.clone(),
+        name: crate::runs::name(&step.run, &names.titles(&step.run.process)),
+        calls: step.calls_text(),
+    };
+    Some(Unsettled { rows: steps.iter().map(row).collect(), has_more })
+}

@@ -1,0 +1,84 @@
+//! Turns a change of a run into rows. Each subject that keeps rows about runs updates them here.
+
+use quorate_proto::{RunsKey, codec};
+
+use super::audit::{cited_files, submitted_work};
+use super::lists::search_index;
+use super::people::{follow_up, marks, reminders, requester};
+use super::request_ids::run_keys;
+use super::run::change::{Change, WriteBatch};
+use super::run::event::Event;
+use super::steps::{give_backs, stuck, unawaited};
+use super::storage::keys::Key;
+use super::storage::{index, read, usage};
+use super::{access, figures, restored, tools, webhooks};
+use crate::store::Fatal;
+
+/// The writes of a change: one journal row, the head, the index rows that differ, held events,
+/// notifications, and what people are told.
+pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
+    let is_new = change.before.is_none();
+    restored::escalate_doubts(&mut change, is_new)?;
+    if let Some(before) = change.before.take() {
+        tools::after_change(&mut change, &before)?;
+        change.before = Some(before);
+    }
+    for (step, receivers) in reminders::new_items(change.before.as_ref(), &change.head) {
+        change.tell("work_opened", step, receivers);
+    }
+    let mut writes = std::mem::take(&mut change.rows);
+    reminders::update(&mut writes, change.before.as_ref(), &change.head);
+    webhooks::messages::add(&change, change.before.as_ref(), &mut writes)?;
+    if change.before.as_ref().is_some_and(|before| before.ended.is_none()) {
+        let store = change.store;
+        requester::after_end(store, &mut change, by, &mut writes)?;
+    }
+    if let Some(before) = change.before.take() {
+        follow_up::update(&mut change, &before, &mut writes)?;
+        change.before = Some(before);
+    }
+    let Some((revision, mut row)) = change.journal.pending else {
+        return Err(Fatal(format!("run {}: a change without a journal row", change.head.run)));
+    };
+    by.clone_into(&mut row.by);
+    row.write = change.write;
+    let bytes = codec::encode(&row);
+    let before = change.before.as_ref().map(usage::of_run).unwrap_or_default();
+    let after = usage::of_run(&change.head).plus(usage::bytes(bytes.len()));
+    usage::update(change.store, &mut writes, &change.head.org, (before, after))?;
+    writes.put(&Key::Journal { run: change.head.run, revision }, bytes);
+    writes.put(&Key::Head { run: change.head.run }, codec::encode(&change.head));
+    let old = change.before.as_ref().map(index::rows).unwrap_or_default();
+    let new = index::rows(&change.head);
+    writes.0.extend(old.difference(&new).map(|key| (key.clone(), None)));
+    writes.0.extend(new.difference(&old).map(|key| (key.clone(), Some(Vec::new()))));
+    writes.0.extend(change.held_events.rows.into_writes().0);
+    if let Some(before) = &change.before {
+        marks::update(change.store, (before, &change.head), &mut writes)?;
+        stuck::count_failures(change.store, (before, &change.head), &row.events, &mut writes)?;
+        give_backs::delete_outdated(change.store, (before, &change.head), &row.events, &mut writes)?;
+        unawaited::update(change.store, &change.definition.process, (before, &change.head), &row.events, &mut writes)?;
+        if change.head.ended.is_some() {
+            tools::unsettled::update_retention(change.store, &change.head, &mut writes)?;
+            writes.0.extend(run_keys::release(change.store, &change.head)?);
+        }
+    } else if let Some(Event::Started(started)) = row.events.first() {
+        let place = RunsKey { started: change.head.started_at, run: change.head.run };
+        let level = read::feature_level(change.store)?;
+        for key in search_index::input_rows(&change.head.org, place, &started.inputs, level) {
+            writes.put(&key, Vec::new());
+        }
+    }
+    for file in row.events.iter().filter_map(submitted_work).flat_map(cited_files) {
+        writes.put(&Key::FileUse { file, run: change.head.run }, Vec::new());
+    }
+    figures::mark(change.store, &change.head, &row.events, &mut writes)?;
+    access::readers::update(change.store, &change.head, &row.events, &mut writes)?;
+    // The server's webhook is no reader of a restricted run.
+    if !change.notifications.is_empty() && access::is_restricted(change.store, &change.head.org, &change.head.process)?
+    {
+        change.notifications.clear();
+    }
+    reminders::add_rows(change.store, &mut writes, change.notifications, change.notices)?;
+    Ok(writes)
+}

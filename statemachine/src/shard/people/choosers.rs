@@ -1,0 +1,59 @@
+//! Who has chosen the assignee of an approval. With `second_person` in the bindings, these people cannot decide it.
+//!
+//! The rule is checked at the decision, so it does not matter how the approval has reached her: through a group, another address or a
+//! deputy. For example, Olga gives an approval to a group, and joins that group later. She can approve only after another person has
+//! reassigned it. The choosers are recorded from feature level 5 on, also without the rule, so that it holds for open items at once.
+
+use agentprocess::{Assignee, DataPath, Process, StepIndex};
+use quorate_proto::{FeatureLevels, codec};
+
+use super::four_eyes::{actor, is_approval, names_of, requester};
+use crate::shard::run::change::Change;
+use crate::shard::run::head::Head;
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
+use crate::store::{Fatal, Read};
+
+/// Their identity ids and addresses. Until a reassignment, it is the person who entered the assignee in the run's data.
+pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Vec<String>, Fatal> {
+    let Some(key) = key(head, process, step) else { return Ok(Vec::new()) };
+    if let Some(names) = read::row(store, &key)? {
+        return Ok(names);
+    }
+    match process.steps[step].person() {
+        Some(Assignee::Path(DataPath::Input(_))) => requester(store, head),
+        Some(Assignee::Path(DataPath::Output { step: source, .. })) => {
+            let Some(completion) = head.steps[*source].current else { return Ok(Vec::new()) };
+            let by = actor(&Journal::new(store, head.run), completion.at)?;
+            by.map_or(Ok(Vec::new()), |by| names_of(store, head, &by))
+        }
+        Some(Assignee::Role(_) | Assignee::Initiator) | None => Ok(Vec::new()),
+    }
+}
+
+/// For a reassignment. Its author is the second person for the earlier choosers.
+pub(crate) fn replace(change: &mut Change, step: StepIndex, names: &[String]) -> Result<(), Fatal> {
+    if let Some(key) = key(&change.head, change.process(), step)
+        && read::feature_level(change.store)? >= FeatureLevels::CHOOSERS
+    {
+        change.rows.put(&key, codec::encode(&names));
+    }
+    Ok(())
+}
+
+/// For a hand-over to a deputy. No person has looked at the item, so the earlier choosers stay.
+pub(crate) fn add(change: &mut Change, step: StepIndex, names: &[String]) -> Result<(), Fatal> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    let mut all = get(change.store, &change.head, change.process(), step)?;
+    all.retain(|name| !names.contains(name));
+    all.extend_from_slice(names);
+    replace(change, step, &all)
+}
+
+fn key(head: &Head, process: &Process, step: StepIndex) -> Option<Key> {
+    let item = head.steps[step].item.as_ref().filter(|_| is_approval(process, step))?;
+    Some(Key::Choosers { run: head.run, item: item.number })
+}

@@ -1,0 +1,296 @@
+//! The row that lists the writing calls of a step, so that a decision about a call reads no journal.
+
+use agentprocess::StepIndex;
+use agentprocess::time::Timestamp;
+use quorate_proto::tools::{CallOutcome, ToolCall, ToolRules, Try};
+use quorate_proto::{FeatureLevels, RunId, codec};
+use serde::{Deserialize, Serialize};
+
+use super::conceal;
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::{Event, ToolEvent};
+use crate::shard::run::head::{Pointer, StepHead};
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
+use crate::store::{Fatal, Read};
+
+/// An agent that names no tries has one for each claim, and gets what it got from 0.3.0 within it.
+pub(crate) const WHOLE_CLAIM: Try = Try { number: 0, is_program: true };
+
+/// A call that may write. Its events are the first ones in the journal rows with these revisions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallRow {
+    pub(crate) tool: String,
+    /// The same for two calls that differ at most in the free arguments beside bound ones.
+    pub(crate) identity: String,
+    /// Tells the idempotency keys of such calls apart.
+    pub(crate) effect: u32,
+    /// Identity id of the agent.
+    pub(crate) by: String,
+    pub(crate) begun: u64,
+    pub(crate) ended: Option<(CallOutcome, u64)>,
+    /// When a person first let it no longer count.
+    pub(crate) freed: Option<u64>,
+    pub(crate) round: Round,
+    /// False once its claim has ended and the round goes on.
+    pub(crate) is_of_claim: bool,
+    pub(crate) is_repeatable: bool,
+    pub(crate) is_secret: bool,
+    /// Stored behind all calls of the step.
+    #[serde(skip)]
+    pub(crate) details: CallDetails,
+}
+
+/// Since feature level 5.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub(crate) struct CallDetails {
+    /// The same for two calls with the same arguments, whatever the bindings say.
+    pub(crate) digest: String,
+    pub(crate) at: Timestamp,
+    pub(crate) kind: CallKind,
+    /// Whether its agent names tries. The others cut a result without saying so.
+    pub(crate) has_try: bool,
+    /// The try of the present claim that has made the call, or has learned that it is done.
+    pub(crate) seen_in: Option<u32>,
+    /// The exit status of its program.
+    pub(crate) status: Option<u8>,
+    /// When a person said that it happened.
+    pub(crate) confirmed: Option<u64>,
+    /// A person has freed it, and then its agent has reported that it is done.
+    pub(crate) counts_again: bool,
+    /// The names of the first of two people who want a second effect.
+    pub(crate) asked_by: Vec<String>,
+    /// Whether it has a row [`Key::UnsettledCall`].
+    pub(crate) is_unsettled: bool,
+    /// Whether a person has completed or returned its step below feature level 5. That was the answer to an unknown outcome then.
+    pub(crate) was_decided: bool,
+}
+
+/// What the bindings said about the tool when a call began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum CallKind {
+    #[default]
+    WithoutRule,
+    WithRule,
+    /// `writes: false`. A script records such a call like any other.
+    Read,
+}
+
+/// The same for all claims of a step until it completes, or until a person returns it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Round {
+    pub(super) completions: u64,
+    returned: Option<Pointer>,
+}
+
+impl Round {
+    pub(crate) fn of(step: &StepHead) -> Self {
+        Self { completions: step.history.iter().chain(&step.current).count() as u64, returned: step.handoff.returned }
+    }
+}
+
+impl CallRow {
+    /// The row of a call that the holder of the step asks for, with the key of a first effect.
+    pub(crate) fn new(
+        change: &Change,
+        step: StepIndex,
+        rules: &ToolRules,
+        call: &ToolCall,
+        in_try: Option<Try>,
+    ) -> Result<Self, Fatal> {
+        let state = &change.head.steps[step];
+        let claim = state.claim.as_ref().ok_or_else(|| Fatal("a tool call without a claim".to_owned()))?;
+        let rule = rules.rule(&change.process().steps[step].id, &call.tool);
+        let place = (change.head.run, position(step)?);
+        let kind = match rule {
+            _ if rules.writes(&call.tool) == Some(false) => CallKind::Read,
+            Some(_) => CallKind::WithRule,
+            None => CallKind::WithoutRule,
+        };
+        Ok(Self {
+            tool: call.tool.clone(),
+            identity: conceal::identity(place, call, rule),
+            effect: 1,
+            by: claim.holder.clone(),
+            begun: change.head.revision + 1,
+            ended: None,
+            freed: None,
+            round: Round::of(state),
+            is_of_claim: true,
+            is_repeatable: rules.is_repeatable(rule, &call.tool),
+            is_secret: rules.is_secret(&call.tool),
+            details: CallDetails {
+                digest: conceal::identity(place, call, None),
+                at: change.at,
+                kind,
+                has_try: in_try.is_some(),
+                seen_in: Some(in_try.unwrap_or(WHOLE_CLAIM).number),
+                ..CallDetails::default()
+            },
+        })
+    }
+
+    /// The idempotency key.
+    pub(crate) fn key(&self) -> String {
+        format!("{}-{}", self.identity, self.effect)
+    }
+
+    /// Compares like [`key`](Self::key).
+    pub(crate) fn key_parts(&self) -> (&str, u32) {
+        (&self.identity, self.effect)
+    }
+
+    /// What is known, from its agent or from a person.
+    pub(crate) fn outcome(&self) -> CallOutcome {
+        match self.details.confirmed {
+            Some(_) => CallOutcome::Done,
+            None => self.ended.map_or(CallOutcome::Unknown, |(outcome, _)| outcome),
+        }
+    }
+
+    /// The revision that has its result. What the tool has answered is worth more than a person's reference.
+    pub(crate) fn recorded(&self) -> Option<u64> {
+        match self.ended {
+            Some((CallOutcome::Done, revision)) => Some(revision),
+            other => self.details.confirmed.or(other.map(|(_, revision)| revision)),
+        }
+    }
+
+    pub(crate) fn is_freed(&self) -> bool {
+        self.freed.is_some() && !self.details.counts_again
+    }
+
+    /// Whether it may have had an effect that nobody has written off.
+    pub(crate) fn counts(&self) -> bool {
+        !self.is_freed() && self.outcome() != CallOutcome::NotMade
+    }
+
+    pub(crate) fn is_of_present_claim(&self, step: &StepHead) -> bool {
+        self.is_of_claim && self.round == Round::of(step)
+    }
+
+    pub(crate) fn is_running(&self, step: &StepHead) -> bool {
+        self.ended.is_none() && self.is_of_present_claim(step) && step.claim.is_some()
+    }
+
+    /// Whether the claim must not go on, or be followed by another, before a person has seen this call.
+    pub(crate) fn needs_person(&self, step: &StepHead) -> bool {
+        self.is_of_present_claim(step) && self.outcome() == CallOutcome::Unknown && !self.is_repeatable
+    }
+}
+
+/// The writing calls of one step, in all its attempts.
+pub(crate) struct Calls {
+    pub(crate) run: RunId,
+    pub(crate) position: u32,
+    pub(crate) rows: Vec<CallRow>,
+    /// False for a row that was stored below feature level 5.
+    pub(crate) has_details: bool,
+}
+
+impl Calls {
+    pub(crate) fn of_step(store: &dyn Read, run: RunId, position: u32) -> Result<Self, Fatal> {
+        Self::decode(run, position, store.get(&Key::ToolCalls { run, position }.encode())?.as_deref())
+    }
+
+    /// With what the change has stored so far. The calls have their details exactly from feature level 5 on.
+    pub(crate) fn in_change(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
+        let run = change.head.run;
+        let position = position(step)?;
+        let mut calls = match change.rows.get(&Key::ToolCalls { run, position }) {
+            Some(bytes) => Self::decode(run, position, Some(bytes))?,
+            None => Self::of_step(change.store, run, position)?,
+        };
+        if !calls.has_details && read::feature_level(change.store)? >= FeatureLevels::OUTCOMES {
+            calls.add_details(&change.journal, &change.head.steps[step])?;
+        }
+        Ok(calls)
+    }
+
+    pub(crate) fn decode(run: RunId, position: u32, bytes: Option<&[u8]>) -> Result<Self, Fatal> {
+        let Some(bytes) = bytes else { return Ok(Self { run, position, rows: Vec::new(), has_details: false }) };
+        let Ok((mut rows, details)) = codec::decode::<(Vec<CallRow>, Vec<CallDetails>)>(bytes) else {
+            return Ok(Self { run, position, rows: codec::decode(bytes)?, has_details: false });
+        };
+        for (row, details) in rows.iter_mut().zip(details) {
+            row.details = details;
+        }
+        Ok(Self { run, position, rows, has_details: true })
+    }
+
+    /// Finds the details of calls of 0.3.0 in the journal.
+    pub(crate) fn add_details(&mut self, journal: &Journal, step: &StepHead) -> Result<(), Fatal> {
+        for row in &mut self.rows {
+            row.is_of_claim = row.is_of_present_claim(step);
+            let is_completed = Round::of(step).completions > row.round.completions;
+            let is_returned = step.handoff.returned.is_some_and(|returned| returned.revision > row.begun);
+            row.details = journal.find(Pointer { revision: row.begun, index: 0 }, |event, at| {
+                let Event::Tool { event, .. } = event else { return None };
+                let ToolEvent::Begun { call, rule, .. } = &**event else { return None };
+                let kind = match rule {
+                    Some(rule) if rule.get("writes") == Some(&false.into()) && row.is_repeatable => CallKind::Read,
+                    Some(_) => CallKind::WithRule,
+                    None if row.is_repeatable => CallKind::Read,
+                    None => CallKind::WithoutRule,
+                };
+                Some(CallDetails {
+                    digest: conceal::identity((self.run, self.position), call, None),
+                    at,
+                    kind,
+                    was_decided: !row.is_repeatable && (is_completed || is_returned),
+                    seen_in: row.is_of_claim.then_some(WHOLE_CLAIM.number),
+                    counts_again: matches!((row.freed, row.ended), (Some(freed), Some((CallOutcome::Done, ended))) if freed < ended),
+                    ..CallDetails::default()
+                })
+            })?;
+        }
+        self.has_details = true;
+        Ok(())
+    }
+
+    pub(crate) fn get(&self, number: u32) -> Option<&CallRow> {
+        self.rows.get((number as usize).checked_sub(1)?)
+    }
+
+    pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut CallRow> {
+        self.rows.get_mut((number as usize).checked_sub(1)?)
+    }
+
+    pub(crate) fn key(&self) -> Key {
+        Key::ToolCalls { run: self.run, position: self.position }
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        if !self.has_details {
+            return codec::encode(&self.rows);
+        }
+        let details: Vec<_> = self.rows.iter().map(|row| &row.details).collect();
+        codec::encode(&(&self.rows, details))
+    }
+
+    pub(crate) fn store(&self, change: &mut Change) {
+        if cfg!(debug_assertions) {
+            self.assert_consistent(change.head.revision);
+        }
+        change.rows.put(&self.key(), self.encode());
+    }
+
+    fn assert_consistent(&self, revision: u64) {
+        assert!(self.rows.is_sorted_by(|one, next| one.begun < next.begun), "calls are out of order");
+        for row in &self.rows {
+            assert!(row.begun <= revision, "a call has no event: {row:?}");
+            let events = [row.ended.map(|(_, ended)| ended), row.freed, row.details.confirmed];
+            for later in events.into_iter().flatten() {
+                assert!(row.begun < later && later <= revision, "the events of a call are out of order: {row:?}");
+            }
+            assert!(!self.has_details || !row.details.digest.is_empty(), "a call has no details: {row:?}");
+        }
+    }
+
+    pub(super) fn first_unknown(&self, step: &StepHead) -> Option<(u32, String)> {
+        (1..).zip(&self.rows).find(|(_, row)| row.needs_person(step)).map(|(number, row)| (number, row.tool.clone()))
+    }
+}

@@ -1,0 +1,135 @@
+//! Shows calls to the people who settle them, or who decide whether a step is done again. Since feature level 5.
+
+use std::cmp::Reverse;
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use agentprocess::{StepIndex, StepKind};
+use quorate_proto::tools::{CallAnswer, CallOutcome, ToolRules};
+use quorate_proto::{RunId, WorkKey};
+
+use super::calls::{CallKind, CallRow, Calls};
+use super::{conceal, unsettled, view};
+use crate::shard::run::change::Change;
+use crate::shard::run::head::Head;
+use crate::shard::run::rework::steps_to_rewind;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
+use crate::store::{Fatal, Read};
+
+/// In the answer about one run.
+const CALLS_MAX: usize = 100;
+
+/// The unsettled calls of a run, and then its latest ones. `only` is the step id and the number of one call.
+pub(crate) fn of_run(
+    store: &dyn Read,
+    definitions: &Definitions,
+    (org, run): (&str, RunId),
+    only: Option<&(String, u32)>,
+    at: Timestamp,
+) -> Result<Option<Object>, Fatal> {
+    let Some(head) = read::head(store, org, run)? else { return Ok(None) };
+    let mut steps = unsettled::calls_of_run(store, &head)?;
+    let context = Context::new(store, definitions, head, at)?;
+    let Change { head, journal, definition, .. } = &context.change;
+    for calls in steps.iter_mut().filter(|calls| !calls.has_details) {
+        calls.add_details(journal, &head.steps[calls.position as StepIndex])?;
+    }
+    let mut found = Vec::new();
+    for calls in &steps {
+        let id = &definition.process.steps[calls.position as StepIndex].id;
+        for (number, row) in (1..).zip(&calls.rows) {
+            if only.map_or(row.details.kind != CallKind::Read, |(step, call)| step == id && *call == number) {
+                found.push((calls.position, row));
+            }
+        }
+    }
+    found.sort_by_key(|(_, row)| Reverse((row.details.is_unsettled, row.begun)));
+    let shown = found.iter().take(CALLS_MAX).map(|(position, row)| context.show(*position, row));
+    let mut fields = Object::new();
+    fields.set("process", head.process.as_str()).set("calls", shown.collect::<Result<Vec<_>, _>>()?);
+    fields.set("omitted", found.len().saturating_sub(CALLS_MAX) as u64);
+    Ok(Some(fields))
+}
+
+/// The unsettled calls at a place of their index.
+pub(crate) fn at_place(
+    store: &dyn Read,
+    definitions: &Definitions,
+    head: &Head,
+    place: WorkKey,
+    at: Timestamp,
+) -> Result<Vec<Value>, Fatal> {
+    let context = Context::new(store, definitions, head.clone(), at)?;
+    let calls = Calls::of_step(store, place.run, place.position)?;
+    let rows = calls.rows.iter().filter(|row| row.details.is_unsettled && row.details.at == place.since);
+    rows.take(CALLS_MAX).map(|row| context.show(place.position, row)).collect()
+}
+
+struct Context<'a> {
+    /// It is only read.
+    change: Change<'a>,
+    rules: ToolRules,
+    /// The id of each open approval, with the steps that its rejection would rewind.
+    reworks: Vec<(String, Vec<u32>)>,
+}
+
+impl<'a> Context<'a> {
+    fn new(store: &'a dyn Read, definitions: &Definitions, head: Head, at: Timestamp) -> Result<Self, Fatal> {
+        let rules = super::rules(store, &head.org, &head.process)?;
+        let change = Change::open(store, definitions, head, at)?;
+        let mut reworks = Vec::new();
+        for (index, step) in change.process().steps.iter().enumerate() {
+            if let StepKind::Approve { on_reject: Some(target), .. } = step.kind
+                && change.head.steps[index].item.is_some()
+            {
+                reworks.push((step.id.clone(), steps_to_rewind(&change, index, target)?));
+            }
+        }
+        Ok(Self { change, rules, reworks })
+    }
+
+    fn show(&self, position: u32, row: &CallRow) -> Result<Value, Fatal> {
+        let Change { head, journal, definition, .. } = &self.change;
+        let step = definition.process.steps[position as StepIndex].id.as_str();
+        let is_running = !row.is_freed() && row.is_running(&head.steps[position as StepIndex]);
+        let mut fields = Object::new();
+        view::add_details(&mut fields, &view::event_at(journal, row.begun)?);
+        let success = fields.get("rule").and_then(Value::as_object).and_then(|rule| rule.get("success"));
+        let outcome = match row.outcome().as_str() {
+            _ if is_running => "running",
+            "done" if row.details.confirmed.is_some() => "happened",
+            "done" if success.is_none() => "answered",
+            other => other,
+        };
+        fields.remove("rule");
+        fields.set("run", head.run.to_string()).set("process", head.process.as_str()).set("step", step);
+        fields.set("at", row.details.at.to_string()).set("outcome", outcome);
+        if let Some(revision) = row.recorded() {
+            fields.set("result", conceal::shortened(view::result(journal, revision)?).text);
+        }
+        fields.set("unsettled", row.details.is_unsettled).set("freed", row.is_freed());
+        let is_possible = |answer: &CallAnswer| !is_running && unsettled::check_answer(head, row, *answer).is_ok();
+        let answers =
+            [CallAnswer::Happened, CallAnswer::NotHappened, CallAnswer::Again].into_iter().filter(is_possible);
+        fields.set("answers", answers.map(|answer| answer.as_str().into()).collect::<Vec<Value>>());
+        fields.set("againAskedBy", row.details.asked_by.first().filter(|_| !row.is_freed()).map(String::as_str));
+        fields.set("onRepeat", self.on_repeat(step, row));
+        let approvals = self.reworks.iter().filter(|(_, steps)| steps.contains(&position));
+        fields.set("reworkedBy", approvals.map(|(id, _)| id.as_str().into()).collect::<Vec<Value>>());
+        Ok(fields.into())
+    }
+
+    /// What becomes of the same call after a return or a rework.
+    fn on_repeat(&self, step: &str, row: &CallRow) -> &'static str {
+        let rule = self.rules.rule(step, &row.tool);
+        let has_rule = rule.is_some() || row.details.kind == CallKind::WithRule;
+        let is_safe = row.is_repeatable && self.rules.is_repeatable(rule, &row.tool);
+        match row.outcome() {
+            _ if !row.counts() || !has_rule => "made",
+            CallOutcome::Failed | CallOutcome::Unknown if is_safe => "made",
+            CallOutcome::Done | CallOutcome::Failed => "recorded",
+            CallOutcome::Unknown | CallOutcome::NotMade => "refused",
+        }
+    }
+}

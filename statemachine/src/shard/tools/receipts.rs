@@ -1,0 +1,158 @@
+//! Decides who gets a receipt and what it says, and puts it on the record (RECEIPT). The node signs it.
+//!
+//! From feature level 5 on, the journal has an event for each lease in which the holder gets receipts. A claim and a call add it to their
+//! own row. Only `quorate_receipt` may need an entry for it, such as after a renewal.
+
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use agentprocess::{Process, StepIndex};
+use quorate_proto::bindings::RunRules;
+use quorate_proto::shard::Token;
+use quorate_proto::{Claim, FeatureLevels};
+
+use super::check;
+use crate::shard::rules;
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::{Event, ToolEvent};
+use crate::shard::run::gates::Facts;
+use crate::shard::run::head::{ClaimHead, Head};
+use crate::shard::run::journal::Journal;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
+use crate::store::{Fatal, Read};
+
+/// The search for the event of a lease reads at most this many journal rows. If it gives up, the lease gets one more event.
+const ROWS_MAX: usize = 100;
+
+pub struct Receipt {
+    /// The JWT claims, without `iss` and `exp`.
+    pub statement: Object,
+    pub lease_end: Timestamp,
+    /// The present token of the claim, if the receipt must be recorded before the holder gets it.
+    pub unrecorded: Option<Token>,
+}
+
+/// Records the receipt that the holder gets with its claim, or with a call of `tool`, if there is one.
+pub(crate) fn record_if_due(
+    change: &mut Change,
+    rules: &RunRules,
+    step: StepIndex,
+    tool: Option<&str>,
+) -> Result<(), Fatal> {
+    if statement(Facts::of(change), rules, step, tool)?.is_some() && has_record(change.store)? {
+        record(change, step)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn record(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
+    let claim = change.head.steps[step].claim.as_ref();
+    let expires = claim.ok_or_else(|| Fatal("a receipt without a claim".to_owned()))?.expires;
+    change.emit(super::event(position(step)?, ToolEvent::ReceiptIssued { expires }))
+}
+
+/// What the holder of a token gets now, for itself or for a call of `tool`.
+pub fn of_token(
+    store: &dyn Read,
+    definitions: &Definitions,
+    org: &str,
+    token: &Token,
+    tool: Option<&str>,
+) -> Result<Option<Receipt>, Fatal> {
+    let Some(head) = read::head(store, org, token.run)? else { return Ok(None) };
+    let Some(claim) = held_by(&head, token.step, &token.holder) else { return Ok(None) };
+    let definition = definitions.of(store, &head)?;
+    let Some(statement) = stored_statement(store, &head, &definition.process, token.step, tool)? else {
+        return Ok(None);
+    };
+    let unrecorded = lacks_event(store, &head, token.step)?.then(|| Token { number: claim.number, ..token.clone() });
+    Ok(Some(Receipt { statement, lease_end: claim.expires, unrecorded }))
+}
+
+/// `head` is the run right after the claim. A repeated claim gets no receipt once the approval is void, so this reads the present state.
+pub(super) fn of_claim(
+    store: &dyn Read,
+    head: &Head,
+    process: &Process,
+    claim: &Claim,
+) -> Result<Option<Object>, Fatal> {
+    let Some(present) = read::any_head(store, head.run)? else { return Ok(None) };
+    if held_by(&present, claim.step, &claim.holder).is_none() || lacks_event(store, head, claim.step)? {
+        return Ok(None);
+    }
+    stored_statement(store, &present, process, claim.step, None)
+}
+
+fn held_by<'a>(head: &'a Head, position: u32, holder: &str) -> Option<&'a ClaimHead> {
+    head.steps.get(position as usize)?.claim.as_ref().filter(|claim| claim.holder == holder)
+}
+
+fn has_record(store: &dyn Read) -> Result<bool, Fatal> {
+    Ok(read::feature_level(store)? >= FeatureLevels::OUTCOMES)
+}
+
+/// Whether a receipt for the step's lease would be off the record.
+fn lacks_event(store: &dyn Read, head: &Head, position: u32) -> Result<bool, Fatal> {
+    if !has_record(store)? {
+        return Ok(false);
+    }
+    let journal = Journal::new(store, head.run);
+    for revision in (1..=head.revision).rev().take(ROWS_MAX) {
+        for event in journal.row(revision)?.events.iter().rev() {
+            if let Event::Tool { step, event } = event
+                && *step == position
+                && matches!(**event, ToolEvent::ReceiptIssued { .. })
+            {
+                return Ok(false);
+            }
+            if matches!(event, Event::Claimed { step, .. } | Event::Renewed { step, .. } if *step == position) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(true)
+}
+
+fn stored_statement(
+    store: &dyn Read,
+    head: &Head,
+    process: &Process,
+    position: u32,
+    tool: Option<&str>,
+) -> Result<Option<Object>, Fatal> {
+    let journal = Journal::new(store, head.run);
+    let facts = Facts { process, head, journal: &journal, submitted: None };
+    statement(facts, &rules::get(store, &head.org, &head.process)?, position as StepIndex, tool)
+}
+
+/// `None` if the bindings ask for no receipt or name other tools, or if an approval is missing.
+fn statement(facts: Facts<'_>, rules: &RunRules, step: StepIndex, tool: Option<&str>) -> Result<Option<Object>, Fatal> {
+    let Facts { process, head, journal, .. } = facts;
+    let id = &process.steps[step].id;
+    let Some((approved, claim)) = rules.controls.tools.receipts.get(id).zip(head.steps[step].claim.as_ref()) else {
+        return Ok(None);
+    };
+    if tool.zip(rules.receipt_tools.get(id)).is_some_and(|(tool, named)| !named.contains(tool)) {
+        return Ok(None);
+    }
+    let Ok(values) = check::approved_values(facts, &rules.controls.gates, id, approved)? else { return Ok(None) };
+    let mut approvers = Vec::new();
+    for (approval, state) in process.steps.iter().zip(&head.steps) {
+        let Some(given) = state.current.filter(|_| approved.approvals.contains(&approval.id)) else { continue };
+        approvers.push(journal.find(given.at, |event, at| {
+            let Event::Completed { by, .. } = event else { return None };
+            let mut fields = Object::new();
+            fields.set("step", approval.id.as_str()).set("by", by.as_str()).set("at", at.to_string());
+            Some(Value::from(fields))
+        })?);
+    }
+    // All organizations share the key, so no binding can choose the audience. A stock library then refuses a test run's receipt, too.
+    let (mode, prefix) = if head.test { ("test", "test:") } else { ("live", "") };
+    let audience = format!("{prefix}{}/{}/{id}", head.org, head.process);
+    let mut fields = Object::new();
+    fields.set("aud", audience).set("sub", claim.holder.as_str()).set("jti", format!("{}/{id}", head.run));
+    fields.set("run", head.run.to_string()).set("step", id.as_str()).set("mode", mode);
+    fields.set("version", u64::from(head.version)).set("approvers", approvers).set("values", values);
+    Ok(Some(fields))
+}

@@ -1,0 +1,132 @@
+//! Decides whether a call repeats an earlier one, and which idempotency key it gets.
+//!
+//! All calls with one key are one **effect**. A try meets the effects with its arguments in their order, as in a numbered journal.
+//! For example, a script pays 48 twice, and crashes. Its next try asks three times: it gets the first result, then the second, and
+//! then a new key. A model gets the first result each time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_proto::tools::{CallOutcome, Try};
+
+use super::calls::{CallKind, CallRow, Calls, WHOLE_CLAIM};
+use crate::shard::run::head::StepHead;
+
+/// A number names an earlier call of the step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Plan {
+    /// Make the call, with the key of these parts.
+    Make { identity: String, effect: u32 },
+    /// The same call has a result.
+    Repeat(u32),
+    /// The same call has no outcome.
+    Unsettled(u32),
+    /// That call has the same bound arguments and other free ones. Nobody can tell whether this one repeats it.
+    Ambiguous(u32),
+}
+
+impl Plan {
+    fn with_key_of(row: &CallRow) -> Self {
+        Self::Make { identity: row.identity.clone(), effect: row.effect }
+    }
+}
+
+/// `is_single`: the rule allows only one effect.
+pub(super) fn plan(calls: &Calls, new: &CallRow, in_try: Option<Try>, is_single: bool) -> Plan {
+    if new.details.kind == CallKind::Read {
+        return with_new_key(calls, new);
+    }
+    let Try { number: try_number, is_program } = in_try.unwrap_or(WHOLE_CLAIM);
+    let is_seen = |old: &CallRow| old.details.seen_in == Some(try_number);
+    let is_safe = |old: &CallRow| old.is_repeatable && new.is_repeatable;
+    let effects = effects(calls, new);
+    // The calls of one effect can differ in their free arguments.
+    let same_calls = calls.rows.iter().filter(|old| old.counts() && old.details.digest == new.details.digest);
+    let same_keys: BTreeSet<_> = same_calls.map(CallRow::key_parts).collect();
+    let (same, others): (Vec<_>, Vec<_>) = effects.iter().partition(|(_, old)| same_keys.contains(&old.key_parts()));
+    for &(number, old) in same {
+        let is_meant = is_program && is_seen(old);
+        return match old.outcome() {
+            CallOutcome::Done if is_meant => continue,
+            // An agent without tries can get the result only from the tool.
+            CallOutcome::Done if in_try.is_none() && is_safe(old) => Plan::with_key_of(old),
+            CallOutcome::Failed if is_meant || is_safe(old) => Plan::with_key_of(old),
+            CallOutcome::Unknown if is_safe(old) => Plan::with_key_of(old),
+            CallOutcome::Done | CallOutcome::Failed => Plan::Repeat(number),
+            CallOutcome::Unknown | CallOutcome::NotMade => Plan::Unsettled(number),
+        };
+    }
+    for &(number, old) in others.into_iter().filter(|(_, old)| old.identity == new.identity) {
+        let is_done = old.outcome() == CallOutcome::Done;
+        if is_single && is_safe(old) && !is_done {
+            return Plan::with_key_of(old);
+        }
+        let is_another_call = is_seen(old) && (is_done || is_program);
+        if !is_another_call {
+            return Plan::Ambiguous(number);
+        }
+    }
+    open_key(calls, new, &effects).map_or_else(|| with_new_key(calls, new), Plan::with_key_of)
+}
+
+/// The effects that a new call can repeat, in the order of their first calls. Each has the call that says most about it.
+/// Without a rule, a return or a rework starts anew.
+fn effects<'a>(calls: &'a Calls, new: &CallRow) -> Vec<(u32, &'a CallRow)> {
+    let weight = |row: &CallRow| match row.outcome() {
+        CallOutcome::Done => 2,
+        CallOutcome::Unknown => 1,
+        CallOutcome::Failed | CallOutcome::NotMade => 0,
+    };
+    let mut effects: Vec<(u32, &CallRow)> = Vec::new();
+    let mut places = BTreeMap::new();
+    for (number, old) in (1..).zip(&calls.rows).filter(|(_, old)| old.tool == new.tool && old.counts()) {
+        let has_rule = [old.details.kind, new.details.kind].contains(&CallKind::WithRule);
+        if has_rule || old.round == new.round {
+            let place = *places.entry(old.key_parts()).or_insert(effects.len());
+            match effects.get_mut(place) {
+                Some(known) if weight(old) >= weight(known.1) => *known = (number, old),
+                Some(_) => {}
+                None => effects.push((number, old)),
+            }
+        }
+    }
+    effects
+}
+
+/// A call that no longer counts leaves its key to the next one: a frozen worker may still send it. Only a person who frees a call that is
+/// done ends its key.
+fn open_key<'a>(calls: &'a Calls, new: &CallRow, effects: &[(u32, &CallRow)]) -> Option<&'a CallRow> {
+    let ended = calls.rows.iter().filter(|old| old.is_freed() && old.outcome() == CallOutcome::Done);
+    let different = calls.rows.iter().filter(|old| old.counts() && old.details.digest != new.details.digest);
+    let taken: BTreeSet<_> =
+        effects.iter().map(|(_, old)| *old).chain(ended).chain(different).map(CallRow::key_parts).collect();
+    let open = || calls.rows.iter().rev().filter(|old| !taken.contains(&old.key_parts()));
+    open()
+        .find(|old| old.details.digest == new.details.digest)
+        .or_else(|| open().find(|old| old.identity == new.identity))
+}
+
+fn with_new_key(calls: &Calls, new: &CallRow) -> Plan {
+    let last = calls.rows.iter().filter(|old| old.identity == new.identity).map(|old| old.effect).max();
+    Plan::Make { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
+}
+
+/// Replicas of 0.3.0 decide like this, and all replicas must agree.
+pub(super) fn plan_at_level_4(calls: &Calls, new: &CallRow, step: &StepHead) -> Plan {
+    let is_done_before = |old: &CallRow| {
+        let is_same = old.identity == new.identity && old.round == new.round;
+        is_same && old.counts() && !old.is_of_claim && old.outcome() == CallOutcome::Done
+    };
+    if let Some((number, _)) = (1..).zip(&calls.rows).find(|(_, old)| !new.is_repeatable && is_done_before(old)) {
+        return Plan::Repeat(number);
+    }
+    let ends_key = |old: &CallRow| match old.outcome() {
+        CallOutcome::Done => old.is_freed() || old.is_of_present_claim(step),
+        CallOutcome::Failed => old.is_freed(),
+        CallOutcome::Unknown | CallOutcome::NotMade => false,
+    };
+    let last = calls.rows.iter().rfind(|old| old.identity == new.identity);
+    Plan::Make {
+        identity: new.identity.clone(),
+        effect: last.map_or(1, |last| last.effect + u32::from(ends_key(last))),
+    }
+}

@@ -1,0 +1,67 @@
+//! Compares what a step has done with what its rules expect. A model that says "Paid." has proved nothing. Since feature level 5.
+
+use agentprocess::StepIndex;
+use quorate_proto::FeatureLevels;
+use quorate_proto::tools::{CallOutcome, ToolRule};
+
+use super::conceal::{digest, digests};
+use super::{Calls, view};
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::ToolEvent;
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
+use crate::store::Fatal;
+
+/// Why an agent cannot complete the step yet. A test run has no real effects, so it requires none.
+pub(crate) fn issues(change: &Change, step: StepIndex) -> Result<Vec<String>, Fatal> {
+    let tools = not_done(change, step, |rule| rule.effect.required && !change.head.test)?;
+    let issue = |tool| format!("calls: the step requires a successful call of {tool}; make it, or escalate");
+    Ok(tools.into_iter().map(issue).collect())
+}
+
+/// For a step that has just completed.
+pub(crate) fn record_omitted(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
+    if read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
+        return Ok(());
+    }
+    for tool in not_done(change, step, ToolRule::has_limits)? {
+        change.emit(super::event(position(step)?, ToolEvent::Omitted { tool }))?;
+    }
+    Ok(())
+}
+
+fn not_done(change: &Change, step: StepIndex, is_expected: impl Fn(&ToolRule) -> bool) -> Result<Vec<String>, Fatal> {
+    let mut rules = super::rules(change.store, &change.head.org, &change.head.process)?;
+    let Some(of_step) = rules.steps.remove(&change.process().steps[step].id) else { return Ok(Vec::new()) };
+    let calls = Calls::in_change(change, step)?;
+    let mut tools = Vec::new();
+    for (tool, rule) in of_step {
+        if is_expected(&rule) && !is_done(change, &calls, &tool, &rule)? {
+            tools.push(tool);
+        }
+    }
+    Ok(tools)
+}
+
+/// A payment of the amount before a rework is no payment of the present one.
+fn is_done(change: &Change, calls: &Calls, tool: &str, rule: &ToolRule) -> Result<bool, Fatal> {
+    let mut bound = Vec::new();
+    for (name, path) in &rule.approved.values {
+        let Some(value) = Facts::of(change).value(path)? else { return Ok(false) };
+        bound.push((name.as_str(), digest(calls.run, &value)));
+    }
+    for row in calls.rows.iter().filter(|row| row.tool == tool && row.counts() && row.outcome() == CallOutcome::Done) {
+        // A backtest has no journal rows, and its values never change.
+        if row.begun > change.head.revision {
+            return Ok(true);
+        }
+        if let ToolEvent::Begun { call, .. } = view::event_at(&change.journal, row.begun)? {
+            let given = digests(calls.run, &call);
+            if bound.iter().all(|(name, hash)| given.get(name) == Some(hash)) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,154 @@
+//! The index of the calls that wait for a person, also in runs that have ended. Since feature level 5.
+//!
+//! Such a run has no row [`Key::Ended`], like one with a legal hold. So retention does not find it.
+
+use std::collections::BTreeSet;
+
+use agentprocess::StepIndex;
+use agentprocess::json::Object;
+use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::{Refusal, RunId, WorkKey};
+
+use super::calls::{CallKind, CallRow, Calls};
+use crate::shard::refuse;
+use crate::shard::run::change::{Change, WriteBatch};
+use crate::shard::run::head::{Head, StepHead, StepState};
+use crate::shard::run::notices::Receivers;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::{index, read};
+use crate::store::{Fatal, Read};
+
+/// The kind of the notice to owners and operators.
+pub const UNSETTLED_CALL: &str = "unsettled_call";
+
+/// The numbers of the step's calls that wait for a person.
+pub(crate) fn numbers(calls: &Calls, step: &StepHead) -> BTreeSet<u32> {
+    let done: BTreeSet<_> =
+        calls.rows.iter().filter(|row| row.outcome() == CallOutcome::Done).map(CallRow::key_parts).collect();
+    let is_with_agents = matches!(step.state, Some(StepState::Ready | StepState::Claimed));
+    let waits = |row: &CallRow| {
+        if row.is_freed() || row.details.confirmed.is_some() || row.details.kind == CallKind::Read {
+            return false;
+        }
+        if row.outcome() != CallOutcome::Unknown {
+            // The outcome came late. The step is still with people, and one answer moves it on.
+            return row.details.is_unsettled && step.item.is_some();
+        }
+        if row.details.was_decided {
+            // With a rule it still counts, and so brings its step back to people.
+            let is_in_the_way = row.details.kind == CallKind::WithRule && !done.contains(&row.key_parts());
+            return row.details.is_unsettled || (is_in_the_way && step.item.is_some());
+        }
+        let is_left_to_a_repeat = row.is_repeatable && (is_with_agents || done.contains(&row.key_parts()));
+        !row.is_running(step) && !is_left_to_a_repeat
+    };
+    (1..).zip(&calls.rows).filter(|(_, row)| waits(row)).map(|(number, _)| number).collect()
+}
+
+/// Makes the index agree with the calls, which the caller then stores. Tells the owners and the operators of new ones.
+pub(super) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal> {
+    let step = calls.position as StepIndex;
+    let waiting = numbers(calls, &change.head.steps[step]);
+    let mut has_new = false;
+    for (number, row) in (1..).zip(&mut calls.rows) {
+        let is_unsettled = waiting.contains(&number);
+        if is_unsettled == row.details.is_unsettled {
+            continue;
+        }
+        row.details.is_unsettled = is_unsettled;
+        let key = key(&change.head, calls.position, number, row);
+        if is_unsettled {
+            change.rows.put(&key, Vec::new());
+            has_new = true;
+        } else {
+            change.rows.delete(&key);
+        }
+    }
+    if has_new {
+        let receivers = change.with_owners(Receivers::default().and_group(change.version()?.operators))?;
+        change.tell_with(UNSETTLED_CALL, step, receivers, Object::new());
+    }
+    Ok(())
+}
+
+fn key(head: &Head, position: u32, number: u32, row: &CallRow) -> Key {
+    let place = WorkKey { since: row.details.at, run: head.run, position };
+    Key::UnsettledCall { org: head.org.clone(), process: head.process.clone(), place, number }
+}
+
+/// Hides an ended run from retention while it has an unsettled call. `writes` must have its calls and its other index rows.
+pub(crate) fn update_retention(store: &dyn Read, head: &Head, writes: &mut WriteBatch) -> Result<(), Fatal> {
+    let mut has_details = false;
+    let mut is_kept = false;
+    for mut calls in calls_of_run(store, head)? {
+        if let Some(bytes) = writes.get(&calls.key()) {
+            calls = Calls::decode(head.run, calls.position, Some(bytes))?;
+        }
+        has_details |= calls.has_details;
+        is_kept |= calls.rows.iter().any(|row| row.details.is_unsettled);
+    }
+    if has_details && let Some(ended) = index::ended_key(head) {
+        if is_kept {
+            writes.delete(&ended);
+        } else {
+            writes.put(&ended, Vec::new());
+        }
+    }
+    Ok(())
+}
+
+/// Only of the steps that have any.
+pub(crate) fn calls_of_run(store: &dyn Read, head: &Head) -> Result<Vec<Calls>, Fatal> {
+    let mut found = Vec::new();
+    for position in (0..).take(head.steps.len()) {
+        found.extend(Some(Calls::of_step(store, head.run, position)?).filter(|calls| !calls.rows.is_empty()));
+    }
+    Ok(found)
+}
+
+/// The rows of a run in this index.
+pub(crate) fn keys(store: &dyn Read, head: &Head) -> Result<Vec<Key>, Fatal> {
+    let mut keys = Vec::new();
+    for calls in calls_of_run(store, head)? {
+        let rows = (1..).zip(&calls.rows).filter(|(_, row)| row.details.is_unsettled);
+        keys.extend(rows.map(|(number, row)| key(head, calls.position, number, row)));
+    }
+    Ok(keys)
+}
+
+/// [`index::rows`] as the unsettled calls of the run change them.
+pub fn index_rows(store: &dyn Read, head: &Head) -> Result<BTreeSet<Vec<u8>>, Fatal> {
+    let mut rows = index::rows(head);
+    let own = keys(store, head)?;
+    if let Some(ended) = index::ended_key(head).filter(|_| !own.is_empty()) {
+        rows.remove(&ended.encode());
+    }
+    rows.extend(own.iter().map(Key::encode));
+    Ok(rows)
+}
+
+pub fn exists_in(store: &dyn Read, run: RunId) -> Result<bool, Fatal> {
+    let Some(head) = read::any_head(store, run)? else { return Ok(false) };
+    Ok(!keys(store, &head)?.is_empty())
+}
+
+/// The outcome can have arrived, or another owner can have answered, while her page was open.
+pub(crate) fn check_answer(head: &Head, row: &CallRow, answer: CallAnswer) -> Result<(), Refusal> {
+    let is_done = row.outcome() == CallOutcome::Done;
+    let is_settled = match answer {
+        CallAnswer::Happened => row.details.confirmed.is_some() || (is_done && row.is_freed()),
+        CallAnswer::NotHappened | CallAnswer::Again => row.is_freed(),
+    };
+    match answer {
+        _ if is_settled => Err(refuse::conflict("already_settled", "This call is settled already. See its run.")),
+        CallAnswer::NotHappened if is_done => Err(refuse::conflict(
+            "call_done",
+            "The tool or a person has reported that this call happened. See its run.",
+        )),
+        CallAnswer::Again if !is_done => {
+            Err(refuse::conflict("call_not_done", "This call is not known to be done. Say first whether it happened."))
+        }
+        CallAnswer::Again if head.ended.is_some() => Err(refuse::run_ended()),
+        CallAnswer::Happened | CallAnswer::NotHappened | CallAnswer::Again => Ok(()),
+    }
+}

@@ -1,0 +1,268 @@
+//! Reads `mcp.json`, as assistants and editors write it.
+//!
+//! Other programs share the file, so it can have keys that the worker does not know. A key that limits something must never
+//! be ignored. So an unknown key is refused if its name suggests a limit, such as `sandboxEnabled` or `permissions`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use reqwest::Url;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::filter::ToolFilter;
+
+const CALL_TIMEOUT: Duration = Duration::from_mins(5);
+/// Parts of the names of keys that limit something, in lower case.
+const LIMITING: &str = "tool allow deny denied block forbid exclu includ disable enable active sandbox permi restrict only \
+    filter polic approv confirm limit max timeout root whitelist blacklist hook";
+/// These only spare a person a question. The worker asks nobody.
+const GRANTING: [&str; 3] = ["autoApprove", "alwaysAllow", "trust"];
+
+/// An entry of the file, with the values of its variables.
+#[derive(PartialEq)]
+pub struct ServerConfig {
+    pub command: Option<String>,
+    pub args: Vec<String>,
+    pub env: BTreeMap<String, String>,
+    pub cwd: Option<PathBuf>,
+    pub url: Option<String>,
+    pub headers: BTreeMap<String, String>,
+    pub grant: Option<Grant>,
+    pub filter: ToolFilter,
+    pub call_timeout: Duration,
+    /// The keys that have no effect.
+    pub ignored: Vec<String>,
+}
+
+/// How the worker gets tokens by OAuth client credentials.
+#[derive(Clone, PartialEq)]
+pub struct Grant {
+    pub url: Url,
+    pub id: String,
+    pub secret: String,
+    pub parameters: Vec<(String, String)>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+struct GrantEntry {
+    token_url: String,
+    client_id: String,
+    client_secret: String,
+    #[serde(default)]
+    parameters: BTreeMap<String, String>,
+}
+
+impl GrantEntry {
+    fn expand(self, variables: &Variables) -> anyhow::Result<Grant> {
+        let url = crate::args::url(&variables.expand(&self.token_url)?);
+        let parameters = self.parameters.into_iter().map(|(name, value)| Ok((name, variables.expand(&value)?)));
+        Ok(Grant {
+            url: url.map_err(|error| anyhow!("clientCredentials.tokenUrl: {error}"))?,
+            id: variables.expand(&self.client_id)?,
+            secret: variables.expand(&self.client_secret)?,
+            parameters: parameters.collect::<anyhow::Result<_>>()?,
+        })
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Entry {
+    #[serde(alias = "transportType")]
+    r#type: String,
+    command: Option<String>,
+    args: Vec<String>,
+    env: BTreeMap<String, Value>,
+    env_file: Option<String>,
+    cwd: Option<String>,
+    #[serde(alias = "httpUrl", alias = "serverUrl")]
+    url: Option<String>,
+    headers: BTreeMap<String, String>,
+    client_credentials: Option<GrantEntry>,
+    timeout: Option<u32>,
+    #[serde(flatten)]
+    unknown: Map<String, Value>,
+}
+
+pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, ServerConfig>> {
+    let mut root: Map<String, Value> = serde_json::from_slice(&plain_json(&std::fs::read(file)?))?;
+    let mut nested = root.remove("mcp").and_then(|mcp| mcp.as_object().cloned()).unwrap_or_default();
+    let lists = [root.remove("mcpServers"), root.remove("servers"), nested.remove("servers")];
+    ensure!(lists.iter().any(Option::is_some), "it has neither mcpServers nor servers");
+    refuse_limits(&root)?;
+    refuse_limits(&nested).context("mcp")?;
+    let variables = Variables::new(file)?;
+    let (mut servers, mut names) = (BTreeMap::new(), Vec::new());
+    for list in lists.into_iter().flatten() {
+        let list: BTreeMap<String, Map<String, Value>> =
+            serde_json::from_value(list).ok().context("the servers must be an object with an object for each name")?;
+        for (name, entry) in list {
+            ensure!(!names.contains(&name), "{name}: there are two servers with this name");
+            names.push(name.clone());
+            if let Some(server) = server(entry, &variables).with_context(|| name.clone())? {
+                servers.insert(name, server);
+            }
+        }
+    }
+    Ok(servers)
+}
+
+/// `None` if it is switched off.
+fn server(mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Result<Option<ServerConfig>> {
+    entry.retain(|key, value| !value.is_null() && !GRANTING.contains(&key.as_str()));
+    for (key, off) in [("disabled", true), ("enabled", false), ("isActive", false)] {
+        if let Some(value) = entry.remove(key)
+            && value.as_bool().with_context(|| format!("{key} must be true or false"))? == off
+        {
+            return Ok(None);
+        }
+    }
+    let filter = ToolFilter::take(&mut entry)?;
+    let entry: Entry = serde_path_to_error::deserialize(Value::Object(entry))?;
+    ensure!(entry.r#type != "sse", "the transport sse is not supported; use its Streamable HTTP endpoint");
+    refuse_limits(&entry.unknown)?;
+    if entry.client_credentials.is_some() {
+        ensure!(entry.url.is_some(), "clientCredentials needs a url");
+        let has_token = entry.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
+        ensure!(!has_token, "set either clientCredentials or the header Authorization");
+    }
+    let expand = |text: &Option<String>| text.as_deref().map(|text| variables.expand(text)).transpose();
+    let mut env = BTreeMap::new();
+    if let Some(file) = expand(&entry.env_file)? {
+        env = read_env_file(&file).with_context(|| format!("envFile {file}"))?;
+    }
+    for (name, value) in entry.env.into_iter().filter(|(_, value)| !value.is_null()) {
+        env.insert(name, value.as_str().map_or_else(|| Ok(value.to_string()), |text| variables.expand(text))?);
+    }
+    let headers = entry.headers.into_iter().map(|(name, value)| Ok((name, variables.expand(&value)?)));
+    Ok(Some(ServerConfig {
+        command: expand(&entry.command)?,
+        args: entry.args.iter().map(|text| variables.expand(text)).collect::<anyhow::Result<_>>()?,
+        env,
+        cwd: expand(&entry.cwd)?.map(PathBuf::from),
+        url: expand(&entry.url)?,
+        headers: headers.collect::<anyhow::Result<_>>()?,
+        grant: entry.client_credentials.map(|grant| grant.expand(variables)).transpose()?,
+        filter,
+        ignored: entry.unknown.keys().cloned().collect(),
+        // Some editors count seconds, and others milliseconds.
+        call_timeout: match entry.timeout {
+            None | Some(0) => CALL_TIMEOUT,
+            Some(seconds @ ..=3600) => Duration::from_secs(seconds.into()),
+            Some(milliseconds) => Duration::from_millis(milliseconds.into()),
+        },
+    }))
+}
+
+fn refuse_limits(unknown: &Map<String, Value>) -> anyhow::Result<()> {
+    for (key, value) in unknown {
+        let lower = key.to_lowercase();
+        let is_off = value.is_null() || (lower.starts_with("sandbox") && *value == false);
+        if !is_off && LIMITING.split_whitespace().any(|part| lower.contains(part)) {
+            bail!(
+                "the key {key} seems to set a limit, which the worker cannot enforce; remove it, and limit the tools with \
+                 includeTools, excludeTools or --tool"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Lines of `NAME=VALUE`, as shells and dotenv libraries read them, but without variables.
+fn read_env_file(file: &str) -> anyhow::Result<BTreeMap<String, String>> {
+    let mut variables = BTreeMap::new();
+    let text = std::fs::read_to_string(file)?;
+    for (line, number) in text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        // Without the line, which can hold a secret.
+        let invalid = || format!("line {number} is not NAME=VALUE on one line");
+        let (name, value) = line.trim_start_matches("export ").split_once('=').with_context(invalid)?;
+        let value = value.trim();
+        let value = match value.chars().next() {
+            Some(quote @ ('"' | '\'')) => value[1..].rsplit_once(quote).with_context(invalid)?.0,
+            _ => value.split_once(" #").map_or(value, |(value, _)| value.trim_end()),
+        };
+        variables.insert(name.trim().to_owned(), value.to_owned());
+    }
+    Ok(variables)
+}
+
+struct Variables {
+    /// The folder of the file, or the one above `.vscode` and the like.
+    workspace: String,
+}
+
+impl Variables {
+    fn new(file: &Path) -> anyhow::Result<Self> {
+        let mut folder = std::path::absolute(file)?;
+        folder.pop();
+        if folder.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".")) {
+            folder.pop();
+        }
+        Ok(Self { workspace: folder.display().to_string() })
+    }
+
+    /// Replaces `${NAME}`, `${env:NAME}`, `${NAME:-default}` and the variables of editors.
+    fn expand(&self, mut text: &str) -> anyhow::Result<String> {
+        let mut expanded = String::new();
+        while let Some((before, rest)) = text.split_once("${") {
+            let (reference, after) = rest.split_once('}').context("a variable lacks its closing brace")?;
+            let (name, default) =
+                reference.split_once(":-").map_or((reference, None), |(name, text)| (name, Some(text)));
+            let value = std::env::var(name.trim_start_matches("env:")).ok().or_else(|| match name {
+                "workspaceFolder" => Some(self.workspace.clone()),
+                "userHome" => std::env::var("HOME").ok(),
+                "pathSeparator" | "/" => Some("/".to_owned()),
+                _ => None,
+            });
+            let unset = || match name.strip_prefix("input:") {
+                Some(_) => format!("the worker cannot ask for ${{{name}}}; use a variable, as in ${{env:NAME}}"),
+                None => format!("the variable {name} is not set"),
+            };
+            expanded.push_str(before);
+            expanded.push_str(value.as_deref().or(default).with_context(unset)?);
+            text = after;
+        }
+        Ok(expanded + text)
+    }
+}
+
+/// Blanks what editors allow beyond JSON: a byte order mark, comments and trailing commas. Errors keep their line and column.
+fn plain_json(text: &[u8]) -> Vec<u8> {
+    let mut text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).to_vec();
+    let (mut at, mut comma) = (0, None);
+    while at < text.len() {
+        let rest = &text[at..];
+        let comment = match rest {
+            [b'/', b'/', ..] => Some(rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len())),
+            [b'/', b'*', inner @ ..] => inner.windows(2).position(|pair| pair == b"*/").map(|end| end + 4),
+            _ => None,
+        };
+        if let Some(length) = comment {
+            text[at..at + length].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
+            at += length;
+            continue;
+        }
+        let byte = text[at];
+        if let (b'}' | b']', Some(comma)) = (byte, comma) {
+            text[comma] = b' ';
+        }
+        if !byte.is_ascii_whitespace() {
+            comma = (byte == b',').then_some(at);
+        }
+        at += 1;
+        if byte == b'"' {
+            while text.get(at).is_some_and(|byte| *byte != b'"') {
+                at += if text[at] == b'\\' { 2 } else { 1 };
+            }
+            at += 1;
+        }
+    }
+    text
+}

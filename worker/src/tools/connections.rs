@@ -1,0 +1,157 @@
+//! Sends calls to MCP servers. Each step has its own connections, so that a tool server keeps no state from another run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rmcp::ServiceError;
+use rmcp::model::CallToolRequestParams;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::caller::{Call, Called, Caller, Request};
+use super::filter::matches;
+use super::outcome::{CallResult, Outcome};
+use super::rules::Rules;
+use super::servers::{Connection, Servers, Tool, ToolServer};
+use crate::answer::Failure;
+use crate::child::Children;
+use crate::transport;
+
+/// Why the worker has no connection to a tool server.
+pub struct Unreachable {
+    pub reason: String,
+    /// Set if the server is only busy.
+    pause: Option<Duration>,
+}
+
+impl Unreachable {
+    fn in_file(error: &anyhow::Error) -> Self {
+        Self { reason: format!("cannot use --mcp-config: {error:#}"), pause: None }
+    }
+
+    fn of_server(name: &str, error: &anyhow::Error) -> Self {
+        let is_busy = transport::http_error(error).and_then(transport::status) == Some(429);
+        let advice = if is_busy { "" } else { "; repair it, or disable it in --mcp-config" };
+        Self {
+            reason: format!("tool server {name}: {}{advice}", transport::explain(error)),
+            pause: is_busy.then(|| transport::retry_after(error).unwrap_or_default()),
+        }
+    }
+}
+
+impl From<Unreachable> for Failure {
+    fn from(Unreachable { reason, pause }: Unreachable) -> Self {
+        if pause.is_some() { Self::Temporary { note: reason, pause } } else { Self::ToolsDown(reason) }
+    }
+}
+
+pub struct Connections<'a> {
+    servers: &'a Servers,
+    open: BTreeMap<String, Connection>,
+    /// The servers whose connection has failed.
+    lost: BTreeSet<String>,
+}
+
+impl<'a> Connections<'a> {
+    pub fn new(servers: &'a Servers) -> Self {
+        Self { servers, open: BTreeMap::new(), lost: BTreeSet::new() }
+    }
+
+    /// Connects to the servers that these patterns of `SERVER/TOOL` name. Returns all their tools that the file permits.
+    pub async fn open(
+        &mut self,
+        patterns: &[String],
+        rules: &Rules,
+        children: &Children,
+    ) -> Result<Vec<Tool>, Unreachable> {
+        let mut tools = Vec::new();
+        for (name, server) in self.servers.current().map_err(|error| Unreachable::in_file(&error))? {
+            if rules.name_server(&name) {
+                server.expect_tools();
+            }
+            // The name of a server can contain a slash.
+            let names_server =
+                |pattern: &String| pattern.match_indices('/').any(|(slash, _)| matches(&pattern[..slash], &name));
+            if patterns.iter().any(names_server) {
+                tools.extend(self.connect(&server, children).await?);
+            }
+        }
+        Ok(tools)
+    }
+
+    async fn connect(&mut self, server: &ToolServer, children: &Children) -> Result<Vec<Tool>, Unreachable> {
+        let name = &server.name;
+        self.open.remove(name);
+        let (connection, tools) =
+            server.connect(children).await.map_err(|error| Unreachable::of_server(name, &error))?;
+        self.open.insert(name.clone(), connection);
+        Ok(tools)
+    }
+
+    /// Connects again to the servers whose connection has failed, unless the file no longer has them.
+    pub async fn restore(&mut self, children: &Children) -> Result<(), Unreachable> {
+        while let Some(name) = self.lost.first().cloned() {
+            self.open.remove(&name);
+            if let Some(server) = self.servers.current().map_err(|error| Unreachable::in_file(&error))?.get(&name) {
+                self.connect(server, children).await?;
+            }
+            self.lost.remove(&name);
+        }
+        Ok(())
+    }
+
+    /// Connects before it asks the journal, so that a long outage adds nothing to the record.
+    pub async fn call(
+        &mut self,
+        tool: &Tool,
+        arguments: Value,
+        caller: &Caller<'_>,
+        children: &Children,
+    ) -> Result<Called, Failure> {
+        let path = tool.path();
+        if caller.may_reach(&path) {
+            if self.open.get(&tool.server).is_none_or(|connection| connection.mcp.is_transport_closed()) {
+                self.lost.insert(tool.server.clone());
+            }
+            self.restore(children).await?;
+            if !self.open.contains_key(&tool.server) {
+                return Ok(Called::Refused(format!("The tool server {} has been turned off.", tool.server)));
+            }
+        }
+        let call = Call { tool: &path, arguments, may_write: caller.rules.need_permission(tool) };
+        caller.call(call, |request| self.send(tool, request, caller)).await
+    }
+
+    async fn send(&mut self, tool: &Tool, request: Request, caller: &Caller<'_>) -> CallResult {
+        let Some(Connection { mcp, call_timeout, .. }) = self.open.get(&tool.server) else {
+            return CallResult::new(Outcome::NotMade, "the tool server is not connected");
+        };
+        if mcp.is_transport_closed() {
+            return CallResult::new(Outcome::NotMade, "the tool server has ended");
+        }
+        let mut call = CallToolRequestParams::new(tool.definition.name.clone());
+        call.arguments = request.arguments.as_object().cloned();
+        call.meta = Some(caller.meta(&request).into());
+        let answer = async {
+            // After the answer `input_required`, the service sends the request again. Its peer does not.
+            if caller.rules.need_permission(tool) {
+                mcp.peer().call_tool(call).await
+            } else {
+                mcp.call_tool(call).await
+            }
+        };
+        let error = match timeout(*call_timeout, Box::pin(answer)).await {
+            Ok(Ok(answer)) => return CallResult::of_answer(answer),
+            Ok(Err(error)) => anyhow::Error::from(error),
+            Err(_) => return CallResult::unknown("no answer"),
+        };
+        let result = CallResult::of_error(&error);
+        let keeps_session = result.outcome == Outcome::Failed
+            || matches!(error.downcast_ref(), Some(ServiceError::McpError(_)))
+            || transport::http_error(&error).and_then(transport::status) == Some(429);
+        if !keeps_session {
+            self.lost.insert(tool.server.clone());
+        }
+        result
+    }
+}

@@ -1,0 +1,123 @@
+//! MCP over HTTP to a tool server. A call is sent once, with exact numbers and a current token.
+
+use std::borrow::Cow;
+use std::path::Path;
+use std::sync::Arc;
+
+use futures_util::stream::BoxStream;
+use reqwest::redirect::{Action, Attempt, Policy};
+use reqwest::{Client, StatusCode};
+use rmcp::model::ClientJsonRpcMessage;
+use rmcp::transport::streamable_http_client::{
+    AuthRequiredError, SseError, StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpPostResponse,
+};
+use sse_stream::Sse;
+
+use crate::credentials::ClientCredentials;
+use crate::exact::{self, Headers};
+use crate::log::shorten;
+use crate::transport::{self, HttpError, Mcp};
+
+const REDIRECTS_MAX: usize = 5;
+const RESPONSE_BYTES_MAX: usize = 16 << 20;
+const ERROR_CHARS: usize = 2000;
+/// A shorter word of a header, such as `Bearer`, is no secret.
+const SECRET_BYTES_MIN: usize = 8;
+
+/// Keeps no idle connections. A request on one that the server has just closed has an unknown outcome, while a refused connection is proof.
+pub fn client(ca_file: Option<&Path>) -> anyhow::Result<Client> {
+    transport::http_with(ca_file, |builder| {
+        builder.pool_max_idle_per_host(0).retry(reqwest::retry::never()).redirect(Policy::custom(redirect))
+    })
+}
+
+/// Other statuses can follow an effect, and another origin must get neither credentials nor arguments.
+fn redirect(attempt: Attempt) -> Action {
+    let keeps_request = matches!(attempt.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
+    let keeps_origin = attempt.previous().iter().all(|url| url.origin() == attempt.url().origin());
+    if keeps_request && keeps_origin && attempt.previous().len() <= REDIRECTS_MAX {
+        attempt.follow()
+    } else {
+        attempt.stop()
+    }
+}
+
+#[derive(Clone)]
+pub struct ToolClient {
+    pub http: Client,
+    pub credentials: Option<Arc<ClientCredentials>>,
+}
+
+impl ToolClient {
+    pub async fn connect(&self, url: &str, headers: Headers) -> anyhow::Result<Mcp> {
+        // With a new session, rmcp would send the request again.
+        let config = StreamableHttpClientTransportConfig::with_uri(url).reinit_on_expired_session(false);
+        transport::connect(self, config.custom_headers(headers)).await
+    }
+
+    async fn token(&self) -> Result<Option<String>, HttpError> {
+        let Some(credentials) = &self.credentials else { return Ok(None) };
+        let token = credentials.token().await;
+        token.map(Some).map_err(|error| HttpError::AuthRequired(AuthRequiredError::new(format!("{error:#}"))))
+    }
+}
+
+impl StreamableHttpClient for ToolClient {
+    type Error = reqwest::Error;
+
+    async fn post_message(
+        &self,
+        uri: Arc<str>,
+        message: ClientJsonRpcMessage,
+        session: Option<Arc<str>>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Result<StreamableHttpPostResponse, HttpError> {
+        let token = self.token().await?;
+        let result = if exact::is_call(&message) {
+            let response = exact::post(&self.http, &uri, &message, session, token.clone(), headers.clone()).await?;
+            exact::read(response, RESPONSE_BYTES_MAX, |text| Cow::Borrowed(text)).await
+        } else {
+            self.http.post_message(uri, message, session, token.clone(), headers.clone()).await
+        };
+        if result.as_ref().is_err_and(|error| transport::status(error) == Some(401))
+            && let (Some(credentials), Some(token)) = (&self.credentials, &token)
+        {
+            credentials.discard(token).await;
+        }
+        result.map_err(|error| without_secrets(error, token.as_deref(), &headers))
+    }
+
+    async fn delete_session(
+        &self,
+        uri: Arc<str>,
+        session: Arc<str>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Result<(), HttpError> {
+        let token = self.token().await?;
+        self.http.delete_session(uri, session, token, headers).await
+    }
+
+    async fn get_stream(
+        &self,
+        uri: Arc<str>,
+        session: Option<Arc<str>>,
+        last_event: Option<String>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Result<BoxStream<'static, Result<Sse, SseError>>, HttpError> {
+        let token = self.token().await?;
+        self.http.get_stream(uri, session, last_event, token, headers).await
+    }
+}
+
+/// An error page can repeat the headers of the request, and its text goes to the record.
+fn without_secrets(error: HttpError, token: Option<&str>, headers: &Headers) -> HttpError {
+    let HttpError::UnexpectedServerResponse(text) = error else { return error };
+    let configured = headers.iter().filter(|(name, _)| !name.as_str().starts_with("mcp-"));
+    let words = configured.filter_map(|(_, value)| value.to_str().ok()).chain(token).flat_map(str::split_whitespace);
+    let secrets = words.filter(|word| word.len() >= SECRET_BYTES_MIN);
+    let text = secrets.fold(text.into_owned(), |text, secret| text.replace(secret, "[secret]"));
+    HttpError::UnexpectedServerResponse(shorten(&text, ERROR_CHARS).into())
+}

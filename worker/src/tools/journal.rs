@@ -1,0 +1,248 @@
+//! Records the tool calls of one claim at the server (TOOL-JOURNAL).
+//!
+//! A call that may write is made only after the server has accepted it. Reads are collected, and sent while the model thinks, or
+//! before the next write.
+
+use std::fmt::Display;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, timeout};
+
+use super::outcome::{CallResult, Outcome};
+use crate::answer::Failure;
+use crate::log::log;
+use crate::server::CallError;
+use crate::task::Usage;
+
+/// The server's limit for one batch.
+const READS_MAX: usize = 50;
+/// The server judges this much of a result by the rule of success, although it keeps less. Its calls can have at least 1 MiB.
+pub const RESULT_BYTES_MAX: usize = 512 << 10;
+const STRUCTURED_BYTES_MAX: usize = 256 << 10;
+/// More than the server keeps of a read, so that it knows that there was more.
+const SHORT_RESULT_CHARS: usize = 4097;
+/// A killed worker loses the reads and the tokens of about this time.
+const SEND_INTERVAL: Duration = Duration::from_secs(5);
+/// For what the work does not depend on.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(9);
+const LAST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Calls a tool of the server with the token of a claim.
+pub trait Holder: Display + Sync {
+    /// Without a limit, it tries for as long as a lease lasts.
+    fn record(
+        &self,
+        tool: &'static str,
+        arguments: Value,
+        limit: Option<Duration>,
+    ) -> BoxFuture<'_, Result<Value, CallError>>;
+}
+
+pub enum Begun {
+    Permitted(Permit),
+    Repeat(Recorded),
+    Refused(String),
+}
+
+/// The permission to make one call.
+#[derive(Deserialize)]
+pub struct Permit {
+    #[serde(rename = "call")]
+    number: u64,
+    pub key: String,
+    pub receipt: Option<String>,
+    /// By the rule with which the call is recorded. The claim may show an older one.
+    #[serde(rename = "keyArgument")]
+    pub key_argument: Option<String>,
+}
+
+/// What a repeat gets.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Recorded {
+    #[serde(flatten)]
+    pub result: CallResult,
+    by_person: bool,
+}
+
+impl Recorded {
+    pub fn explanation(&self) -> &'static str {
+        if self.by_person {
+            "This call was not made again: a person has confirmed that it happened. The result is that person's reference."
+        } else if self.result.outcome == Outcome::Done {
+            "This call was not made again: it has succeeded before, and this is its recorded result."
+        } else {
+            "This call was not made again: it has failed before, and may have had an effect. Only a person can allow a repeat."
+        }
+    }
+}
+
+pub struct Journal<'a> {
+    /// `None` if the server has no journal.
+    holder: Option<&'a dyn Holder>,
+    /// Whether the server has `quorate-outcomes-1`.
+    has_outcomes: bool,
+    /// How often a program has started in this claim. A model has one try, since its conversation lasts for the whole claim.
+    program_starts: AtomicU32,
+    unsent: Mutex<Unsent>,
+}
+
+struct Unsent {
+    reads: Vec<Value>,
+    /// An outcome that may not have reached the server.
+    outcome: Option<Value>,
+    since: Instant,
+}
+
+/// For a read, and for a server without `quorate-outcomes-1`. Such a server would count a call that was not made, so a person must see it.
+fn short_ending(result: &CallResult) -> Value {
+    let outcome = if result.outcome == Outcome::NotMade { Outcome::Unknown } else { result.outcome };
+    json!({ "outcome": outcome, "result": result.text.chars().take(SHORT_RESULT_CHARS).collect::<String>() })
+}
+
+fn ending(result: &CallResult, bytes_max: usize) -> Value {
+    let text = &result.text[..result.text.floor_char_boundary(bytes_max)];
+    let is_cut = result.is_cut || text.len() < result.text.len();
+    let mut ending = json!({ "outcome": result.outcome, "result": text, "resultCut": is_cut });
+    if let Some(status) = result.status {
+        ending["status"] = status.into();
+    }
+    ending
+}
+
+fn is_unrecordable(error: &CallError) -> bool {
+    error.is("invalid") || error.is("too_large")
+}
+
+impl<'a> Journal<'a> {
+    pub fn new(holder: &'a dyn Holder, has_outcomes: bool) -> Self {
+        Self { holder: Some(holder), has_outcomes, ..Self::absent() }
+    }
+
+    /// Records nothing, and permits everything.
+    pub fn absent() -> Self {
+        let unsent = Unsent { reads: Vec::new(), outcome: None, since: Instant::now() };
+        Self { holder: None, has_outcomes: false, program_starts: AtomicU32::new(0), unsent: Mutex::new(unsent) }
+    }
+
+    fn unsent(&self) -> MutexGuard<'_, Unsent> {
+        self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A program starts from its beginning, so its next calls repeat the earlier ones. Unlike `--tries`, this also counts after a wait.
+    pub fn start_program(&self) {
+        self.program_starts.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// `None` if the server has no journal.
+    pub async fn begin(&self, tool: &str, arguments: &Value) -> Result<Option<Begun>, Failure> {
+        let Some(holder) = self.holder else { return Ok(None) };
+        // The claim ends with this call if its outcome is unknown.
+        self.send_reads().await;
+        let mut call = json!({ "tool": tool, "arguments": arguments });
+        if self.has_outcomes {
+            let starts = self.program_starts.load(Ordering::Relaxed);
+            call["try"] = starts.max(1).into();
+            call["program"] = (starts > 0).into();
+        }
+        let begun =
+            match holder.record("quorate_begin_call", call, None).await {
+                Ok(answer) if answer["recorded"].is_null() => Permit::deserialize(answer).map(Begun::Permitted),
+                Ok(answer) => Recorded::deserialize(&answer["recorded"]).map(Begun::Repeat),
+                Err(CallError::Refused(refusal)) if refusal.issues == ["call_refused"] => {
+                    Ok(Begun::Refused(refusal.message))
+                }
+                Err(ref error @ CallError::Refused(ref refusal)) if is_unrecordable(error) => Ok(Begun::Refused(
+                    format!("The call cannot be recorded: {} {}", refusal.message, refusal.issues.join("; ")),
+                )),
+                Err(error) => return Err(Failure::Lost(error)),
+            };
+        let invalid = |error| CallError::Unavailable(format!("invalid result of quorate_begin_call: {error}"));
+        begun.map(Some).map_err(|error| Failure::Lost(invalid(error)))
+    }
+
+    /// Returns the outcome by the rule of success. Fails if the work must not go on.
+    pub async fn end(&self, permit: &Permit, result: &CallResult) -> Result<Outcome, Failure> {
+        let answer = if self.has_outcomes {
+            self.send_whole_ending(permit, result).await
+        } else {
+            self.send_ending(permit, short_ending(result)).await
+        };
+        let answer = answer.map_err(Failure::Lost)?;
+        if answer["escalated"] == true {
+            return Err(Failure::Lost(CallError::Unavailable(
+                "the outcome of a call is unknown, so a person has the step".into(),
+            )));
+        }
+        Ok(Outcome::deserialize(&answer["outcome"]).unwrap_or(result.outcome))
+    }
+
+    async fn send_whole_ending(&self, permit: &Permit, result: &CallResult) -> Result<Value, CallError> {
+        let mut whole = ending(result, RESULT_BYTES_MAX);
+        if let Some(data) = result.structured.as_ref().filter(|data| data.to_string().len() <= STRUCTURED_BYTES_MAX) {
+            whole["structured"] = data.clone();
+        }
+        match self.send_ending(permit, whole).await {
+            // The outcome must not get lost because the result is too deep for the server, or too large for its proxy.
+            Err(error) if is_unrecordable(&error) => self.send_ending(permit, ending(result, SHORT_RESULT_CHARS)).await,
+            answer => answer,
+        }
+    }
+
+    async fn send_ending(&self, permit: &Permit, mut ending: Value) -> Result<Value, CallError> {
+        let Some(holder) = self.holder else { return Ok(Value::Null) };
+        ending["call"] = permit.number.into();
+        self.unsent().outcome = Some(ending.clone());
+        let answer = holder.record("quorate_end_call", ending, None).await?;
+        self.unsent().outcome = None;
+        Ok(answer)
+    }
+
+    pub fn add_read(&self, tool: &str, arguments: Value, result: &CallResult) {
+        let mut read = short_ending(result);
+        read["tool"] = tool.into();
+        read["arguments"] = arguments;
+        self.unsent().reads.extend(self.holder.map(|_| read));
+    }
+
+    /// Sends the reads and the usage so far, unless that has just happened.
+    pub async fn catch_up(&self, usage: &Usage) {
+        let Some(holder) = self.holder.filter(|_| self.unsent().since.elapsed() >= SEND_INTERVAL) else { return };
+        self.unsent().since = Instant::now();
+        self.send_reads().await;
+        if usage.turns > 0 {
+            // The report at the end of the claim says if this fails.
+            drop(holder.record("quorate_report", usage.report(), Some(SHORT_TIMEOUT)).await);
+        }
+    }
+
+    pub async fn send_reads(&self) {
+        let Some(holder) = self.holder else { return };
+        let reads = std::mem::take(&mut self.unsent().reads);
+        for (number, batch) in reads.chunks(READS_MAX).enumerate() {
+            let Err(error) =
+                holder.record("quorate_record_reads", json!({ "calls": batch }), Some(SHORT_TIMEOUT)).await
+            else {
+                continue;
+            };
+            log!("cannot record {} reads of {holder}: {error}", batch.len());
+            if !matches!(error, CallError::Refused(_)) {
+                self.unsent().reads.splice(0..0, reads[number * READS_MAX..].iter().cloned());
+                return;
+            }
+        }
+    }
+
+    /// After the work was stopped. The server takes an outcome even if the claim is lost.
+    pub async fn send_last_outcome(&self) {
+        let outcome = self.unsent().outcome.take();
+        if let Some((holder, outcome)) = self.holder.zip(outcome) {
+            drop(timeout(LAST_TIMEOUT, holder.record("quorate_end_call", outcome, Some(LAST_TIMEOUT))).await);
+        }
+    }
+}

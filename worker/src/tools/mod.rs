@@ -1,0 +1,25 @@
+//! Calls outside tools, so that a call has at most one effect and a true outcome (TOOL-JOURNAL).
+//!
+//! Each call goes through [`Caller::call`]. It asks the `journal` for permission, adds the idempotency key, has the request sent once, and
+//! records what is known afterwards. [`Connections`] sends it to an MCP server, and `quorate call` to a program. `outcome` reads the
+//! evidence of both. This module knows nothing of models.
+
+mod caller;
+mod config;
+mod connections;
+mod filter;
+mod http;
+mod journal;
+mod key_argument;
+mod outcome;
+mod rules;
+mod servers;
+mod stdio;
+
+pub use self::caller::{Call, Called, Caller, Replay, Replayed, Request};
+pub use self::connections::Connections;
+pub use self::filter::{matches, matches_any};
+pub use self::journal::{Holder, Journal, RESULT_BYTES_MAX, Recorded};
+pub use self::outcome::{CallResult, Outcome};
+pub use self::rules::Rules;
+pub use self::servers::{Servers, Tool};

@@ -1,0 +1,192 @@
+//! Says what the evidence shows about a call.
+//!
+//! "Not made" needs proof, since the worker then makes the call again by itself. A guess may only turn "failed" into "unknown", which
+//! costs a question to a person.
+
+use std::io;
+use std::time::Duration;
+
+use rmcp::ServiceError;
+use rmcp::model::{CallToolResult, ErrorData};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::stdio;
+use crate::transport::{self, HttpError};
+
+/// The exit status with which a program says that it has sent nothing. It is the number of `ECONNREFUSED`. Common programs use the
+/// statuses of sysexits.h and all up to 101 (curl) also after an effect.
+const STATUS_NOT_MADE: u8 = 111;
+/// `EX_TEMPFAIL` of sysexits.h.
+const STATUS_UNKNOWN: u8 = 75;
+/// That of timeout(1).
+const STATUS_TIMED_OUT: u8 = 124;
+
+/// With these words, a proxy or a tool reports that it has lost the answer of the system behind it.
+const LOST_ANSWER: [&str; 20] = [
+    "timed out",
+    "timeout",
+    "time-out",
+    "etimedout",
+    "deadline exceeded",
+    "connection closed",
+    "closed connection",
+    "connection reset",
+    "connection lost",
+    "connection aborted",
+    "connection error",
+    "econnreset",
+    "disconnected",
+    "socket hang up",
+    "broken pipe",
+    "fetch failed",
+    "stream ended",
+    "session terminated",
+    "bad gateway",
+    "internal server error",
+];
+/// Servers of the official SDKs answer with status 400 and these words if they do not know a session.
+const UNKNOWN_SESSION: [&str; 2] = ["Bad Request: No valid session ID", "Bad Request: Server not initialized"];
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    /// The request has not reached the tool.
+    NotMade,
+    Done,
+    /// The tool has refused. It may have had an effect before.
+    Failed,
+    Unknown,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CallResult {
+    pub outcome: Outcome,
+    #[serde(rename = "result")]
+    pub text: String,
+    /// Whether `text` lacks a part of the answer.
+    #[serde(rename = "resultCut")]
+    pub is_cut: bool,
+    /// The exit status, if a program has made the call.
+    pub status: Option<u8>,
+    /// The structured content, unless `text` is its JSON.
+    #[serde(skip)]
+    pub structured: Option<Value>,
+    /// The time that a busy server has asked for.
+    #[serde(skip)]
+    pub pause: Option<Duration>,
+}
+
+impl CallResult {
+    pub fn new(outcome: Outcome, text: impl Into<String>) -> Self {
+        Self { outcome, text: text.into(), is_cut: false, status: None, structured: None, pause: None }
+    }
+
+    pub fn unknown(cause: &str) -> Self {
+        Self::new(Outcome::Unknown, format!("{cause}; the call may have taken effect"))
+    }
+
+    pub fn cut(&mut self, bytes_max: usize) {
+        self.is_cut |= self.text.len() > bytes_max;
+        self.text.truncate(self.text.floor_char_boundary(bytes_max));
+    }
+
+    /// `status` is `None` after a signal. A shell reports a signal to its child as a status above 128.
+    pub fn of_program(status: Option<u8>, output: &[u8]) -> Self {
+        let outcome = match status {
+            Some(STATUS_NOT_MADE) => {
+                return Self::new(Outcome::NotMade, format!("its program exited with status {STATUS_NOT_MADE}"));
+            }
+            Some(0) => Outcome::Done,
+            None | Some(STATUS_UNKNOWN | STATUS_TIMED_OUT | 129..=192) => Outcome::Unknown,
+            Some(_) => Outcome::Failed,
+        };
+        let is_cut = str::from_utf8(output).is_err();
+        Self { is_cut, status, ..Self::new(outcome, String::from_utf8_lossy(output)) }
+    }
+
+    /// The exit status for a script. A rule of success or a person can overrule the program.
+    pub fn exit_status(&self) -> u8 {
+        let own = self.status.filter(|status| *status != 0);
+        match self.outcome {
+            Outcome::NotMade => STATUS_NOT_MADE,
+            Outcome::Done => 0,
+            Outcome::Failed => own.unwrap_or(1),
+            Outcome::Unknown => own.unwrap_or(STATUS_UNKNOWN),
+        }
+    }
+
+    pub fn of_answer(answer: CallToolResult) -> Self {
+        let text = answer_text(&answer);
+        let outcome = if answer.is_error == Some(true) { outcome_of_refusal(&text) } else { Outcome::Done };
+        // The text has all digits of its numbers.
+        let structured = answer.structured_content.filter(|data| data.is_object() && !is_json_of(&text, data));
+        Self { structured, ..Self::new(outcome, text) }
+    }
+
+    pub fn of_error(error: &anyhow::Error) -> Self {
+        let cause = transport::explain(error);
+        if let Some(ServiceError::McpError(error)) = error.downcast_ref() {
+            return Self::new(outcome_of_rpc_error(error), cause);
+        }
+        let is_unsent = || error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()).any(stdio::is_unsent);
+        let outcome = match transport::http_error(error) {
+            Some(error) => outcome_of_http_error(error),
+            None if is_unsent() => Outcome::NotMade,
+            None => Outcome::Unknown,
+        };
+        if outcome == Outcome::Unknown {
+            return Self::unknown(&format!("the tool server has failed ({cause}), and has lost its state"));
+        }
+        Self { pause: transport::retry_after(error), ..Self::new(outcome, cause) }
+    }
+}
+
+fn outcome_of_refusal(text: &str) -> Outcome {
+    let text = text.to_lowercase();
+    if LOST_ANSWER.iter().any(|words| text.contains(words)) { Outcome::Unknown } else { Outcome::Failed }
+}
+
+fn outcome_of_rpc_error(error: &ErrorData) -> Outcome {
+    match error.code.0 {
+        // Internal errors, time-outs and closed connections. The Python SDK also uses 0 and the statuses of HTTP.
+        -32603 | -32099..=-32000 | 0 | 408 | 500..=599 => Outcome::Unknown,
+        _ => outcome_of_refusal(&error.message),
+    }
+}
+
+/// A proxy can answer with any status from 500 on after it has passed the request on.
+fn outcome_of_http_error(error: &HttpError) -> Outcome {
+    if let HttpError::Client(cause) = error {
+        return if cause.is_connect() { Outcome::NotMade } else { Outcome::Unknown };
+    }
+    let text = error.to_string();
+    match transport::status(error) {
+        _ if matches!(error, HttpError::SessionExpired) => Outcome::NotMade,
+        Some(401 | 429) => Outcome::NotMade,
+        Some(400) if UNKNOWN_SESSION.iter().any(|words| text.contains(words)) => Outcome::NotMade,
+        Some(400..=407 | 410..=422) => outcome_of_refusal(&text),
+        Some(_) | None => Outcome::Unknown,
+    }
+}
+
+fn is_json_of(text: &str, data: &Value) -> bool {
+    serde_json::from_str::<Value>(text).is_ok_and(|value| value == *data)
+}
+
+fn answer_text(answer: &CallToolResult) -> String {
+    let mut parts: Vec<_> = answer.content.iter().map(|block| block_text(&json!(block))).collect();
+    // Most servers repeat the data in the text, and some wrap a plain text as `result`.
+    if let Some(data) = &answer.structured_content
+        && !parts.iter().any(|part| is_json_of(part, data) || *data == json!({ "result": part }))
+    {
+        parts.push(data.to_string());
+    }
+    parts.join("\n")
+}
+
+fn block_text(block: &Value) -> String {
+    let text = ["/text", "/resource/text", "/uri"].into_iter().find_map(|pointer| block.pointer(pointer)?.as_str());
+    text.map_or_else(|| format!("[Content of type {} cannot be shown.]", block["type"]), str::to_owned)
+}

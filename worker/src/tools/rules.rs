@@ -1,0 +1,67 @@
+//! What the bindings say about the tools of a step: `extensions.tools` of its claim. The server enforces them.
+
+use serde_json::{Map, Value};
+
+use super::key_argument;
+use super::servers::Tool;
+use crate::task::Task;
+
+#[derive(Default)]
+pub struct Rules(Value);
+
+impl Rules {
+    pub fn of(task: &Task) -> Self {
+        Self(task.claim.extensions["tools"].clone())
+    }
+
+    pub fn exist(&self) -> bool {
+        self.0.is_object()
+    }
+
+    /// Whether a rule has a field that only a server with `quorate-outcomes-1` knows.
+    pub fn need_outcomes(&self) -> bool {
+        let mut rules = self.0["only"].as_object().into_iter().flat_map(Map::values);
+        rules.any(|rule| ["success", "required", "key_argument"].iter().any(|field| rule.get(field).is_some()))
+    }
+
+    pub fn name_server(&self, server: &str) -> bool {
+        let mut tools = self.0["only"].as_object().into_iter().flat_map(Map::keys);
+        tools.any(|tool| tool.rsplit_once('/').is_some_and(|(own, _)| own == server))
+    }
+
+    /// Whether a failed call is made again without a person.
+    pub fn is_repeatable(&self, tool: &str) -> bool {
+        self.0["only"][tool]["repeatable"] == true || self.0["writes"][tool] == false
+    }
+
+    pub fn key_argument(&self, tool: &str) -> Option<&str> {
+        self.0["only"][tool]["key_argument"].as_str()
+    }
+
+    /// Whether the step lacks this tool, so that an agent should not be told of it.
+    pub fn withhold(&self, tool: &Tool) -> bool {
+        match self.0["only"].as_object() {
+            Some(only) => !only.contains_key(&tool.path()),
+            None => self.exist() && self.may_write(tool),
+        }
+    }
+
+    /// Whether the server must accept a call first. It also records an attempt to call a withheld tool.
+    pub fn need_permission(&self, tool: &Tool) -> bool {
+        self.may_write(tool) || self.withhold(tool)
+    }
+
+    fn may_write(&self, tool: &Tool) -> bool {
+        let hint = tool.definition.annotations.as_ref().and_then(|hints| hints.read_only_hint);
+        self.0["writes"][tool.path()].as_bool().unwrap_or(hint != Some(true))
+    }
+
+    /// The schema of the arguments that an agent chooses.
+    pub fn schema(&self, tool: &Tool) -> Map<String, Value> {
+        let mut schema = Value::Object((*tool.definition.input_schema).clone());
+        if let Some(pointer) = self.key_argument(&tool.path()) {
+            key_argument::hide(&mut schema, pointer);
+        }
+        schema.as_object_mut().map(std::mem::take).unwrap_or_default()
+    }
+}

@@ -1,0 +1,174 @@
+//! The tool servers of a worker, and how it starts one or connects to it.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use rmcp::model::ProtocolVersion;
+use rmcp::service::{ClientLifecycleMode, ClientServiceExt};
+use tokio::time::timeout;
+
+use super::config::{self, ServerConfig};
+use super::http::{self, ToolClient};
+use super::stdio::Pipes;
+use crate::child::{self, Child, Children, Exit};
+use crate::credentials::{ClientCredentials, Secret};
+use crate::log::log;
+use crate::transport::Mcp;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
+
+#[derive(Clone)]
+pub struct Tool {
+    pub server: String,
+    pub definition: rmcp::model::Tool,
+}
+
+impl Tool {
+    /// As bindings and `--tool` name it.
+    pub fn path(&self) -> String {
+        format!("{}/{}", self.server, self.definition.name)
+    }
+}
+
+type ByName = BTreeMap<String, Arc<ToolServer>>;
+
+/// The default has no servers.
+#[derive(Default)]
+pub struct Servers {
+    source: Option<Source>,
+    known: Mutex<ByName>,
+}
+
+struct Source {
+    file: PathBuf,
+    http: reqwest::Client,
+}
+
+impl Source {
+    /// An unchanged server keeps its token.
+    fn read(&self, known: &ByName) -> anyhow::Result<ByName> {
+        let servers = config::read(&self.file)?.into_iter().map(|(name, config)| {
+            let same = known.get(&name).filter(|server| server.config == config).cloned();
+            let server = same.unwrap_or_else(|| Arc::new(ToolServer::new(name.clone(), config, &self.http)));
+            (name, server)
+        });
+        Ok(servers.collect())
+    }
+}
+
+impl Servers {
+    pub fn new(file: &Path, ca_file: Option<&Path>) -> anyhow::Result<Self> {
+        let source = Source { file: file.to_owned(), http: http::client(ca_file)? };
+        Ok(Self { known: source.read(&ByName::new())?.into(), source: Some(source) })
+    }
+
+    /// Reads the file again, since it can have a new token. A pipe or a deleted file keeps its last content.
+    pub fn current(&self) -> anyhow::Result<ByName> {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(source) = self.source.as_ref().filter(|source| source.file.is_file()) {
+            *known = source.read(&known)?;
+        }
+        Ok(known.clone())
+    }
+}
+
+pub struct ToolServer {
+    pub name: String,
+    config: ServerConfig,
+    client: ToolClient,
+    /// Whether its program last started with `server/discover` of MCP 2026-07-28.
+    discovers: AtomicBool,
+    /// Whether it has listed a tool, or bindings name one.
+    must_have_tools: AtomicBool,
+}
+
+/// Dropping it stops a server that the worker has started.
+pub struct Connection {
+    pub mcp: Mcp,
+    pub call_timeout: Duration,
+    _process: Option<Exit>,
+}
+
+impl ToolServer {
+    fn new(name: String, config: ServerConfig, http: &reqwest::Client) -> Self {
+        for key in &config.ignored {
+            log!("--mcp-config: {name}: the key {key} has no effect");
+        }
+        let credentials = config.grant.clone().map(|grant| {
+            Arc::new(ClientCredentials::new(http, grant.url, grant.id, Secret::Fixed(grant.secret), grant.parameters))
+        });
+        let client = ToolClient { http: http.clone(), credentials };
+        Self { name, config, client, discovers: false.into(), must_have_tools: false.into() }
+    }
+
+    pub fn expect_tools(&self) {
+        self.must_have_tools.store(true, Ordering::Relaxed);
+    }
+
+    /// Also returns the tools that the file permits.
+    pub async fn connect(&self, children: &Children) -> anyhow::Result<(Connection, Vec<Tool>)> {
+        let connect = async {
+            let connection = match (&self.config.command, &self.config.url) {
+                (Some(program), None) => self.start(program, children).await?,
+                (None, Some(url)) => self.dial(url).await?,
+                (Some(_), Some(_)) | (None, None) => bail!("set either command or url"),
+            };
+            let tools = self.permitted(connection.mcp.list_all_tools().await?)?;
+            Ok((connection, tools))
+        };
+        timeout(CONNECT_TIMEOUT, Box::pin(connect)).await.context("no answer")?
+    }
+
+    fn permitted(&self, offered: Vec<rmcp::model::Tool>) -> anyhow::Result<Vec<Tool>> {
+        // A proxy can answer with an empty list while the server behind it is down.
+        let must_have_tools = self.must_have_tools.fetch_or(!offered.is_empty(), Ordering::Relaxed);
+        ensure!(!(must_have_tools && offered.is_empty()), "it lists no tools");
+        self.config.filter.check(&offered.iter().map(|tool| tool.name.to_string()).collect::<Vec<_>>())?;
+        let permitted = offered.into_iter().filter(|tool| self.config.filter.permits(&tool.name));
+        Ok(permitted.map(|definition| Tool { server: self.name.clone(), definition }).collect())
+    }
+
+    /// Some programs exit at a first request that they do not know, so each handshake gets its own process.
+    async fn start(&self, program: &str, children: &Children) -> anyhow::Result<Connection> {
+        let discovers = self.discovers.load(Ordering::Relaxed);
+        let first_error = match self.spawn(program, discovers, children).await {
+            Ok(connection) => return Ok(connection),
+            Err(error) => error,
+        };
+        let connection = self.spawn(program, !discovers, children).await.map_err(|_| first_error)?;
+        self.discovers.store(!discovers, Ordering::Relaxed);
+        Ok(connection)
+    }
+
+    async fn spawn(&self, program: &str, discovers: bool, children: &Children) -> anyhow::Result<Connection> {
+        let mut command = child::command(&child::find_program(program.as_ref())?, None);
+        command.args(&self.config.args).env_remove("OPENAI_API_KEY").envs(&self.config.env);
+        if let Some(folder) = &self.config.cwd {
+            command.current_dir(folder);
+        }
+        let Child { stdin, stdout, stderr, exit } = children.spawn(command)?;
+        children.log(&self.name, stderr);
+        let lifecycle = if discovers {
+            ClientLifecycleMode::Discover { preferred_versions: vec![ProtocolVersion::LATEST] }
+        } else {
+            ClientLifecycleMode::Initialize
+        };
+        let mcp = Box::pin(().serve_with_lifecycle(Pipes::new(stdin, stdout), lifecycle)).await?;
+        Ok(Connection { mcp, call_timeout: self.config.call_timeout, _process: Some(exit) })
+    }
+
+    async fn dial(&self, url: &str) -> anyhow::Result<Connection> {
+        crate::args::url(url).map_err(|error| anyhow!("url: {error}"))?;
+        let mut headers = HashMap::new();
+        for (name, value) in &self.config.headers {
+            let error = || format!("the header {name} is invalid");
+            headers.insert(name.parse().with_context(error)?, value.parse().with_context(error)?);
+        }
+        let mcp = self.client.connect(url, headers).await?;
+        Ok(Connection { mcp, call_timeout: self.config.call_timeout, _process: None })
+    }
+}

@@ -1,0 +1,68 @@
+//! Workers and servers of the last release, with those of this tree. tests/faults/upgrade-proof runs these tests.
+
+use std::path::PathBuf;
+
+use quorate_load::cluster::Cluster;
+
+use crate::bank::{Bank, Route, outcomes, paying_script, payments, pays, publish_with_rule, variable};
+use crate::chat::{RESULT, converse, says};
+use crate::fixture::{DONE, Fixture, LONG_LEASE_S, assert_contains, binary, eventually};
+use crate::refunds::CONFIG;
+
+fn release() -> PathBuf {
+    variable("RELEASE_BINARY").into()
+}
+
+async fn pays_once(fixture: &Fixture) {
+    let _bank = Bank::new(fixture, Route::Stdio).await;
+    publish_with_rule(fixture, "bound", "{ calls: 1 }");
+    let run = fixture.start("bound", "A").await;
+    let requests = converse(fixture, CONFIG, &[pays("A"), pays("A"), says(RESULT)]).await;
+    assert_contains(requests[2].last_text(), "may call shop/refund once");
+    fixture.accepted(&run).await;
+
+    let run = fixture.start("job", "B").await;
+    paying_script(fixture, &format!("pay >&2; first && exit 75; {DONE}"));
+    let _worker = fixture.worker("-- ./script");
+    fixture.accepted(&run).await;
+    assert_eq!(outcomes(fixture, &run), "done");
+    assert_eq!(["A", "B"].map(|order| payments(fixture, order).len()), [1, 1]);
+}
+
+#[tokio::test]
+#[ignore = "needs the last release: make upgrade-proof"]
+async fn its_worker_pays_once() {
+    let mut fixture = Fixture::new(1, LONG_LEASE_S).await;
+    fixture.worker_binary = release();
+    pays_once(&fixture).await;
+}
+
+#[tokio::test]
+#[ignore = "needs the last release: make upgrade-proof"]
+async fn a_worker_uses_its_server_and_notices_the_upgrade() {
+    let mut fixture = Fixture::with_server(&release(), 3, LONG_LEASE_S).await;
+    pays_once(&fixture).await;
+    paying_script(&fixture, &format!("pay; echo $? >status; first && exit 1; {DONE}"));
+    let _worker = fixture.worker("-- ./script");
+    fixture.write("down", "");
+    let run = fixture.start("bound", "C").await;
+    assert_contains(&fixture.escalated(&run).await, "is unknown");
+    std::fs::remove_file(fixture.path("down")).unwrap();
+
+    for index in 0..3 {
+        let node = &mut fixture.cluster.nodes[index];
+        node.set("cluster", "upgrade_after_s", 0.into()).unwrap();
+        node.process.terminate().await.unwrap();
+        node.process.replace_binary(&binary());
+        node.process.start().unwrap();
+        fixture.cluster.wait_until_ready().await.unwrap();
+    }
+    eventually("a recorded result in a second try", async || {
+        tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+        let order = uuid::Uuid::new_v4().to_string();
+        fixture.accepted(&fixture.start("bound", &order).await).await;
+        assert_eq!(payments(&fixture, &order).len(), 1);
+        fixture.read("status") == "0\n"
+    })
+    .await;
+}
