@@ -65,15 +65,15 @@ impl Listener {
     async fn answer(&mut self, question: Question, lines: &mut Lines, caller: &Caller<'_>) -> Result<Ending, Failure> {
         let Question { tool, arguments, discards_output } = question;
         let call = Call { tool: &tool, arguments, may_write: true };
-        let called = caller.call(call, |request| self.run(request, lines)).await?;
+        let attempt = caller.call(call, |request| self.run(request, lines)).await?;
         self.failed = None;
-        if let Called::Made(result) | Called::Recorded(Recorded { result, .. }) = &called
+        if let Called::Made(result) | Called::Recorded(Recorded { result, .. }) = &attempt
             && result.outcome == Outcome::Failed
             && !caller.rules.is_repeatable(&tool)
         {
             self.failed = Some(FailedCall { tool: tool.clone(), status: result.exit_status() });
         }
-        Ok(match called {
+        Ok(match attempt {
             Called::Made(result) => {
                 let is_overruled = result.status == Some(0) && result.outcome != Outcome::Done;
                 let note = is_overruled.then(|| format!("The output does not meet the rule of success of {tool}."));
