@@ -42,13 +42,13 @@ pub(super) struct Live {
 }
 
 impl Live {
-    /// `None` after the run's end. Read `revision` before the rest of the page, so that no change is missed.
-    pub(super) fn new(web: &Web, visitor: &Visitor, run: &FoundRun, revision: u64) -> Option<Self> {
+    /// Read `revision` before the rest of the page, so that no change is missed.
+    pub(super) fn new(web: &Web, visitor: &Visitor, run: &FoundRun, revision: u64) -> Self {
         let lacks_agent = lacks_agent(web, visitor, run);
-        (!run.open.is_empty()).then(|| Self {
+        Self {
             address: format!("/runs/{}/changes?revision={revision}&lacks_agent={lacks_agent}", run.id),
             worker_command: lacks_agent.then(|| worker_command(web, visitor, run)),
-        })
+        }
     }
 }
 

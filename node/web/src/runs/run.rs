@@ -155,11 +155,13 @@ async fn show(
     let shown: BTreeSet<_> = timeline.iter().filter_map(|row| row.anchor.clone()).collect();
     let steps = process.iter().flat_map(|process| &process.steps).filter(|step| !shown.contains(&step.id));
     let ended = view.run.ended.as_ref();
+    // The view was read first. If the run has ended since, the page shows a mix of both states, and must load once more.
+    let is_live = ended.is_none() && choice.print.is_none() && choice.before.is_none();
     let name = name(&found, titles);
     let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(html(&RunPage {
         guide: Guide::for_run(&visitor, &view, &story).filter(|_| choice.print.is_none()),
-        live: Live::new(&web, &visitor, &found, revision).filter(|_| choice.print.is_none() && choice.before.is_none()),
+        live: is_live.then(|| Live::new(&web, &visitor, &found, revision)),
         frame: visitor.frame(&name, Section::Runs),
         name,
         process: titles.process(&found.process),
