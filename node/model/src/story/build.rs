@@ -393,7 +393,7 @@ impl Builder<'_> {
     }
 
     fn add_receipt(&mut self, change: &Change, step: &str, expires: &str) {
-        let text = format!("valid until {}", self.wording.moment(expires));
+        let text = format!("valid until {} at the latest", self.wording.moment(expires));
         self.open_try(change, step).entry.line(RECEIPT, text);
     }
 
