@@ -84,7 +84,11 @@ async function unclearNumberIsAskedAbout(page) {
 
 async function slowDoubleClickCompletesOneTask(site) {
   const { fin, server } = site;
-  const runs = [await openTask(site, "site-round"), await openTask(site, "site-round"), await openTask(site, "site-round")];
+  const runs = [await openTask(site, "site-round")];
+  const firstTask = fin.url();
+  runs.push(await openTask(site, "site-round"), await openTask(site, "site-round"));
+  // After the last item of the list, the inbox would open.
+  await fin.goto(firstTask);
   await complete(fin).click();
   await fin.getByText(/^You completed/).waitFor();
   // The task that has opened by itself has its button only after a choice.
