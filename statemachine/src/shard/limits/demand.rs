@@ -79,11 +79,26 @@ fn comparable(value: &Value) -> Option<String> {
     Some(plain).filter(|plain| !plain.is_empty())
 }
 
-/// Turns wide forms into ASCII, and the capitals of Latin-1 into small letters.
+/// Turns wide forms into ASCII, and the capitals of Europe's Latin, Greek and Cyrillic alphabets into small letters.
 fn folded(c: char) -> char {
     let shifted = match c {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0),
-        '\u{c0}'..='\u{de}' => char::from_u32(u32::from(c) + 0x20),
+        'À'..='Þ' | 'Α'..='Ϋ' | 'А'..='Я' => char::from_u32(u32::from(c) + 0x20),
+        'Ѐ'..='Џ' => char::from_u32(u32::from(c) + 0x50),
+        'İ' | 'ı' => Some('i'),
+        'Ÿ' => Some('ÿ'),
+        'ς' => Some('σ'),
+        // Greek in capitals has no accents.
+        'Ά' | 'ά' => Some('α'),
+        'Έ' | 'έ' => Some('ε'),
+        'Ή' | 'ή' => Some('η'),
+        'Ί' | 'ί' => Some('ι'),
+        'Ό' | 'ό' => Some('ο'),
+        'Ύ' | 'ύ' => Some('υ'),
+        'Ώ' | 'ώ' => Some('ω'),
+        // Here each small letter follows its capital, at an odd code and then at an even one.
+        'Ā'..='į' | 'Ĳ'..='ķ' | 'Ŋ'..='ŷ' | 'Ș'..='ț' | 'Ґ' => char::from_u32(u32::from(c) | 1),
+        'Ĺ'..='ň' | 'Ź'..='ž' => char::from_u32(u32::from(c).next_multiple_of(2)),
         _ => None,
     };
     shifted.unwrap_or(c).to_ascii_lowercase()
@@ -109,5 +124,16 @@ mod tests {
         assert_eq!(comparable(&4711_u64.into()), of("004711"));
         assert_eq!([of("INV-402"), of("0")], [Some("inv402".to_owned()), Some("0".to_owned())]);
         assert_eq!([of(" - "), comparable(&Value::Null), comparable(&true.into())], [None, None, None]);
+    }
+
+    #[test]
+    fn case_does_not_count_in_other_alphabets() {
+        let of = |text: &str| comparable(&text.into());
+        for small in ["счёт-42", "ґїє", "τιμολόγιος 7", "łódź żółć", "účtenka řž", "győr", "șț", "ığş", "ļņķ", "ÿ"]
+        {
+            assert_eq!(of(small), of(&small.to_uppercase()), "{small}");
+        }
+        assert_eq!(of("τιμολόγιο"), of("ΤΙΜΟΛΟΓΙΟ"));
+        assert_ne!(of("ł"), of("ń"));
     }
 }
