@@ -4,6 +4,7 @@
 //! replicas that get the same call at the same moment start one run, and neither has to remember it. For example, a client times out and
 //! repeats a refund. Both replicas find no earlier run, and both start `held-DIGEST-first`.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use agentprocess::json;
@@ -202,17 +203,19 @@ impl Holding<'_> {
             if let Some(last) = last.as_ref().filter(|last| self.repeats(last)) {
                 return Ok((last.clone(), true));
             }
-            if self.open_calls().await? >= self.gateway.args.max_held.into() {
-                // The same call may have been started since the first look.
-                return match self.last().await?.filter(|last| self.repeats(last)) {
-                    Some(last) => Ok((last, true)),
-                    None => Err(self.too_many()),
-                };
-            }
             rounds_left -= 1;
-            match self.start(last.as_ref()).await {
+            let agent = self.inputs["agent"].as_str().unwrap_or_default();
+            let limit = self.gateway.args.max_held.into();
+            let start = Box::pin(self.start(last.as_ref()));
+            match self.gateway.admission.admit(agent, limit, || Box::pin(self.open_calls()), start).await {
+                Ok(Some(call)) => return Ok((call, false)),
+                Ok(None) => {
+                    // The same call may have been started since the first look.
+                    let same = self.last().await?.filter(|last| self.repeats(last));
+                    return same.map(|call| (call, true)).ok_or_else(|| self.too_many());
+                }
                 Err(error) if error.is("conflict") && rounds_left > 0 => (),
-                started => return started.map(|call| (call, false)),
+                Err(error) => return Err(error),
             }
         }
     }
@@ -244,22 +247,22 @@ impl Holding<'_> {
 
     /// It stops counting at the limit.
     async fn open_calls(&self) -> Result<usize, CallError> {
-        let count = async |state: &str| {
+        let mut open = BTreeSet::new();
+        // In the order of a new run's states, so that one that moves on meanwhile is not missed.
+        for state in ["active", "waiting"] {
             let inputs = json!({ "agent": self.inputs["agent"] });
             let mut filter = json!({ "process": self.process, "state": state, "inputs": inputs, "limit": 100 });
-            let mut count = 0;
-            loop {
+            while open.len() < usize::from(self.gateway.args.max_held) {
                 let mut page = self.call("list_runs", filter.clone()).await?;
-                let found = page["items"].as_array().map_or(0, Vec::len);
-                count += found;
                 filter["cursor"] = page["nextCursor"].take();
-                if found == 0 || filter["cursor"].is_null() || count >= self.gateway.args.max_held.into() {
-                    return Ok::<_, CallError>(count);
+                let runs = page["items"].as_array().map_or(&[][..], Vec::as_slice);
+                open.extend(runs.iter().map(|run| run["id"].to_string()));
+                if runs.is_empty() || filter["cursor"].is_null() {
+                    break;
                 }
             }
-        };
-        let (active, waiting) = tokio::try_join!(count("active"), count("waiting"))?;
-        Ok(active + waiting)
+        }
+        Ok(open.len())
     }
 
     fn too_many(&self) -> CallError {

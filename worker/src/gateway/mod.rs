@@ -7,6 +7,7 @@
 //! A gateway keeps nothing between two requests but connections. All that a later request needs is in the cluster.
 
 mod accepted;
+mod admission;
 mod args;
 mod claim;
 mod cluster;
@@ -32,6 +33,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::accepted::Accepted;
+use self::admission::Admission;
 pub use self::args::GatewayArgs;
 use self::cluster::Cluster;
 use self::metrics::Metrics;
@@ -55,6 +57,7 @@ pub struct Gateway {
     accepted: Accepted,
     toolbox: Arc<Toolbox>,
     pool: Pool,
+    admission: Admission,
     metrics: Arc<Metrics>,
     status: Mutex<Status>,
     /// The calls and steps that a stop waits for.
@@ -95,6 +98,7 @@ impl Gateway {
             public_url: public_url.trim_end_matches('/').to_owned(),
             cluster: Cluster::new(&args.connection, metrics.cluster_failures.clone())?,
             pool: Pool::start(&toolbox, &accepted, args.max_calls, &metrics),
+            admission: Admission::default(),
             args,
             accepted,
             toolbox,

@@ -106,6 +106,22 @@ async fn the_agent_learns_why_a_call_was_not_made() {
 }
 
 #[tokio::test]
+async fn calls_that_arrive_together_stay_within_the_limit() {
+    let mut site = Site::new().await;
+    site.hold_with("{}");
+    let agent = site.start(&format!("{HOLD} --max-held 3")).await;
+    join_all((1..=12).map(|amount| agent.call(PAY, payment(amount)))).await;
+
+    // Repeats show what became of each, also if a busy machine has delayed its first answer.
+    let mut refused = 0;
+    for amount in 1..=12 {
+        let answer = agent.call(PAY, payment(amount)).await;
+        refused += usize::from(answer.0.to_string().contains("You have 3 calls"));
+    }
+    assert_eq!(refused, 9);
+}
+
+#[tokio::test]
 async fn the_agent_learns_the_error_of_its_tool_and_that_an_owner_has_skipped_the_call() {
     let mut site = Site::new().await;
     site.hold_with("{ success: { text: { contains: booked } } }");
