@@ -172,9 +172,10 @@ bench-gateway: ## Compare the time that the gateway adds with FastMCP and Contex
 	@$(if $(BINARY),,scripts/setup --archive && . scripts/env && cargo build --locked --release -p quorate &&) \
 	  timeout --foreground 3600 python3 -B tests/services/gateway/bench.py --binary "$(or $(BINARY),$$CARGO_TARGET_DIR/release/quorate)" $(ARGS)
 
-bench-reconcile: ## Measure `audit reconcile` with a million lines and as many calls (CALLS=1000000)
-	@scripts/setup --archive && . scripts/env && \
-	  cargo test --locked --release -p quorate --test cli a_million_lines -- --ignored --nocapture
+bench-reconcile: ## Measure `audit reconcile` with a million lines and as many calls (CALLS=1000000, BINARY=)
+	@scripts/setup --archive && . scripts/env && $(if $(BINARY),,cargo build --locked --release -p quorate &&) \
+	  QUORATE_BINARY="$(or $(abspath $(BINARY)),$$CARGO_TARGET_DIR/release/quorate)" \
+	  cargo test --locked --workspace --test cli a_million_lines -- --ignored --nocapture
 
 bench-backtest: setup ## Measure the time and the memory of a backtest with 1,000 cases
 	@tests/services/worker-proof backtest

@@ -1,8 +1,10 @@
 //! How `audit reconcile` pairs lines with calls.
 
 use std::fmt::Write as _;
+use std::process::Command;
 use std::time::Instant;
 
+use super::super::binary::status_and_text;
 use super::*;
 
 const MONTH: [&str; 4] = ["--since", "2027-03-01", "--until", "2027-04-01"];
@@ -146,9 +148,10 @@ fn a_million_lines() {
     let folder = Folder::new();
     let log = folder.file("log.jsonl", &signed((0..count).flat_map(call), &march()));
     let rows = folder.file("statement.csv", &rows);
+    let mut command = Command::new(std::env::var("QUORATE_BINARY").unwrap());
+    command.args(["audit", "reconcile"]).args([log, rows]).args(MONTH);
     let start = Instant::now();
-    let (_, out, err) =
-        run(&[&["audit", "reconcile", log.to_str().unwrap(), rows.to_str().unwrap()], &MONTH[..]].concat());
+    let (_, out, err) = status_and_text(&command.output().unwrap());
     println!("{count} lines and {count} calls: {:.1} s", start.elapsed().as_secs_f64());
     assert!(out.contains(&format!("Agreed: {}. Differences: 2.", count - 1)), "{out}{err}");
 }
