@@ -82,8 +82,9 @@ def as_held_calls(bed: Bed, agent: Agent, task: Task) -> list[str]:
         check_and_approve(bed, runs[-1], [call])
         result = agent.finish(first)
         [payment] = [entry["payment"] for entry in bank.ledger(bed) if entry["meta"]["quorate/run"] == runs[-1]]
-        for answer in [result, agent.call(tool, arguments)]:
-            assert answer.held == {"id": runs[-1], "state": "done"} and payment in answer.text, answer
+        for answer, is_repeat in [(result, False), (agent.call(tool, arguments), True)]:
+            assert answer.held == {"id": runs[-1], "state": "done", "isRepeat": is_repeat}, answer
+            assert payment in answer.text, answer
     return runs
 
 

@@ -81,7 +81,7 @@ def check_refusal(bed: Bed, apis: Apis, agent: Agent) -> None:
     finally:
         apis.refuses = False
     assert bed.admin(f"/runs/{run}/actions")["actions"][0]["state"] in ("failed", "unknown")
-    assert agent.call("europe__create_refund", arguments).held == {"id": run, "state": "waiting"}
+    assert agent.call("europe__create_refund", arguments).held == {"id": run, "state": "waiting", "isRepeat": True}
 
 
 def prove(bed: Bed, apis: Apis) -> None:
