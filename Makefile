@@ -234,7 +234,7 @@ worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart,
 
 ##@ Packages
 
-install-proof: ## Install from the package and with cargo, and run the README's example (ONLY=package or cargo, BINARY=)
+install-proof: ## Install from the package and with cargo, and run the README's example and the gateway's guide (ONLY=package or cargo, BINARY=)
 	@scripts/setup --package
 	@BINARY="$(BINARY)" tests/packages/install-proof $(ONLY)
 
