@@ -259,6 +259,7 @@ impl Dev {
             let header = format!("Authorization: Bearer $({program} token --agent assistant{data})");
             println!("Next: connect an agent to the gateway, with the token of an agent. For Claude Code:");
             println!("  claude mcp add --transport http company {} --header \"{header}\"", quote(url));
+            println!("If it does no steps of processes, add ?tools=none to that URL for a shorter list of tools.");
             println!("To approve its calls, open the first address, and choose fin@example.com.");
             return;
         }

@@ -1,6 +1,6 @@
 //! The commands of `quorate runs` that give steps back to the agents.
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use quorate_model::admin::{
     EndClaimRequest, EndedClaim, EscalationGroup, EscalationGroups, FreeCallRequest, FreedCall, ReturnGroupRequest,
@@ -191,6 +191,10 @@ impl Return {
         let is_closed = |issues: &[String]| issues == ["run_ended"] || issues == ["not_open"];
         let is_complete = all.failed.iter().all(|failed| is_closed(&failed.error.issues))
             && (!all.has_more || (limit.is_some() && all.returned.len() >= count));
+        if let Some(failed) = all.failed.iter().find(|failed| failed.error.issues == ["needs_decision"]) {
+            let show = suggest(&format!("runs show {}", failed.run));
+            bail!("some steps must be decided one by one; to see the first question and who decides it: {show}");
+        }
         ensure!(is_complete, "some steps may still be escalated; repeat the command");
         if listed.has_more && limit.is_none() {
             eprintln!(

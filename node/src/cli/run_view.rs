@@ -130,10 +130,17 @@ fn held_text(context: &RunContext) -> String {
     format!("\n\n{}", lines.join("\n"))
 }
 
-/// A line about the open request to stop the run, or nothing.
+/// A line for each pause of the run's writes, and for the open request to stop it.
 fn stop_text(context: &RunContext) -> String {
-    let Some(StopRequest { at, reason }) = &context.stop_request else { return String::new() };
-    format!("The requester asked the operators to stop this run ({}): “{}”\n", relative(at), line(reason))
+    let mut text = String::new();
+    for pause in &context.write_pauses {
+        let _ = writeln!(text, "{}", line(pause));
+    }
+    if let Some(StopRequest { at, reason }) = &context.stop_request {
+        let _ =
+            writeln!(text, "The requester asked the operators to stop this run ({}): “{}”", relative(at), line(reason));
+    }
+    text
 }
 
 /// With the date, for output that is read later.

@@ -213,11 +213,27 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
     payout.call("quorate_begin_action", json!({ "token": payout.claim("pay").await, "action": 1 })).await;
 
+    let groups = payout.json("ops", "runs escalations");
+    let return_all = format!("runs return {} --note Yes --yes", groups["groups"][0]["id"].as_str().unwrap());
+    let refused = dev.says("ops", &return_all, "decided one by one");
+    assert!(refused.contains(&format!("runs show {}", payout.run)) && !refused.contains("repeat the"), "{refused}");
+
     dev.says("ops", "work list", "Escalation:");
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let item = view["workItems"][0]["id"].as_str().unwrap();
     let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "makes this call anyway");
     assert!(said.contains("this action adds 48.00 EUR"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_says_that_its_writes_are_paused_but_not_why() {
+    let payout = Payout::start().await;
+    let show = format!("runs show {}", payout.run);
+    payout.dev.says("ops", "writes pause --process payout --reason Fraud", "are paused");
+    let shown = payout.dev.says("fin", &show, "The writes of the process payout are paused.");
+    assert!(!shown.contains("Fraud"), "{shown}");
+    payout.dev.says("ops", "writes resume --process payout --reason Checked", "are resumed");
+    assert!(!payout.dev.says("fin", &show, "assess").contains("are paused"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

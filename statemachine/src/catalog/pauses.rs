@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::{Span, Timestamp};
+use quorate_proto::bindings::RunRules;
 use quorate_proto::catalog::{AuditNote, CatalogReply};
 use quorate_proto::pauses::{InstallPauses, PauseChange, PauseScope};
 use quorate_proto::{ClientInfo, codec};
@@ -64,6 +65,22 @@ impl WritePauses {
 
 pub fn get(store: &dyn Read, org: &str) -> Result<WritePauses, Fatal> {
     Ok(read::row(store, &Key::WritePauses(org))?.unwrap_or_default())
+}
+
+/// The pauses that concern a process, or a run of it that `starter` has started.
+pub fn concerning(store: &dyn Read, org: &str, process: &str, starter: Option<&str>) -> Result<Vec<PauseScope>, Fatal> {
+    let mut scopes: Vec<_> = get(store, org)?.pauses.into_keys().collect();
+    if !scopes.is_empty() {
+        let rules = bindings::get(store, org, process)?.unwrap_or_default().bindings.rules;
+        let is_of_starter = |scope: &PauseScope| starter.is_some_and(|id| scope.is_of_agent(id));
+        scopes.retain(|scope| scope.covers_process(process) || names_tool(&rules, scope) || is_of_starter(scope));
+    }
+    Ok(scopes)
+}
+
+pub fn names_tool(rules: &RunRules, scope: &PauseScope) -> bool {
+    let listed = rules.controls.tools.steps.values().flat_map(|tools| tools.keys());
+    listed.chain(rules.receipt_tools.values().flatten()).any(|tool| scope.is_of_tool(tool))
 }
 
 /// Each organization that has ever paused, with its row.

@@ -31,6 +31,9 @@ pub struct RunContext {
     /// Set while the person who started the run asks to stop it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_request: Option<StopRequest>,
+    /// A sentence for each pause of writes that concerns the open run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub write_pauses: Vec<String>,
     /// What agents have reported about the present results and the open escalations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub reports: Reports,

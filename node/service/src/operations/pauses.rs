@@ -2,7 +2,6 @@
 
 use quorate_model::admin::{ListedPause, WritePauseList, WritesChange, WritesChanged};
 use quorate_proto::agent_keys::IDENTITY_PREFIX;
-use quorate_proto::bindings::RunRules;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::pauses::{PauseChange, PauseScope};
 use quorate_proto::{Code, FeatureLevels, Refusal};
@@ -37,21 +36,14 @@ impl Operations {
         Ok(WritePauseList { items: items.collect() })
     }
 
-    /// The pauses that concern a process, or a run of it that `starter` has started. All who read them may know that.
+    /// All who read the process or the run may know of these pauses.
     pub async fn pauses_of(
         &self,
         org: &str,
         process: &str,
         starter: Option<&str>,
     ) -> Result<Vec<PauseScope>, OperationError> {
-        let catalog = self.catalog().await?;
-        let mut scopes: Vec<_> = pauses::get(&catalog, org)?.pauses.into_keys().collect();
-        if !scopes.is_empty() {
-            let rules = bindings::get(&catalog, org, process)?.unwrap_or_default().bindings.rules;
-            let is_of_starter = |scope: &PauseScope| starter.is_some_and(|id| scope.is_of_agent(id));
-            scopes.retain(|scope| scope.covers_process(process) || names_tool(&rules, scope) || is_of_starter(scope));
-        }
-        Ok(scopes)
+        Ok(pauses::concerning(&self.catalog().await?, org, process, starter)?)
     }
 
     /// Once this has succeeded, no call of the scope begins in any shard.
@@ -160,11 +152,6 @@ fn read_scope(request: &WritesChange) -> Result<PauseScope, &'static str> {
     }
 }
 
-fn names_tool(rules: &RunRules, scope: &PauseScope) -> bool {
-    let listed = rules.controls.tools.steps.values().flat_map(|tools| tools.keys());
-    listed.chain(rules.receipt_tools.values().flatten()).any(|tool| scope.is_of_tool(tool))
-}
-
 /// A pause of a misspelt name would stop nothing. The catalog knows all processes, but not all tools and agents, so it returns a
 /// warning for those.
 fn check_new_pause(
@@ -186,7 +173,7 @@ fn check_new_pause(
         PauseScope::Organization | PauseScope::Process(_) => Ok(None),
         PauseScope::Tool(tool) => {
             let mut all = bindings::all(catalog)?.into_iter();
-            let is_known = all.any(|(own, _, row)| own == org && names_tool(&row.bindings.rules, scope));
+            let is_known = all.any(|(own, _, row)| own == org && pauses::names_tool(&row.bindings.rules, scope));
             Ok((!is_known)
                 .then(|| format!("No bindings name the tool {tool}. Check its name under “Tool calls” of a run.")))
         }

@@ -106,6 +106,7 @@ impl Approvals {
         let passed = self.exceptions.iter().filter(|call| call.passed_approval_if).count();
         if passed > 0 {
             println!("Of these, {passed} passed `approval_if`, and so needed no approval.");
+            println!("Their runs can have other approvals, which did not show the call and do not count here.");
         }
         let row = |call: &Exception| {
             let nobody = if call.passed_approval_if { "nobody (none needed)" } else { "nobody" };

@@ -293,7 +293,7 @@ pub(crate) fn check_nothing_asked(change: &Change, step: StepIndex) -> Result<()
     if open_subjects(change, step, &Plan::of(Facts::of(change))?).is_empty() {
         return Ok(());
     }
-    let message = "This step asks whether a call may be made despite a limit or another cluster. Decide its work item.";
+    let message = "Its call is above a limit, or may have been made already, so it needs a decision of its own.";
     Err(refuse::conflict("needs_decision", message).into())
 }
 

@@ -9,12 +9,13 @@ use quorate_model::admin::{HeldEvent, StopRequest};
 use quorate_model::sentence::subject_name;
 use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
+use quorate_proto::pauses::PauseScope;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
 use quorate_statemachine::catalog::read as catalog;
-use quorate_statemachine::catalog::{auditors, bindings};
+use quorate_statemachine::catalog::{auditors, bindings, pauses};
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::subject::subject;
 
@@ -153,6 +154,7 @@ impl Api {
         let reports =
             self.reports(caller, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
         let input_files = self.input_files(caller, &view).await?;
+        let write_pauses = self.write_pauses(org, run).await?;
         let choices = choices(&version.process);
         let context = RunContext {
             fields: declared(&version.process)
@@ -165,6 +167,7 @@ impl Api {
             case,
             requester,
             stop_request,
+            write_pauses,
             held_events,
             more_held_events,
             reports,
@@ -173,6 +176,15 @@ impl Api {
         };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
+    }
+
+    async fn write_pauses(&self, org: &str, run: &Run) -> Result<Vec<String>, Refusal> {
+        if run.has_ended() {
+            return Ok(Vec::new());
+        }
+        let starter = Some(run.started_by.as_str());
+        let scopes = self.read(GroupId::Catalog, |state| pauses::concerning(state, org, &run.process, starter)).await?;
+        Ok(scopes.iter().map(PauseScope::sentence).collect())
     }
 
     async fn open_run(&self, reader: &Caller, run: &Run) -> Result<OpenRun, Refusal> {
