@@ -192,7 +192,7 @@ impl Return {
         let is_complete = all.failed.iter().all(|failed| is_closed(&failed.error.issues))
             && (!all.has_more || (limit.is_some() && all.returned.len() >= count));
         if let Some(failed) = all.failed.iter().find(|failed| failed.error.issues == ["needs_decision"]) {
-            let show = suggest(&format!("runs show {}", failed.run));
+            let show = suggest(format!("runs show {}", failed.run));
             bail!("some steps must be decided one by one; to see the first question and who decides it: {show}");
         }
         ensure!(is_complete, "some steps may still be escalated; repeat the command");
