@@ -117,7 +117,8 @@ async fn an_old_cluster_that_returns_holds_itself_for_good() {
             cluster.unmount(OLD);
             cluster.start(OLD);
         }
-        assert!(cluster.wait_for_readiness(OLD, &[REPLACED]).await.starts_with("not ready"));
+        cluster.wait_for_readiness(OLD, &[REPLACED]).await;
+        assert_eq!(http("GET", &format!("{}/readyz", cluster.admin_url(OLD)), "", "").await.0, 503);
         let refused = cluster.try_start(OLD, "late").await;
         assert!(refused["error"]["code"] == "retry" && refused.to_string().contains(REPLACED), "{refused}");
         let (_, metrics) = http("GET", &format!("{}/metrics", cluster.admin_url(OLD)), "", "").await;
