@@ -21,11 +21,13 @@ impl Folder {
         Self(folder)
     }
 
-    /// Writes a file and returns its path.
+    /// Writes a file and returns its path. It does not write the same text again: a server could find the file empty meanwhile.
     pub fn file(&self, name: &str, text: &str) -> PathBuf {
         let path = self.0.join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(&path, text).unwrap();
+        if !std::fs::read(&path).is_ok_and(|present| present == text.as_bytes()) {
+            std::fs::write(&path, text).unwrap();
+        }
         path
     }
 }

@@ -137,6 +137,17 @@ impl Cluster {
         self.servers.nodes[index].process.log().unwrap_or_default()
     }
 
+    /// The last lines of all nodes. What one node reports often has its cause on another.
+    fn log_ends(&self) -> String {
+        const LINES: usize = 12;
+        let end = |index| {
+            let log = self.log(index);
+            let lines: Vec<_> = log.lines().collect();
+            format!("\nThe log of node {index} ends with:\n{}", lines[lines.len().saturating_sub(LINES)..].join("\n"))
+        };
+        (0..self.size()).map(end).collect()
+    }
+
     /// The response to `/readyz`. Empty if the node does not respond.
     pub async fn readiness(&self, index: usize) -> String {
         let client = quorate_load::client::http(0).unwrap();
@@ -147,7 +158,7 @@ impl Cluster {
     pub async fn wait_for_readiness(&self, index: usize, texts: &[&str]) -> String {
         let has_text = |answer: &Readiness| texts.iter().any(|text| answer.text.contains(text));
         let answer = Readiness::wait_for(&self.admin_url(index), has_text).await;
-        answer.unwrap_or_else(|error| panic!("node {index}: {error}, not {texts:?}: {}", self.log(index))).text
+        answer.unwrap_or_else(|error| panic!("node {index}: {error}, not {texts:?}: {}", self.log_ends())).text
     }
 
     /// Waits until a node is ready and has no warnings, except the one that follows each restore.
@@ -155,7 +166,7 @@ impl Cluster {
         let is_problem = |line: &&str| !line.starts_with("Deletion is paused after a restore");
         let is_ready = |answer: &Readiness| answer.text.lines().filter(is_problem).eq(["ready"]);
         let answer = Readiness::wait_for(&self.admin_url(index), is_ready).await;
-        answer.unwrap_or_else(|error| panic!("node {index}: {error}: {}", self.log(index)));
+        answer.unwrap_or_else(|error| panic!("node {index}: {error}: {}", self.log_ends()));
     }
 
     /// Calls a tool as the agent.
@@ -206,7 +217,7 @@ impl Cluster {
     /// Gives a new node a join token from the node `from`.
     pub async fn allow_to_join(&self, index: usize, from: usize) {
         let response = self.admin(from, "POST", "/cluster/join-tokens", r#"{"ttl":"5m"}"#).await;
-        let file = self.folder.file("join-token", response["token"].as_str().unwrap());
+        let file = self.folder.file(&format!("join-token-{index}"), response["token"].as_str().unwrap());
         self.set(index, "cluster.join_token_file", &json!(file));
     }
 
