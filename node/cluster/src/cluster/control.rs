@@ -328,6 +328,7 @@ impl Control {
                 Err(e) => tracing::error!(reason = %e, "cannot open a new shard"),
             },
             Action::TransferLeaderToAny(group) => self.groups.transfer_leader_to_any(group).await,
+            Action::GiveUpLeadership(group) => self.groups.give_up_leadership(group).await,
             Action::TransferLeader(group, to) => self.groups.transfer_leader(group, to).await,
             Action::ChangeMembers(group, change) => self.change_members(group, change).await,
             Action::ReleaseNode(nodes) => release_a_node(&self.groups, nodes).await,

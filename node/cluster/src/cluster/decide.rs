@@ -57,8 +57,10 @@ pub struct Observed {
 pub enum Action {
     /// Open the groups of shards that were added.
     OpenShards,
-    /// Let another voter lead the group.
+    /// Let another voter lead the group, if it has no reason not to.
     TransferLeaderToAny(GroupId),
+    /// Let another voter lead the group, even one with a slow or full disk.
+    GiveUpLeadership(GroupId),
     /// Let this voter lead the group.
     TransferLeader(GroupId, u64),
     ChangeMembers(GroupId, MemberChange),
@@ -153,7 +155,9 @@ pub fn decide(observed: &Observed) -> Vec<Action> {
     let leaders = topology.planned_leaders(catalog.voters.clone());
     let may_lead = unfit.is_empty() && !stopping;
     for group in groups.iter().filter(|group| group.leads) {
-        if !may_lead {
+        if *stopping || candidacy(unfit) != Candidacy::Always {
+            actions.push(Action::GiveUpLeadership(group.group));
+        } else if !may_lead {
             actions.push(Action::TransferLeaderToAny(group.group));
         }
         // A single node has no topology and is the only member of its groups.
@@ -304,8 +308,8 @@ mod tests {
     #[test]
     fn actions() {
         use Action::{
-            ChangeMembers, DeleteReplica, OpenShards, PlanReplicas, RaiseFeatureLevel, RemoveDeadNode, TransferLeader,
-            TransferLeaderToAny,
+            ChangeMembers, DeleteReplica, GiveUpLeadership, OpenShards, PlanReplicas, RaiseFeatureLevel,
+            RemoveDeadNode, TransferLeader, TransferLeaderToAny,
         };
         use UnfitReason::{Clock, Space};
         let well = || observed(&[1, 2, 3], &[1, 2, 3]);
@@ -345,8 +349,8 @@ mod tests {
             ("nothing to do", well(), vec![]),
             ("it leads the catalog, as it should", leading(well(), 0), vec![]),
             ("another node should lead the shard", leading(well(), 1), vec![TransferLeader(SHARD, 2)]),
-            ("a wrong clock", leading(unfit(well(), Clock), 1), vec![TransferLeaderToAny(SHARD)]),
-            ("it is stopping", Observed { stopping: true, ..leading(well(), 1) }, vec![TransferLeaderToAny(SHARD)]),
+            ("a wrong clock", leading(unfit(well(), Clock), 1), vec![GiveUpLeadership(SHARD)]),
+            ("it is stopping", Observed { stopping: true, ..leading(well(), 1) }, vec![GiveUpLeadership(SHARD)]),
             ("little space", leading(unfit(well(), Space), 0), vec![TransferLeaderToAny(CATALOG)]),
             (
                 "a node joined: it follows the catalog",
@@ -364,7 +368,7 @@ mod tests {
             (
                 "it leads a shard that moves away",
                 leading(observed(&[1, 2, 3, 4], &[2, 3]), 1),
-                vec![TransferLeaderToAny(SHARD)],
+                vec![GiveUpLeadership(SHARD)],
             ),
             ("a shard was added", added(), vec![OpenShards]),
             (

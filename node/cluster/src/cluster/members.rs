@@ -48,7 +48,7 @@ pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option
         return None;
     }
     if gone == node {
-        return Some(Action::TransferLeaderToAny(group.group));
+        return Some(Action::GiveUpLeadership(group.group));
     }
     let removal = if stays_learner(&gone) { MemberChange::Demote(gone) } else { MemberChange::Remove(gone) };
     keeps_majority(node, group, |voters| voters.remove(&gone)).then_some(change(removal))
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     const SHARD: GroupId = GroupId::Shard(0);
-    const TRANSFER: Option<Action> = Some(Action::TransferLeaderToAny(SHARD));
+    const TRANSFER: Option<Action> = Some(Action::GiveUpLeadership(SHARD));
 
     fn change(change: MemberChange) -> Action {
         Action::ChangeMembers(SHARD, change)

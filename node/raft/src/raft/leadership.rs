@@ -130,8 +130,20 @@ impl RaftGroups {
     /// result.
     pub async fn transfer_leader_to_any(&self, group: GroupId) {
         let Ok(group) = self.group(group) else { return };
-        for voter in group.voters().into_iter().filter(|voter| *voter != self.context.node) {
-            if self.is_ready_to_lead(&group, voter).await {
+        if let Some(voter) = self.ready_voter(&group).await {
+            transfer(&group, voter).await;
+        }
+    }
+
+    /// For a leader that must go. If no voter is ready, one with a slow or full disk will do: all nodes can have one at once.
+    pub async fn give_up_leadership(&self, group: GroupId) {
+        let Ok(group) = self.group(group) else { return };
+        if let Some(voter) = self.ready_voter(&group).await {
+            return transfer(&group, voter).await;
+        }
+        let in_sync = group.in_sync();
+        for voter in group.voters().into_iter().filter(|voter| in_sync.contains(voter)) {
+            if self.status_of(voter).await.is_ok_and(|status| status.problems.blocking.is_empty()) {
                 return transfer(&group, voter).await;
             }
         }
@@ -140,13 +152,21 @@ impl RaftGroups {
     /// Before a shutdown: transfers the leadership of all groups, and accepts no leadership from now on.
     pub async fn stop_leading(&self) {
         self.stopping.store(true, Ordering::Relaxed);
-        let led =
-            self.all().into_iter().filter(|group| group.leads()).map(|group| self.transfer_leader_to_any(group.id));
+        let led = self.all().into_iter().filter(|group| group.leads()).map(|group| self.give_up_leadership(group.id));
         futures_util::future::join_all(led).await;
     }
 
     pub fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
+    }
+
+    async fn ready_voter(&self, group: &Group) -> Option<u64> {
+        for voter in group.voters().into_iter().filter(|voter| *voter != self.context.node) {
+            if self.is_ready_to_lead(group, voter).await {
+                return Some(voter);
+            }
+        }
+        None
     }
 
     async fn is_ready_to_lead(&self, group: &Group, voter: u64) -> bool {

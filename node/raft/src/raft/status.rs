@@ -252,7 +252,7 @@ impl RaftGroups {
         futures_util::future::join_all(statuses).await
     }
 
-    async fn status_of(&self, node: u64) -> Result<NodeStats, String> {
+    pub(super) async fn status_of(&self, node: u64) -> Result<NodeStats, String> {
         let called = call_peer(self.context.transport.as_ref(), node, GroupId::Catalog, &Request::Status);
         match tokio::time::timeout(CALL_TIMEOUT, called).await {
             Ok(Ok(Response::Status(status))) => Ok(status),

@@ -198,6 +198,26 @@ async fn a_replica_reports_a_panic_of_openraft() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_must_go_accepts_a_successor_with_a_slow_disk() {
+    let network = TestNetwork::default();
+    let nodes = start_nodes(&network, &three_engines()).await;
+    let leader = wait_for_leader(&nodes).await;
+    let [leader, drained, slow] = [0, 1, 2].map(|offset| &nodes[(leader + offset) % 3]);
+    let why = Some("it is drained".to_owned());
+    drained.set_health(NodeHealth { unfit: why.clone(), unavailable: why, ..NodeHealth::default() });
+    slow.set_health(NodeHealth { unfit: Some("its disk is slow".to_owned()), ..NodeHealth::default() });
+    for node in [leader, drained] {
+        node.set_candidate(SHARD, false);
+    }
+    let start = std::time::Instant::now();
+    while !slow.leads(SHARD) {
+        assert!(start.elapsed() < Duration::from_secs(20), "the slow node does not lead");
+        leader.give_up_leadership(SHARD).await;
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nodes_with_little_space_transfer_leadership_and_then_refuse_new_data() {
     let network = TestNetwork::default();
     let nodes = start_nodes(&network, &three_engines()).await;
