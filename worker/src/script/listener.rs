@@ -96,7 +96,7 @@ impl<'a> Listener<'a> {
             if !has_program {
                 return Ok(lacks(&open.tool));
             }
-            children.progress.report(&format!("making action {} with {}", open.action, open.tool));
+            children.progress.report(&format!("trying action {} with {}", open.action, open.tool));
             caller.make(&open, None, async |request| run(request, lines).await.0).await?;
         }
         self.list().await

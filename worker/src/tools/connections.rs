@@ -161,7 +161,7 @@ impl<'a> Connections<'a> {
         let is_connected = self.reconnect(&known.server, children).await?;
         // A new connection can have another schema.
         let Some(tool) = self.tools.get(&open.tool).filter(|_| is_connected).cloned() else { return Ok(false) };
-        children.progress.report(&format!("making action {} with {}", open.action, open.tool));
+        children.progress.report(&format!("trying action {} with {}", open.action, open.tool));
         let hash = schema::hash(&tool.definition.input_schema);
         caller.make(open, Some(hash), |request| self.send(&tool, request, caller)).await?;
         Ok(true)

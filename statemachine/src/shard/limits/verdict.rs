@@ -2,7 +2,7 @@
 //!
 //! Each doubt is a question for people, like the others in a run's [`Plan`]. A return of the step answers it with yes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::{Span, Timestamp};
@@ -58,6 +58,8 @@ pub(crate) enum Verdict {
 
 pub(crate) struct Question {
     subject: String,
+    /// Such as `the limit daily`. Lists show only the first line of a note, so that names the causes.
+    cause: String,
     text: String,
 }
 
@@ -145,6 +147,7 @@ impl Judge<'_> {
     fn add_limit(&mut self, name: &str, limit: &Limit, announces: bool) -> Result<(), Fatal> {
         let Candidate { claim, call, key, action, is_approved, .. } = *self.candidate;
         let subject = format!("{LIMIT}{name} {key}");
+        let cause = format!("the limit {name}");
         let is_allowed = self.answers.contains_key(&subject);
         if is_allowed {
             self.allowed_by = self.answers.get(&subject).cloned();
@@ -156,7 +159,11 @@ impl Judge<'_> {
             Ok(demand) => demand,
             Err(_) if is_allowed => return Ok(()),
             Err(why) => {
-                self.questions.push(Question { subject, text: format!("The limit {name} cannot judge it: {why}.") });
+                self.questions.push(Question {
+                    subject,
+                    cause,
+                    text: format!("The limit {name} cannot judge it: {why}."),
+                });
                 return Ok(());
             }
         };
@@ -177,7 +184,7 @@ impl Judge<'_> {
             }
             (Some(full), None, _) => {
                 let text = self.why_full(name, limit, &demand, full);
-                self.questions.push(Question { subject, text });
+                self.questions.push(Question { subject, cause, text });
             }
             (None, _, Some(at)) => {
                 let text = format!(
@@ -185,7 +192,7 @@ impl Judge<'_> {
                      `quorate process limits {} --confirm`.",
                     self.facts.head.process
                 );
-                self.questions.push(Question { subject, text });
+                self.questions.push(Question { subject, cause, text });
             }
             (None, _, None) => {}
         }
@@ -203,7 +210,7 @@ impl Judge<'_> {
     fn why_full(&self, name: &str, limit: &Limit, demand: &Demand, full: Full) -> String {
         let Some(per) = limit.per else {
             let place = |run: RunId| if self.is_restricted { String::new() } else { format!(", in run {run}") };
-            let first = full.other.map(|(run, at)| format!(" Another action with them began at {at}{}.", place(run)));
+            let first = full.other.map(|(run, at)| format!(" Another such action began at {at}{}.", place(run)));
             let values = limit.for_each.join(" and ");
             return format!("The limit {name} allows one action for the same {values}.{}", first.unwrap_or_default());
         };
@@ -241,7 +248,8 @@ impl Judge<'_> {
                      whether it happened. The idempotency key of this call is {}.",
                     self.candidate.key
                 );
-                self.questions.push(Question { subject: format!("{prefix}{}", found.number), text });
+                let cause = "a possible call of another cluster".to_owned();
+                self.questions.push(Question { subject: format!("{prefix}{}", found.number), cause, text });
             }
         }
         self.needs.announcements.push(Announcement { name, number: accepted.map_or(0, |number| number + 1) });
@@ -267,9 +275,11 @@ fn amount_text(amount: Amount, counted: &str, show: Option<&Show>) -> String {
 /// Gives the step to people. `change` has not begun the call.
 pub(crate) fn ask(change: &mut Change, candidate: &Candidate<'_>, questions: Vec<Question>) -> Result<(), Fatal> {
     let tool = &candidate.call.tool;
+    let causes: BTreeSet<_> = questions.iter().map(|question| question.cause.as_str()).collect();
+    let causes = Vec::from_iter(causes).join(" and ");
     let mut lines = vec![match candidate.action {
-        Some(action) => format!("Action {action}, of {tool}, needs a decision."),
-        None => format!("A call of {tool} needs a decision."),
+        Some(action) => format!("Action {action}, of {tool}, needs a decision because of {causes}."),
+        None => format!("A call of {tool} needs a decision because of {causes}."),
     }];
     lines.extend(questions.iter().map(|question| question.text.clone()));
     lines.push(CHOICES.to_owned());

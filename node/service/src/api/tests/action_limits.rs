@@ -241,7 +241,8 @@ fn a_value_is_paid_once_also_after_its_run_was_deleted() {
     );
 
     let note = payouts.via("ok", r#""amount":480,"invoice":"inv 42""#).attempt("done");
-    assert_has(&note, "The limit invoice allows one action for the same /invoice. Another action with them began at");
+    assert_has(&note, "The limit invoice allows one action for the same /invoice. Another such action began at");
+    assert_has(note.lines().next().unwrap(), "needs a decision because of the limit invoice.");
     assert_has(&note, &first.run);
     payouts.bindings.push_str("access: { readers: [id:hana], agents: { '*': [agent:a1] } }\n");
     let note = payouts.pay(r#""amount":1,"invoice":"INV42""#);
