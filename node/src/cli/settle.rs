@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use quorate_model::admin::{
-    CallAnswer, ErrorDetails, RecordedCall, RunCalls, SettleCallRequest, SettledCall, UnsettledCalls,
+    CallAnswer, ErrorDetails, RecordedCall, RunCalls, SettleCallRequest, SettleResult, SettledCall, UnsettledCalls,
 };
 use quorate_model::sentence::quantity;
 use quorate_proto::RunId;
@@ -185,11 +185,17 @@ async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -
             CallAnswer::Happened => "Record that it happened? It is then not made again.",
             CallAnswer::NotHappened => "Record that it did not happen? An open step then makes it again.",
             CallAnswer::Again => "Allow a second effect?",
-            CallAnswer::Skip => "Record that it did not happen, and skip it? The step then goes on without it.",
+            CallAnswer::Skip => "Record that it did not happen, and skip it? The later actions then go on.",
         };
         confirm(&format!("{}\n{question}", tried.found.as_ref().map(describe).unwrap_or_default()), false)?;
     }
-    client.run(Method::POST, &answer.path(), answer.body(options.dry_run)?, print_settled).await
+    let print = |settled: &SettledCall| {
+        print_settled(settled);
+        if answer.request.answer == CallAnswer::Skip && settled.result == SettleResult::Recorded {
+            println!("To see what the step still needs: {}", suggest(format!("runs show {}", settled.run)));
+        }
+    };
+    client.run(Method::POST, &answer.path(), answer.body(options.dry_run)?, print).await
 }
 
 async fn settle_several(client: &Client, answers: &[Answer], options: &SettleOptions) -> anyhow::Result<()> {

@@ -256,6 +256,18 @@ pub(crate) fn skip(change: &mut Change, number: u32) -> Result<(), Fatal> {
     Ok(())
 }
 
+/// Whether the step has actions to make, and people have skipped each.
+pub(crate) fn are_all_skipped(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
+    let facts = Facts::of(change);
+    let queue = Plan::of(facts)?.queue(facts, step);
+    for number in &queue {
+        if !ActionRow::of(facts, *number)?.is_skipped {
+            return Ok(false);
+        }
+    }
+    Ok(!queue.is_empty())
+}
+
 pub(crate) fn is_done(change: &Change, number: u32) -> Result<bool, Fatal> {
     Ok(State::of_number(Facts::of(change), number)?.is_done())
 }

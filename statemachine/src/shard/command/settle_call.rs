@@ -1,6 +1,6 @@
 //! A person says what has become of a tool call, or frees it (TOOL-JOURNAL).
 
-use agentprocess::StepIndex;
+use agentprocess::{Next, StepIndex, StepKind, Work};
 use quorate_proto::tools::{CallAnswer, CallOutcome, Settled, Settlement};
 use quorate_proto::{CallerKind, Code, Refusal, Reply, RunId, share_name};
 
@@ -48,7 +48,9 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settleme
     }
     let settled = ToolEvent::Settled { number, tool, settlement: settlement.clone(), needs_second_person };
     change.emit(event(calls.position, settled))?;
-    if needs_second_person || !waits_only_for_calls(&change, &calls)? {
+    let needs_outcome =
+        settlement.answer == CallAnswer::Skip && would_end_undone(&change, calls.position as StepIndex)?;
+    if needs_second_person || needs_outcome || !waits_only_for_calls(&change, &calls)? {
         calls.store(&mut change);
         let settled = if needs_second_person { Settled::NeedsSecondPerson } else { Settled::Recorded };
         return call.finish(change, Reply::CallSettled(settled));
@@ -144,6 +146,12 @@ fn waits_only_for_calls(change: &Change, calls: &Calls) -> Result<bool, Fatal> {
         Some(matches!(event, Event::Escalated { by, note, .. } if by != SERVER || is_about_a_call(note)))
     })?;
     Ok(is_about_calls && !calls.is_past && unsettled::numbers(calls, step).is_empty())
+}
+
+/// Whether the step would take its only route without having made any action. The run could then end as `paid` without a payment.
+fn would_end_undone(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
+    let has_one_route = matches!(change.process().steps[step].kind, StepKind::Agent(Work { next: Next::One(_), .. }));
+    Ok(has_one_route && make::are_all_skipped(change, step)?)
 }
 
 /// Unlike a return, this starts no new round: the step's other calls are not made again.

@@ -113,6 +113,25 @@ fn exactly_the_approved_calls_are_made_in_order_and_once() {
 }
 
 #[test]
+fn a_person_decides_how_a_step_ends_whose_actions_are_all_skipped() {
+    let server = TestServer::new();
+    let refund = start(&server, ABOVE_100);
+    let claim = approved(&refund, &[100, 200].map(amount));
+    refund.make(&claim, 1, "failed", "No.");
+    settle(&refund, "olga", 1, CallAnswer::Skip).unwrap();
+    refund.make(&refund.claim("pay"), 2, "unknown", "No answer.");
+    let escalation = text(&refund.item(), "id");
+    settle(&refund, "olga", 2, CallAnswer::Skip).unwrap();
+    assert_eq!(refund.states(), ["skipped", "skipped"]);
+    assert_eq!(text(&refund.item(), "id"), escalation);
+
+    refund.decide("olga", "returned");
+    let claim = refund.claim("pay");
+    assert!(to_make(&claim).is_empty());
+    assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
+}
+
+#[test]
 fn after_a_failure_or_an_unknown_outcome_the_rest_wait_for_an_owner() {
     for outcome in ["failed", "unknown"] {
         for (answer, rest, state) in [
