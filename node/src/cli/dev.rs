@@ -302,6 +302,9 @@ impl Dev {
         let operated_by = OperatedBy::Setting(ORGANIZATION.to_owned());
         let live = LiveSettings::new(&issuer.config(), None, guard, operated_by, BTreeMap::new(), destination)?;
         let live = LiveSettings { receivers: Arc::new(Receivers::with_loopback()), ..live };
+        for group in [devfile::REQUESTERS, devfile::FINANCE, OPERATOR_GROUP] {
+            live.authenticator.add_seen(ORGANIZATION, group);
+        }
         Ok(Options {
             data,
             // Without a number, a cluster would add a shard for each node.

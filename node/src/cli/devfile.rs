@@ -19,6 +19,9 @@ const TOKEN_TTL: Duration = Duration::from_hours(30 * 24);
 pub(super) const LOCK: &str = "dev.lock";
 /// The operator among the identities in the file.
 pub(super) const OPERATOR: &str = "ops@example.com";
+/// The groups of the other people.
+pub(super) const REQUESTERS: &str = "g_requesters";
+pub(super) const FINANCE: &str = "g_finance";
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct DevFile {
@@ -87,13 +90,13 @@ pub(super) fn write(
 /// The people of the examples, and those of the sample month.
 pub(super) fn people(issuer: &DevIssuer, has_sample: bool) -> anyhow::Result<Vec<DevPerson>> {
     let people = [
-        ("mira@example.com", "starts requests", &["g_requesters"][..], false),
-        ("fin@example.com", "approves for finance", &["g_finance"], false),
+        ("mira@example.com", "starts requests", &[REQUESTERS][..], false),
+        ("fin@example.com", "approves for finance", &[FINANCE], false),
         (OPERATOR, "operates the server", &[], true),
     ];
     let of_sample = [
-        ("amara@example.com", "has requested travel expenses", &["g_requesters"][..], false),
-        (SAMPLE_OWNER, "owns travel expenses, and approves them as a manager", &["g_requesters"], false),
+        ("amara@example.com", "has requested travel expenses", &[REQUESTERS][..], false),
+        (SAMPLE_OWNER, "owns travel expenses, and approves them as a manager", &[REQUESTERS], false),
         ("audit@example.com", "audits all runs", &["g_auditors"], false),
     ];
     let person = |(name, role, groups, operator): (&str, _, &[&str], _)| {

@@ -216,3 +216,13 @@ os.waitpid(pid, 0)";
         assert_eq!(dev.says("ops", "process bindings pay", "roles").contains("readers"), is_restricted);
     }
 }
+
+#[test]
+fn a_development_server_warns_only_of_groups_without_one_of_its_people() {
+    let dev = Dev::new("");
+    dev.folder.file("other/PROCESS.md", &PAY.replace("name: pay", "name: other"));
+    let file = dev.folder.file("other/bindings.yaml", "roles: { finance: g_finance }\nescalations: g_finanse");
+    let apply = format!("process apply {}", file.parent().unwrap().display());
+    let output = dev.says("ops", &apply, "g_finanse has signed in");
+    assert!(!output.contains("g_finance has signed in"), "{output}");
+}

@@ -189,6 +189,11 @@ impl Authenticator {
         self.seen_groups.contains(org, group)
     }
 
+    /// Counts the group as seen, because it is known to have members.
+    pub fn add_seen(&self, org: &str, group: &str) {
+        self.seen_groups.insert(org, group);
+    }
+
     pub fn metrics(&self) -> Box<dyn Collector> {
         Box::new(self.metrics.clone())
     }

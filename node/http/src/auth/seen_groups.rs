@@ -14,11 +14,15 @@ pub(super) struct SeenGroups(Mutex<BTreeSet<(String, String)>>);
 
 impl SeenGroups {
     pub(super) fn record(&self, caller: &Caller) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for group in caller.user_groups() {
-            if seen.len() < GROUPS_MAX {
-                seen.insert((caller.org.clone(), group.clone()));
-            }
+            self.insert(&caller.org, group);
+        }
+    }
+
+    pub(super) fn insert(&self, org: &str, group: &str) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if seen.len() < GROUPS_MAX {
+            seen.insert((org.to_owned(), group.to_owned()));
         }
     }
 
