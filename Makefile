@@ -235,7 +235,7 @@ worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart,
 ##@ Packages
 
 install-proof: ## Install from the package and with cargo, and run the README's example and the gateway's guide (ONLY=package or cargo, BINARY=)
-	@scripts/setup --package
+	@scripts/setup --install
 	@BINARY="$(BINARY)" tests/packages/install-proof $(ONLY)
 
 arm64-proof: ## Build the packages for arm64, and run their program under QEMU (BINARY=)
