@@ -83,6 +83,19 @@ impl Payout {
         assert_eq!(self.call("quorate_end_call", end).await["ok"], true, "{begun}");
     }
 
+    fn bind(&self, bindings: &str) {
+        let file = self.dev.folder.file("payout/bindings.yaml", bindings);
+        self.dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "changed the bindings");
+    }
+
+    /// Returns the path of an export with the outcome of a call. An export can lack the last moments.
+    async fn audit_log(&self) -> String {
+        let data = self.dev.folder.0.join("data");
+        let export = async || run(&["audit", "log", "--data", data.to_str().unwrap()]).1;
+        let log = crate::support::cluster::wait_for(export, |log| log.contains("call_ended")).await;
+        self.dev.folder.file("log.jsonl", &log).display().to_string()
+    }
+
     fn json(&self, who: &str, command: &str) -> Value {
         serde_json::from_str(&self.dev.says(who, &format!("{command} --json"), "{")).unwrap()
     }
@@ -206,8 +219,7 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let payout = Payout::start().await;
     let dev = &payout.dev;
     let limits = "    limits: { daily: { sum: /amount, at_most: 10, per: 1d } }\n";
-    let file = dev.folder.file("payout/bindings.yaml", &format!("{BINDINGS}{limits}"));
-    dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "changed the bindings");
+    payout.bind(&format!("{BINDINGS}{limits}"));
     let claim = payout.claim("assess").await;
     payout.propose(&claim, json!({ "amount": 48 })).await;
     dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
@@ -223,6 +235,25 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let item = view["workItems"][0]["id"].as_str().unwrap();
     let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "makes this call anyway");
     assert!(said.contains("this action adds 48.00 EUR"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_of_a_server_tells_reconcile_which_argument_has_cents() {
+    let payout = Payout::start().await;
+    payout.bind("actions: { bank/pay: { show: { /cents: { currency: EUR, minor_units: true } } } }");
+    let claim = payout.claim("assess").await;
+    payout.propose(&claim, json!({ "cents": 4800, "reference": "INV-4711" })).await;
+    payout.dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
+    payout.make(&payout.claim("pay").await, 1, "done").await;
+    let log = payout.audit_log().await;
+    let now = quorate_env::clock::system_time().to_string();
+    let (today, _) = now.split_once('T').unwrap();
+    for (amount, expected) in [("-48.00", 0), ("-4800.00", 1)] {
+        let statement =
+            payout.dev.folder.file("bank.csv", &format!("Date,Reference,Amount\n{today},INV-4711,{amount}\n"));
+        let (status, output, error) = run(&["audit", "reconcile", &log, statement.to_str().unwrap()]);
+        assert_eq!(status, expected, "{amount}: {output}{error}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

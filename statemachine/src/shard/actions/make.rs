@@ -223,7 +223,10 @@ fn record(
     let rule = rules.rule(&change.process().steps[step].id, &call.tool).and_then(|it| Some((it, it.action()?)));
     let (rule, of_action) = rule.ok_or_else(|| Fatal("an action has passed without a rule".to_owned()))?;
     let mut recorded_rule = rule.to_json();
-    recorded_rule.remove("show");
+    // `audit reconcile` finds the amount and its unit by it.
+    if of_action.show.values().all(|show| show.currency.is_none()) {
+        recorded_rule.remove("show");
+    }
     recorded_rule.set("action", u64::from(action.number));
     let is_approved = approved_actions(Facts::of(change), plan, &of_action.approval)?.contains(&action.number);
     if is_approved {

@@ -246,7 +246,7 @@ fn a_value_is_paid_once_also_after_its_run_was_deleted() {
     assert_has(&note, &first.run);
     payouts.bindings.push_str("access: { readers: [id:hana], agents: { '*': [agent:a1] } }\n");
     let note = payouts.pay(r#""amount":1,"invoice":"INV42""#);
-    assert!(note.contains("Another action") && !note.contains(&first.run), "{note}");
+    assert!(note.contains("Another such action") && !note.contains(&first.run), "{note}");
 }
 
 #[test]
