@@ -238,6 +238,27 @@ async fn commands_say_that_a_return_overrides_a_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stopped_action_warns_of_later_ones_and_is_not_done_twice() {
+    let payout = Payout::start().await;
+    let (dev, show) = (&payout.dev, format!("runs show {}", payout.run));
+    payout.bind(&format!("{BINDINGS}    limits: {{ daily: {{ sum: /amount, at_most: 10, per: 1d }} }}\n"));
+    let claim = payout.claim("assess").await;
+    for amount in [48, 2] {
+        payout.propose(&claim, json!({ "amount": amount })).await;
+    }
+    dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
+    let renewed = payout.call("renew", json!({ "token": payout.claim("pay").await, "progress": "Trying" })).await;
+    payout.call("quorate_begin_action", json!({ "token": renewed["data"]["token"], "action": 1 })).await;
+    dev.says("ops", &show, "More actions wait behind it.");
+
+    let view = payout.json("ops", &show);
+    let item = view["workItems"][0]["id"].as_str().unwrap();
+    dev.says("ops", &format!("work decide {item} completed --summary Paid --yes"), "Sent.");
+    let story = dev.says("ops", &show, "Not made: actions 1, 2");
+    assert!(!story.contains("twice"), "{story}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_a_server_tells_reconcile_which_argument_has_cents() {
     let payout = Payout::start().await;
     payout.bind("actions: { bank/pay: { show: { /cents: { currency: EUR, minor_units: true } } } }");

@@ -202,8 +202,9 @@ impl<'a> Journal<'a> {
         }
         let mut answer = match holder.record("quorate_begin_action", request, None).await {
             Ok(answer) if answer["escalated"] == true => {
-                let cause =
-                    format!("a limit or another check has stopped action {action} (`quorate runs show` says which)");
+                let cause = format!(
+                    "a limit, an unsettled call or another check has stopped action {action} (`quorate runs show` says which)"
+                );
                 return Err(with_a_person(&cause));
             }
             // The server has ended the claim, and offers the step again later.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::Timestamp;
 use quorate_proto::tools::CallOutcome;
 use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
+use quorate_statemachine::shard::limits::verdict::stops_action;
 
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
 use super::calls::StepCalls;
@@ -224,9 +225,7 @@ impl Builder<'_> {
                     entry.said("Reason", Some(reason)).line("Holder", holder.clone());
                 });
             }
-            EventKind::Escalated { note, group } => self.conclude(change, event, Act::Escalated, &change.by, |entry| {
-                entry.said("Note", Some(note)).line("Assigned to", (wording.name)(group));
-            }),
+            EventKind::Escalated { note, group } => self.escalate(change, event, note, group),
             EventKind::CheckEscalated { work, check, group } => {
                 self.conclude(change, event, Act::Submitted, &work.by, |entry| {
                     entry
@@ -502,6 +501,17 @@ impl Builder<'_> {
         } else {
             self.end_try(change, step, Act::Interrupted, |_| {});
             add_facts(self.push(change, event, act, by));
+        }
+    }
+
+    fn escalate(&mut self, change: &Change, event: &Event, note: &str, group: &str) {
+        let group = (self.wording.name)(group);
+        let lost_before = stops_action(SERVER, note).then(|| self.lost.clone());
+        self.conclude(change, event, Act::Escalated, &change.by, |entry| {
+            entry.said("Note", Some(note)).line("Assigned to", group);
+        });
+        if let Some(lost) = lost_before {
+            self.lost = lost;
         }
     }
 

@@ -19,7 +19,7 @@ use super::demand::{self, Demand, short_hash};
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::four_eyes::Excluded;
 use crate::shard::refuse::{self, CommandError};
-use crate::shard::run::change::Change;
+use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
 use crate::shard::tools;
@@ -28,6 +28,9 @@ use crate::store::{Fatal, Read};
 /// The last line of a note that asks whether a call may be made. Pages and commands recognize such a note by it.
 pub const CHOICES: &str = "To allow it, choose “Make the call anyway” (returned). If it has happened, choose “Do it yourself” \
                            (completed). Otherwise, choose “End the run as failed” (failed).";
+const LATER_ACTIONS: &str = "More actions wait behind it. They are made only if you allow this one. Otherwise, make them by hand or in a new run.";
+/// Such a note starts with this if its call is an action.
+const ACTION: &str = "Action ";
 /// The starts of the subjects of questions.
 const LIMIT: &str = "limit ";
 const ANNOUNCED: &str = "announced ";
@@ -278,16 +281,25 @@ pub(crate) fn ask(change: &mut Change, candidate: &Candidate<'_>, questions: Vec
     let causes: BTreeSet<_> = questions.iter().map(|question| question.cause.as_str()).collect();
     let causes = Vec::from_iter(causes).join(" and ");
     let mut lines = vec![match candidate.action {
-        Some(action) => format!("Action {action}, of {tool}, needs a decision because of {causes}."),
+        Some(action) => format!("{ACTION}{action}, of {tool}, needs a decision because of {causes}."),
         None => format!("A call of {tool} needs a decision because of {causes}."),
     }];
     lines.extend(questions.iter().map(|question| question.text.clone()));
+    let queue = Plan::of(Facts::of(change))?.queue(Facts::of(change), candidate.step);
+    if candidate.action.is_some() && queue.last().copied() != candidate.action {
+        lines.push(LATER_ACTIONS.to_owned());
+    }
     lines.push(CHOICES.to_owned());
     tools::give_to_people(change, candidate.step, lines.join("\n"))?;
     let mut plan = Plan::of(Facts::of(change))?;
     plan.questions.extend(questions.into_iter().map(|question| (question.subject, change.head.revision)));
     plan.store(change);
     Ok(())
+}
+
+/// Whether the server has ended a claim with this note, before an action began. Such a claim leaves no doubt about what it did.
+pub fn stops_action(by: &str, note: &str) -> bool {
+    by == SERVER && note.starts_with(ACTION) && note.ends_with(CHOICES)
 }
 
 /// The subjects of the questions in the step's present escalation.

@@ -16,6 +16,7 @@ use crate::shard::event::{Event, Record, ToolEvent};
 use crate::shard::head::{Head, Pointer};
 use crate::shard::journal::Journal;
 use crate::shard::keys::Key;
+use crate::shard::limits::verdict::stops_action;
 use crate::shard::run::notices::Receivers;
 use crate::shard::storage::read;
 use crate::shard::tools::calls::CallKind;
@@ -66,6 +67,9 @@ impl FollowUp {
 
     /// `before` is the run before the change that has this event.
     fn add_event(&mut self, store: &dyn Read, before: &Head, event: &Event) -> Result<(), Fatal> {
+        if matches!(event, Event::Escalated { by, note, .. } if stops_action(by, note)) {
+            return Ok(());
+        }
         let has_progress =
             |step: &u32| before.steps[*step as usize].claim.as_ref().is_some_and(|it| it.progress.is_some());
         if let Event::LeaseEnded { step } | Event::ClaimEnded { step, .. } = event {

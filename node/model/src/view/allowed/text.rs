@@ -99,7 +99,7 @@ impl Call {
         let sums = self.sums.lines().into_iter().filter(|_| has_own_sums);
         lines.extend(sums.map(|(name, sum)| format!("{name}: {sum}")));
         lines.extend(self.notes.iter().cloned());
-        lines.extend(self.result.as_ref().map(|result| format!("The tool has answered: {result}")));
+        lines.extend(self.result.as_ref().map(|result| format!("Result: {result}")));
         for line in lines {
             _ = write!(text, "\n  {}", line.replace('\n', NEXT_LINE));
         }
