@@ -235,6 +235,11 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let item = view["workItems"][0]["id"].as_str().unwrap();
     let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "makes this call anyway");
     assert!(said.contains("this action adds 48.00 EUR"), "{said}");
+
+    payout.make(&payout.claim("pay").await, 1, "done").await;
+    let (_, report, error) = run(&["audit", "verify", &payout.audit_log().await]);
+    let overrides = report.split_once("Allowed despite a limit or a restore: 1 call");
+    assert!(overrides.is_some_and(|(_, table)| table.contains("ops@example.com")), "{report}{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,6 +19,7 @@ use quorate_model::admin::{Absence, AuditItem, AuditPageQuery, AuditQuery};
 use quorate_model::sentence::subject_name;
 use quorate_proto::{Case, RunId};
 use quorate_service::api::Names;
+use quorate_statemachine::catalog::bindings::Proposal;
 use serde::Deserialize;
 
 use super::Web;
@@ -147,6 +148,8 @@ fn row(item: AuditItem, clock: &Clock, names: &Names, cases: &BTreeMap<RunId, Ca
     };
     let process = titles.process(&process);
     let number = |name: &str, number: Option<u64>| number.map(|number| format!("{name} {number}"));
+    let first_change = item.changes.iter().flatten().next();
+    let is_proposal = first_change.is_some_and(|change| change.starts_with(Proposal::IN_AUDIT_LOG));
     let details = [
         subject.as_ref().filter(|(_, text)| *text != process).and((!process.is_empty()).then_some(process)),
         item.step.as_deref().map(|step| titles.step(step)),
@@ -171,7 +174,7 @@ fn row(item: AuditItem, clock: &Clock, names: &Names, cases: &BTreeMap<RunId, Ca
     Row {
         at: moment(&item.at, clock),
         by: item.by_name.unwrap_or(item.by),
-        act: act(&item.what),
+        act: if is_proposal { "proposed new bindings for".to_owned() } else { act(&item.what) },
         subject,
         details: details.into_iter().flatten().collect::<Vec<_>>().join(", "),
         from: from.join(", "),

@@ -14,6 +14,8 @@ pub(super) struct Approvals {
     pub(super) tools: BTreeMap<String, Counts>,
     /// The calls without the approval of another person.
     pub(super) exceptions: Vec<Exception>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    overrides: Vec<Override>,
     not_made: u64,
     /// Of all tools.
     refused: u64,
@@ -42,6 +44,17 @@ pub(super) struct Exception {
     passed_approval_if: bool,
 }
 
+/// A call that the server had stopped, and that a person has allowed.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Override {
+    #[serde(flatten)]
+    id: CallId,
+    at: String,
+    tool: String,
+    allowed_by: String,
+}
+
 impl Approvals {
     /// Of these tools, or of all.
     pub(super) fn of(calls: &Calls, tools: &[String]) -> Self {
@@ -56,6 +69,14 @@ impl Approvals {
         if call.outcome == Outcome::NotMade {
             self.not_made += 1;
             return;
+        }
+        if let Some(allowed_by) = call.allowed_by.clone() {
+            self.overrides.push(Override {
+                id: call.id.clone(),
+                at: call.at.to_string(),
+                tool: call.tool.clone(),
+                allowed_by,
+            });
         }
         let counts = self.tools.entry(call.tool.clone()).or_default();
         counts.calls += 1;
@@ -82,6 +103,7 @@ impl Approvals {
             println!("The log has no call that was made.");
         } else {
             self.print_tables();
+            self.print_overrides();
         }
         let Self { not_made, refused, of_test_runs, .. } = self;
         if not_made + refused + of_test_runs > 0 {
@@ -90,6 +112,16 @@ impl Approvals {
                 quantity(*not_made, "call")
             );
         }
+    }
+
+    fn print_overrides(&self) {
+        if self.overrides.is_empty() {
+            return;
+        }
+        println!("\nAllowed despite a limit or a restore: {}", quantity(self.overrides.len() as u64, "call"));
+        let row = |call: &Override| [call.at.clone(), call.id.to_string(), call.tool.clone(), call.allowed_by.clone()];
+        let header = ["BEGAN", "CALL", "TOOL", "ALLOWED BY"];
+        println!("{}", complete_table(header, &self.overrides.iter().map(row).collect::<Vec<_>>()));
     }
 
     fn print_tables(&self) {

@@ -43,6 +43,8 @@ pub(super) struct Call {
     pub(super) is_self_approved: bool,
     /// Whether its rule has a threshold that let it pass without an approval.
     pub(super) passed_approval_if: bool,
+    /// Who has allowed it despite a limit, or despite a possible call of another cluster.
+    pub(super) allowed_by: Option<String>,
     pub(super) outcome: Outcome,
     /// From the tool, or from the person who said that it happened.
     pub(super) result: String,
@@ -96,6 +98,7 @@ impl Calls {
                 && of_rule("approvedIn").is_none(),
             requester,
             approvers,
+            allowed_by: of_rule("allowedBy").and_then(Value::as_str).map(str::to_owned),
             outcome: Outcome::Unknown,
             result: String::new(),
         });

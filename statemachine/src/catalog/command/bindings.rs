@@ -94,7 +94,7 @@ pub(in crate::catalog) fn propose(
     }
     let proposal = Proposal { set: SetBindings { import: None, ..wanted.clone() }, is_owner, at };
     store.put(Key::Proposal(org, process).encode(), codec::encode(&proposal));
-    let changes = [format!("only proposes this, as {id}")].into_iter().chain(wanted.changes.clone()).collect();
+    let changes = [format!("{} {id}", Proposal::IN_AUDIT_LOG)].into_iter().chain(wanted.changes.clone()).collect();
     ProcessCommand { store, at, org, process, by, client }.add_audit_row(AuditAction::Bound { changes })?;
     Ok(Ok(CatalogReply::Done))
 }

@@ -154,10 +154,15 @@ fn plain(text: &str) -> String {
 
 /// `text` is [`plain`].
 fn contains(entry: &Object, text: &str) -> bool {
-    entry.iter().any(|(name, value)| match value {
+    entry.iter().any(|(name, value)| field_contains(name, value, text))
+}
+
+fn field_contains(name: &str, value: &Value, text: &str) -> bool {
+    match value {
         Value::String(found) => plain(found).contains(text),
         Value::Number(number) => format!("{name} {}", number.as_str()) == *text,
         Value::Object(object) => contains(object, text),
-        Value::Null | Value::Bool(_) | Value::Array(_) => false,
-    })
+        Value::Array(items) => items.iter().any(|item| field_contains(name, item, text)),
+        Value::Null | Value::Bool(_) => false,
+    }
 }

@@ -205,6 +205,7 @@ fn an_owner_changes_the_threshold_of_an_action_in_its_currency() {
     assert_has(&preview, &["Another owner has to confirm this."]);
     save();
     assert_has(&file(&protected), &["above: 10000\n"]);
+    assert_has(&protected.page(&caller("olga"), "/audit?q=only+proposes"), &["proposed new bindings for"]);
 }
 
 #[test]
