@@ -7,6 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
 use quorate_service::operations::OperationError;
+use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::store::Fatal;
 
 use super::frame::{Frame, Section, html};
@@ -82,6 +83,10 @@ impl IntoResponse for PageError {
             Self::NotSent => {
                 let frame = Frame::without_person("Sign in to send this form", Section::None);
                 return (StatusCode::FORBIDDEN, html(&NotSentPage { frame })).into_response();
+            }
+            // Its advice is for agents.
+            Self::Refused(details) if details.message == run_not_found().message => {
+                ErrorDetails { message: "No such run exists, or you may not read it.".to_owned(), ..details }
             }
             Self::Refused(details) => details,
             Self::Internal => {

@@ -68,6 +68,9 @@ impl Reader<'_> {
     pub(super) fn principal(&mut self, node: &Node<'_>) -> Option<Principal> {
         self.typed(node, PRINCIPAL, Value::as_str)?;
         let text = self.name(node)?;
+        if text.ends_with(":*") {
+            self.warn(node, format!("{text} does not stand for everybody; name each one, or their group"));
+        }
         let principal = Principal::parse(&text);
         self.accept(node, principal.ok_or_else(|| format!("must be {PRINCIPAL}")))
     }

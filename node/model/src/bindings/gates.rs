@@ -158,7 +158,7 @@ impl<'a> Reader<'a> {
             self.warn(
                 node,
                 format!(
-                    "this rests only on the word of the agent that does {}; prefer an input, or a value from a person",
+                    "{path} rests only on the word of the agent that does {}; prefer an input, or a value from a person",
                     step.id
                 ),
             );

@@ -39,6 +39,8 @@ struct Page {
     process: Head,
     may_edit: bool,
     is_saved: bool,
+    /// Who has to confirm the change, and how.
+    proposed: Option<String>,
     request: String,
     revision: String,
     rights: Vec<String>,
@@ -117,6 +119,7 @@ impl Page {
             process: Head::new(row, &bindings.rules.access, visitor, "rules"),
             may_edit: visitor.owns(&process.name),
             is_saved: false,
+            proposed: None,
             request: new_request(),
             revision: present.revision(),
             rights: sentences::rights(&bindings.rules, titles),
@@ -222,6 +225,10 @@ pub(super) async fn send(
             page.preview = Some(Preview::new(&before, &after, &applied, answers));
             Ok(html(&page))
         }
+        Err(PageError::Refused(error)) if error.issues == ["second_owner_needed"] => {
+            page.proposed = Some(error.message);
+            Ok(html(&page))
+        }
         Err(PageError::Refused(error)) if matches!(&*error.code, "invalid" | "conflict" | "retry") => {
             let has_places = error.code == "invalid" && !error.issues.is_empty();
             page.issues = if has_places {
@@ -254,8 +261,11 @@ impl Preview {
         let reasons =
             applied.weaker.iter().filter(|line| !applied.consequences.iter().any(|told| told.contains(*line)));
         let notes = reasons.chain(&applied.consequences).chain(&applied.warnings).map(|line| without_place(line));
-        let weaker =
-            if applied.proposal.is_some() { "Another owner has to confirm this." } else { "All owners are told." };
+        let weaker = if applied.proposal.is_some() {
+            "A second owner or operator has to confirm this."
+        } else {
+            "All owners are told."
+        };
         Self {
             added: only(after, before),
             removed: only(before, after),
@@ -272,7 +282,11 @@ fn without_place(issue: &str) -> String {
     match issue.split_once(": ").filter(|(path, _)| !path.contains(' ')) {
         Some((path, text)) => {
             let name = path.rsplit('.').next().unwrap_or(path).split('[').next().unwrap_or_default();
-            format!("{}: {text}", super::words::title(name))
+            match name {
+                "path" | "*" => text.to_owned(),
+                tool if tool.contains('/') => format!("{tool}: {text}"),
+                name => format!("{}: {text}", super::words::title(name)),
+            }
         }
         None => issue.to_owned(),
     }

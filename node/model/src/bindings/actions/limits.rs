@@ -76,6 +76,9 @@ impl Reader<'_> {
     fn limit_in_period(&mut self, node: &Node<'_>, show: &BTreeMap<String, Show>) -> Limit {
         let place = self.required(node, "per", "a period, such as 1d, or write once_for");
         let period = |value: &Value| Span::parse(value.as_str()?).filter(|per| per.0 > 0 && per.0 <= PERIOD_MAX.0);
+        if place.value.and_then(Value::as_str).is_some_and(|text| ["1m", "3m", "6m", "12m"].contains(&text)) {
+            self.warn(&place, "m stands for minutes; a month is 30d".to_owned());
+        }
         let place_of_sum = node.get("sum");
         let sum =
             self.text(&place_of_sum).filter(|pointer| self.accept(&place_of_sum, check_pointer(pointer)).is_some());
@@ -84,13 +87,16 @@ impl Reader<'_> {
         }
         let shown_in = sum.as_ref().and_then(|pointer| show.get(pointer)?.currency.as_ref());
         if let Some(pointer) = shown_in.filter(|given| given.starts_with('/')) {
-            self.required(node, "currency", &format!("currency: {pointer}, since currencies are never added together"));
+            let repair = format!(
+                "currency: {pointer}, since currencies are never added together, and write at_most like {{ EUR: 2000 }}"
+            );
+            self.required(node, "currency", &repair);
         }
         Limit {
             from_text: self.flag(&node.get("from_text")).unwrap_or_default(),
             currency: self.single_pointer(&node.get("currency")),
             at_most: self.highest_amounts(node),
-            per: self.typed(&place, "a period from 1m to 366d, such as 1h or 1d", period),
+            per: self.typed(&place, "a period from 1m to 366d, in minutes, hours or days; a month is 30d", period),
             for_each: self.counted_values(&node.get("for_each")),
             unless_approved: self.flag(&node.get("unless_approved")).unwrap_or_default(),
             waits: self.choice(&node.get("when_full"), &[("ask", false), ("wait", true)]).unwrap_or_default(),

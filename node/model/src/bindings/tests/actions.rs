@@ -298,6 +298,12 @@ fn a_threshold_is_typed_as_it_is_shown() {
 }
 
 #[test]
+fn a_star_is_no_name() {
+    let file = "access: { agents: { pay: ['agent:*'] } }".to_owned();
+    expect(&[("", "", file, Ok("agent:* does not stand for everybody"))]);
+}
+
+#[test]
 fn limits_are_checked() {
     let row =
         |fields: &str, expected| ("", "", rule(&format!("{THRESHOLD}, limits: {{ a: {{ {fields} }} }}")), expected);
@@ -306,6 +312,8 @@ fn limits_are_checked() {
         row("at_most: 2, per: 1d", Ok("")),
         row("at_most: 2", Err("per: missing")),
         row("at_most: 2, per: day", Err("a period from 1m to 366d")),
+        row("at_most: 2, per: 1m", Ok("m stands for minutes")),
+        row("at_most: 2, per: 15m", Ok("")),
         row("at_most: 2.5, per: 1d", Err("a whole number of actions")),
         row("sum: /amount, at_most: 2000 EUR, per: 1d", Err("without quotes, separators or a currency")),
         row("sum: amount, at_most: 2, per: 1d", Err("must be a JSON pointer")),

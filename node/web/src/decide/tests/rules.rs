@@ -202,8 +202,8 @@ fn an_owner_changes_the_threshold_of_an_action_in_its_currency() {
     }
     let (protected, higher) = (payout("protected: true\n"), form("250"));
     let (preview, save) = propose(&protected, &higher);
-    assert_has(&preview, &["Another owner has to confirm this."]);
-    save();
+    assert_has(&preview, &["A second owner or operator has to confirm this."]);
+    assert_has(&save().html(), &["Your change waits for a second person"]);
     assert_has(&file(&protected), &["above: 10000\n"]);
     assert_has(&protected.page(&caller("olga"), "/audit?q=only+proposes"), &["proposed new bindings for"]);
 }
