@@ -25,6 +25,8 @@ pub struct Actions {
     pub is_again: bool,
     /// Whether a rule of `actions` belongs to a step after the approval.
     pub expects_actions: bool,
+    /// The tools whose calls can be proposed after the approval, and made without another one.
+    pub unseen_tools: Vec<String>,
     /// The number of actions, if the answer had no room for them. All lists are empty then.
     pub too_large: Option<u64>,
 }

@@ -133,6 +133,9 @@ impl Allowed {
     }
 
     fn add_general_notes(&mut self, actions: &Actions) {
+        for tool in &actions.unseen_tools {
+            self.notes.push(format!("Afterwards, an agent can propose calls of {tool}. Those that pass its threshold are made without another approval."));
+        }
         if actions.test && !actions.actions.is_empty() {
             self.notes.push("This is a test run, so no action is made.".to_owned());
         }

@@ -291,3 +291,19 @@ fn an_approval_without_a_proposal_says_so() {
     assert_has(between(&payouts.item(&run), r#"class="allows""#, "</section>"), &["No action is proposed."]);
     assert_has(&payouts.page("/"), &["No action is proposed"]);
 }
+
+#[test]
+fn an_approval_before_the_proposal_says_that_a_payment_can_follow_unseen() {
+    const WARNING: &str = "Afterwards, an agent can propose calls of bank/pay.";
+    for (bindings, warns) in [(ONE_AMOUNT, true), (ACTIONS, false)] {
+        let site = Site::new(None);
+        let steps = "steps:\n  - { id: first, approve: Fine?, person: finance-approver }";
+        site.server.publish(&PROCESS.replace("steps:", steps));
+        site.bind("payout", bindings);
+        let run = site.start("payout", r#"{"invoice":"A","amount":48}"#);
+        assert_eq!(Payouts(site).item(&run).contains(WARNING), warns, "{bindings}");
+    }
+    let payouts = Payouts::new(ONE_AMOUNT);
+    let run = payouts.waiting("A", &[r#"{"amount":48000}"#], "{}");
+    assert!(!payouts.item(&run).contains(WARNING), "only a rejection leads to another proposal");
+}
