@@ -91,9 +91,15 @@ impl Payout {
     /// Returns the path of an export with the outcome of a call. An export can lack the last moments.
     async fn audit_log(&self) -> String {
         let data = self.dev.folder.0.join("data");
-        let export = async || run(&["audit", "log", "--data", data.to_str().unwrap()]).1;
-        let log = crate::support::cluster::wait_for(export, |log| log.contains("call_ended")).await;
-        self.dev.folder.file("log.jsonl", &log).display().to_string()
+        let start = std::time::Instant::now();
+        loop {
+            let (_, log, error) = run(&["audit", "log", "--data", data.to_str().unwrap()]);
+            if log.contains("call_ended") {
+                return self.dev.folder.file("log.jsonl", &log).display().to_string();
+            }
+            assert!(start.elapsed() < Duration::from_mins(1), "{log}{error}");
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
     }
 
     fn json(&self, who: &str, command: &str) -> Value {

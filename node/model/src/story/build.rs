@@ -506,13 +506,14 @@ impl Builder<'_> {
 
     fn escalate(&mut self, change: &Change, event: &Event, note: &str, group: &str) {
         let group = (self.wording.name)(group);
-        let lost_before = stops_action(SERVER, note).then(|| self.lost.clone());
+        let open = self.tries.get_mut(event.step.as_deref().unwrap_or_default());
+        if let Some(open) = open.filter(|_| stops_action(note)) {
+            // Only its recorded calls count as effects.
+            open.progress = None;
+        }
         self.conclude(change, event, Act::Escalated, &change.by, |entry| {
             entry.said("Note", Some(note)).line("Assigned to", group);
         });
-        if let Some(lost) = lost_before {
-            self.lost = lost;
-        }
     }
 
     fn complete(&mut self, change: &Change, event: &Event, record: &Record) {

@@ -19,7 +19,7 @@ use super::demand::{self, Demand, short_hash};
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::four_eyes::Excluded;
 use crate::shard::refuse::{self, CommandError};
-use crate::shard::run::change::{Change, SERVER};
+use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
 use crate::shard::tools;
@@ -297,9 +297,9 @@ pub(crate) fn ask(change: &mut Change, candidate: &Candidate<'_>, questions: Vec
     Ok(())
 }
 
-/// Whether the server has ended a claim with this note, before an action began. Such a claim leaves no doubt about what it did.
-pub fn stops_action(by: &str, note: &str) -> bool {
-    by == SERVER && note.starts_with(ACTION) && note.ends_with(CHOICES)
+/// Whether this note ends a claim before an action begins. Such a claim leaves no doubt about what it did.
+pub fn stops_action(note: &str) -> bool {
+    note.starts_with(ACTION) && note.ends_with(CHOICES)
 }
 
 /// The subjects of the questions in the step's present escalation.

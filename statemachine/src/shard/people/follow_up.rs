@@ -67,7 +67,7 @@ impl FollowUp {
 
     /// `before` is the run before the change that has this event.
     fn add_event(&mut self, store: &dyn Read, before: &Head, event: &Event) -> Result<(), Fatal> {
-        if matches!(event, Event::Escalated { by, note, .. } if stops_action(by, note)) {
+        if matches!(event, Event::Escalated { note, .. } if stops_action(note)) {
             return Ok(());
         }
         let has_progress =
