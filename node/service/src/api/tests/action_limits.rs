@@ -341,7 +341,7 @@ fn a_reservation_without_its_call_ends_with_its_claim() {
     server.advance(60);
     assert_eq!(settle_all(&server), 0);
     assert_eq!(payouts.pay(r#""amount":1,"invoice":7"#), BEGINS);
-    assert_has(&run.attempt("done"), "Another action");
+    assert_has(&run.attempt("done"), "Another such action");
 }
 
 #[test]
@@ -389,7 +389,7 @@ fn after_a_restore_counters_keep_the_lost_calls_and_ask_until_an_owner_confirms(
     server.catalog(CatalogCommand::ConfirmLimits { org, process, by });
     assert_eq!(settle_all(&server), 0);
     assert_has(&payouts.pay(r#""amount":21,"invoice":7"#), "180 are used");
-    assert_has(&payouts.pay(r#""amount":1,"invoice":5"#), "Another action");
+    assert_has(&payouts.pay(r#""amount":1,"invoice":5"#), "Another such action");
     settle_all(&server);
     assert_eq!(payouts.pay(r#""amount":20,"invoice":8"#), BEGINS);
 }
