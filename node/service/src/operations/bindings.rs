@@ -240,6 +240,7 @@ impl Operations {
         applied.warnings = warnings;
         applied.warnings.extend(access_warnings(catalog, caller, &wanted.bindings.rules.access)?);
         let groups = wanted.roles.values().filter(|group| !present.file.roles.values().any(|old| old == *group));
+        let groups = groups.chain(wanted.escalations.iter().filter(|_| wanted.escalations != present.file.escalations));
         let known = groups_in(&present.file.bindings.rules.access);
         let groups =
             groups.chain(groups_in(&wanted.bindings.rules.access).into_iter().filter(|it| !known.contains(it)));
