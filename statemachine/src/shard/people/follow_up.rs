@@ -11,7 +11,7 @@ use quorate_proto::comment::{Comment, Question};
 use quorate_proto::{Assigned, Caller, FeatureLevels, Page, RunId, RunListItem, RunsKey, WorkItemId, codec};
 use serde::{Deserialize, Serialize};
 
-use crate::shard::change::{Change, WriteBatch};
+use crate::shard::change::{Change, SERVER, WriteBatch};
 use crate::shard::event::{Event, Record, ToolEvent};
 use crate::shard::head::{Head, Pointer};
 use crate::shard::journal::Journal;
@@ -67,7 +67,7 @@ impl FollowUp {
 
     /// `before` is the run before the change that has this event.
     fn add_event(&mut self, store: &dyn Read, before: &Head, event: &Event) -> Result<(), Fatal> {
-        if matches!(event, Event::Escalated { note, .. } if stops_action(note)) {
+        if matches!(event, Event::Escalated { by, note, .. } if by == SERVER && stops_action(note)) {
             return Ok(());
         }
         let has_progress =
