@@ -231,8 +231,8 @@ def month_end(server: Server) -> None:
 
 def payout(server: Server) -> None:
     invoice: dict[str, Any] = {"invoice": "4711", "amount": 48}
-    run = server.start("payout", **invoice)
-    expect_refusal(server.attempt(MIRA, "start_run", process="payout", inputs=invoice), "conflict", "key_in_use")
+    run = server.start("limited-payout", **invoice)
+    expect_refusal(server.attempt(MIRA, "start_run", process="limited-payout", inputs=invoice), "conflict", "key_in_use")
 
     token = server.claim(run, "prepare")
     for number, amount in [("4711", 4800), ("4712", 48)]:
@@ -257,7 +257,7 @@ def payout(server: Server) -> None:
     server.call(AGENT, "submit", token=token, output={}, summary="It was paid already.")
     expect(server.outcome(run), "paid")
     # The page warns that the key is free again.
-    server.start("payout", **invoice)
+    server.start("limited-payout", **invoice)
 
 
 def travel(server: Server) -> None:
@@ -280,7 +280,7 @@ RECIPES = {
     "contract": contract,
     "discount": discount,
     "month-end": month_end,
-    "payout": payout,
+    "limited-payout": payout,
     "travel": travel,
 }
 
