@@ -324,7 +324,7 @@ impl Dev {
             fair_sharing: FairSharing::default(),
             upgrade_after: Span(0),
             diagnostics: Diagnostics::default(),
-            dev_people: devfile::people(issuer, self.data.join(SAMPLE_MARK).exists())?,
+            dev_people: devfile::people(issuer, self.sample || self.data.join(SAMPLE_MARK).exists())?,
             trace_metrics: None,
         })
     }

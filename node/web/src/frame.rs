@@ -32,6 +32,8 @@ pub(super) struct Frame {
     pub(super) is_operator: bool,
     /// Whether the person is an operator or an auditor.
     pub(super) reads_everything: bool,
+    /// Auditors change nothing.
+    pub(super) only_reads: bool,
     /// The processes of an owner who is not an operator.
     pub(super) owned: BTreeSet<String>,
     /// Whether the person has signed in at `quorate dev`.
@@ -60,6 +62,7 @@ impl Frame {
             person: None,
             is_operator: false,
             reads_everything: false,
+            only_reads: false,
             owned: BTreeSet::new(),
             is_dev: false,
             has_sample: false,

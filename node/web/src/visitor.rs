@@ -164,6 +164,7 @@ impl Visitor {
         frame.is_dev = self.is_dev;
         frame.is_operator = self.caller.operator;
         frame.reads_everything = rights::reads_everything(&self.caller);
+        frame.only_reads = rights::change(&self.caller).is_err();
         frame.owned.clone_from(&self.owned);
         frame.has_sample = self.has_sample;
         if let Some((open, urgent)) = &self.inbox {

@@ -59,15 +59,15 @@ impl Story {
     }
 
     /// Why the approval of this step needs its own page, and must not be one of several.
-    pub fn needs_own_page(&self, step: &str) -> Option<&'static str> {
+    pub fn needs_own_page(&self, step: &str) -> Option<String> {
         if self.has_refused_call() {
-            Some("A tool call was refused.")
-        } else if !self.briefing(step).warnings().is_empty() {
-            Some("A check has not passed, a call was not made, or a step was possibly done twice.")
+            Some("A tool call was refused.".to_owned())
+        } else if let Some(warning) = self.briefing(step).warnings().into_iter().next() {
+            Some(warning)
         } else if self.entries.iter().any(|entry| entry.act == Act::Rejected) {
-            Some("Its data have changed after a rejection.")
+            Some("Its data have changed after a rejection.".to_owned())
         } else {
-            (!self.is_complete).then_some("Its story is too long to check here.")
+            (!self.is_complete).then(|| "Its story is too long to check here.".to_owned())
         }
     }
 }

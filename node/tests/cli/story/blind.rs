@@ -65,7 +65,7 @@ async fn each_door_hides_the_verdict_or_ends_the_sample() {
         doors.push((path.to_owned(), get(&player, &format!("{admin}{path}")).await));
     }
     for (door, text) in &doors {
-        assert!(!shows_verdict(text) && !text.contains("A check has not passed"), "{door}: {text}");
+        assert!(!shows_verdict(text), "{door}: {text}");
     }
     assert!(player.page(FIN, &format!("/items/{item}")).await.contains("Blind sample"));
     assert_eq!(sample(&player)["ended"], 0);

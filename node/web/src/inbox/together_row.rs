@@ -70,8 +70,8 @@ impl Row {
         let has_long_cell = cells.iter().any(|(_, text)| text.chars().nth(CELL_MAX).is_some());
         let other = story
             .needs_own_page(&target.step)
-            .or(standing.asked.is_some().then_some("It waits for an answer."))
-            .or(has_long_cell.then_some("Its data are too long for this table."));
+            .or(standing.asked.is_some().then(|| "It waits for an answer.".to_owned()))
+            .or(has_long_cell.then(|| "Its data are too long for this table.".to_owned()));
         Ok(Some(Self {
             id,
             name: run.name(),
@@ -81,7 +81,7 @@ impl Row {
             allows: None,
             data_sums,
             needed_because: standing.needed_because,
-            obstacle: standing.obstacle.or(objection.map(|it| it.heading)).or(other.map(str::to_owned)),
+            obstacle: standing.obstacle.or(objection.map(|it| it.heading)).or(other),
             snapshot: item.view.snapshot,
         }))
     }

@@ -261,6 +261,7 @@ async fn an_auditor_opens_the_records_and_gets_no_form_to_change_them() {
     browser.server.ok("POST", "/agent-keys", r#"{"name":"bot"}"#).await;
     for path in ["/audit", "/keys", "/stuck", "/processes/pay-invoice"] {
         let page = browser.show(TestCaller::Auditor, path).await;
+        assert!(!page.contains("Start a run"), "{path}: {page}");
         assert!(page.contains("Go to Audit") && !page.contains(r#"method="post""#), "{path}");
     }
     for tab in ["rules", "bindings", "webhooks"] {
