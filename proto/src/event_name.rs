@@ -73,6 +73,7 @@ event_names! {
     ActionsWithdrawn = "actions_withdrawn",
     ActionsFixed = "actions_fixed",
     CallsShown = "calls_shown",
+    ActionSkipped = "action_skipped",
     ToolRead = "tool_read",
     TokensUsed = "tokens_used",
     Commented = "commented",

@@ -461,6 +461,10 @@ pub enum Decision {
     ApprovedAmong {
         count: u32,
     },
+    /// A return without the action that has stopped the step. Since feature level 5.
+    Skipped {
+        note: String,
+    },
 }
 
 /// Submitted work.

@@ -69,6 +69,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "ChangedSchema",
                 "LimitedAction",
                 "AllowedAboveLimit",
+                "SkippedBeforeCall",
                 "WaitingAction",
                 "ConfirmedPause",
                 "AnnouncedElsewhere",

@@ -33,7 +33,7 @@ pub fn after(process: &Process, titles: &Titles, step: StepIndex, decision: &str
     let this = process.steps.get(step)?;
     match (decision, &this.kind) {
         ("failed", _) => Some(says(OUTCOME, "failed")),
-        ("returned", StepKind::Agent(_)) => Some(next_step(&titles.step(&this.id), "agent")),
+        ("returned" | "skipped", StepKind::Agent(_)) => Some(next_step(&titles.step(&this.id), "agent")),
         ("returned", _) => Some(next_step(&titles.step(&this.id), "its assignee")),
         ("rejected", StepKind::Approve { on_reject, .. }) => Some(match on_reject {
             Some(step) => leads_to(process, titles, Target::Step(*step)),
@@ -54,7 +54,7 @@ pub fn after(process: &Process, titles: &Titles, step: StepIndex, decision: &str
 pub fn after_without_process(step: &str, kind: &str, decision: &str, next: Option<&str>) -> Consequence {
     match (decision, next) {
         ("failed", _) => says(OUTCOME, "failed"),
-        ("returned", _) if kind == "agent" => next_step(&title(step), "agent"),
+        ("returned" | "skipped", _) if kind == "agent" => next_step(&title(step), "agent"),
         ("returned", _) => next_step(&title(step), "its assignee"),
         ("rejected", _) => says(NEXT, "an earlier step or the end, as the process says"),
         ("completed", Some("join")) => says(NEXT, BRANCH_DONE),

@@ -7,14 +7,20 @@ use anyhow::{Context, anyhow, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::{Args, ValueEnum};
+use quorate_model::admin::SkipActionRequest;
 use quorate_model::sentence::after_without_process;
 use quorate_model::view::{Record, RunContext, RunView, WorkItem};
 use quorate_service::api::ACTIONS_PROFILE;
+use reqwest::Method;
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
 use super::actions::allowed;
+use super::client::Connection;
 use super::fields::{Given, ask_for_missing, parse_value, values};
 use super::mcp::Mcp;
 use super::run_view::{context, item_text, state_text};
+use super::runs::get_run;
 use super::story::journal;
 use super::terminal::{ask, confirm, is_interactive, line};
 use super::upload::upload;
@@ -30,7 +36,7 @@ pub(super) struct Decide {
     item: String,
     /// Your decision. The item says which are possible
     decision: Option<Decision>,
-    /// Why. Required with rejected, returned and failed
+    /// Why. Required with rejected, returned, skipped and failed
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
     /// With completed: a result. Can be repeated
@@ -70,6 +76,9 @@ enum Decision {
     /// Give the step back, to be done again
     #[value(alias = "return")]
     Returned,
+    /// Go on without the action that has stopped the step
+    #[value(alias = "skip")]
+    Skipped,
     /// End the run as failed
     Failed,
 }
@@ -81,7 +90,7 @@ impl Decision {
 }
 
 impl Decide {
-    pub(super) async fn run(mut self, mcp: &mut Mcp) -> anyhow::Result<()> {
+    pub(super) async fn run(mut self, mcp: &mut Mcp, connection: &Connection) -> anyhow::Result<()> {
         let (view, position) = find(mcp, &self.item).await?;
         let item = &view.work_items[position];
         let is_asked = !self.yes && is_interactive();
@@ -133,7 +142,12 @@ impl Decide {
                 arguments.set(name, text.as_str());
             }
         }
-        let decided = match mcp.change(Some(view.run.id.as_str()), "decide", arguments).await {
+        let sent = if decision == Decision::Skipped {
+            self.skip(mcp, connection, &view.run.id, item).await
+        } else {
+            mcp.change(Some(view.run.id.as_str()), "decide", arguments).await
+        };
+        let decided = match sent {
             Ok(decided) => decided,
             Err(error) => return Err(with_caller_and_assignee(error, mcp, item).await),
         };
@@ -142,6 +156,23 @@ impl Decide {
             let verb = if view.run.state == "ended" { "has" } else { "is" };
             println!("Sent. Run {} {verb} {}.", view.run.id, state_text(&view.run, &context));
         })
+    }
+
+    /// The protocol lacks this decision, so it goes to the administration API. Returns the run, as the tool does.
+    async fn skip(
+        &self,
+        mcp: &Mcp,
+        connection: &Connection,
+        run: &str,
+        item: &WorkItem,
+    ) -> anyhow::Result<Box<RawValue>> {
+        let request = SkipActionRequest {
+            snapshot: self.snapshot.as_ref().unwrap_or(&item.snapshot).clone(),
+            note: self.note.clone().unwrap_or_default(),
+        };
+        let path = format!("/work/{}/skip-action", item.id);
+        let _: IgnoredAny = connection.open()?.send(Method::POST, &path, serde_json::to_string(&request)?).await?;
+        get_run(mcp, run).await.context("the action is skipped, but the run cannot be read")
     }
 
     /// Takes all that the options do not correct from the work that a check was unsure about. Returns the output.
@@ -169,16 +200,17 @@ impl Decide {
 
     /// There is no default: a person or a script has to name the decision.
     fn choose(&self, item: &WorkItem, is_asked: bool) -> anyhow::Result<Decision> {
-        let possible = item.decide.decisions.join(", ");
+        let decisions = item.decisions();
+        let possible = decisions.join(", ");
         if let Some(decision) = self.decision {
-            let is_possible = item.decide.decisions.contains(&decision.name());
+            let is_possible = decisions.contains(&decision.name());
             ensure!(is_possible, "{} is not possible here; choose one of {possible}", decision.name());
             return Ok(decision);
         }
         ensure!(is_asked, "set your decision: one of {possible}");
         let answer = ask(&format!("Your decision ({possible}):"))?;
         let decision = Decision::from_str(&answer, true).ok();
-        let decision = decision.filter(|decision| item.decide.decisions.contains(&decision.name()));
+        let decision = decision.filter(|decision| decisions.contains(&decision.name()));
         decision.with_context(|| format!("{answer:?} is none of {possible}; nothing was changed"))
     }
 
@@ -205,10 +237,10 @@ impl Decide {
                     self.reason = answer(ask("Why:")?);
                 }
             }
-            Decision::Rejected | Decision::Returned | Decision::Failed if self.note.is_none() => {
+            Decision::Rejected | Decision::Returned | Decision::Skipped | Decision::Failed if self.note.is_none() => {
                 self.note = answer(ask("Why:")?);
             }
-            Decision::Approved | Decision::Rejected | Decision::Returned | Decision::Failed => {}
+            Decision::Approved | Decision::Rejected | Decision::Returned | Decision::Skipped | Decision::Failed => {}
         }
         Ok(())
     }

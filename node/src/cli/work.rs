@@ -95,7 +95,7 @@ impl Work {
         match self.command {
             WorkCommand::List { process, limit } => list(&tools().await?, process, limit).await,
             WorkCommand::Show { item } => show(&tools().await?, &item).await,
-            WorkCommand::Decide(decide) => decide.run(&mut tools().await?).await,
+            WorkCommand::Decide(decide) => decide.run(&mut tools().await?, &self.connection).await,
             WorkCommand::Take { item } => move_item(&self.connection.open()?, &item, "take").await,
             WorkCommand::Release { item } => move_item(&self.connection.open()?, &item, "release").await,
             WorkCommand::Waiting(waiting) => waiting.run(&self.connection.open()?).await,
@@ -161,7 +161,8 @@ async fn list(mcp: &Mcp, process: Option<String>, limit: u64) -> anyhow::Result<
             let case = shorten(context.and_then(|it| it.case.as_deref()).unwrap_or_default(), CASE_LENGTH_MAX);
             let requester = context.and_then(|it| it.requester.clone()).unwrap_or_default();
             let text = texts.get(&item.id).cloned().unwrap_or_else(|| instruction::plain(&item.text));
-            let text = if item.is_escalated() { format!("Escalation: {text}") } else { text };
+            let cause = item.escalation.as_ref().map(|escalation| escalation.note.lines().next().unwrap_or(&text));
+            let text = cause.map_or_else(|| text.clone(), |cause| format!("Escalation: {cause}"));
             let summary = summaries.get(&item.id).cloned().unwrap_or_default();
             Some([item.id.clone(), process.clone(), due, case, requester, summary, text])
         });

@@ -246,6 +246,48 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let (_, report, error) = run(&["audit", "verify", &payout.audit_log().await]);
     let overrides = report.split_once("Allowed despite a limit or a restore: 1 call");
     assert!(overrides.is_some_and(|(_, table)| table.contains("ops@example.com")), "{report}{error}");
+    dev.says("ops", &format!("runs show {}", payout.run), "Made anyway: The server had stopped call 1");
+    let data = dev.folder.0.join("data");
+    let (_, record, _) = run(&["audit", "export", &payout.run, "--data", data.to_str().unwrap()]);
+    let (_, report, error) = run(&["audit", "verify", dev.folder.file("run.jsonl", &record).to_str().unwrap()]);
+    assert!(report.contains("pay calls bank/pay, allowed by"), "{report}{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_skips_a_stopped_action_and_the_log_says_why() {
+    let payout = Payout::start().await;
+    let dev = &payout.dev;
+    payout.bind(&format!("{BINDINGS}    limits: {{ daily: {{ sum: /amount, at_most: 10, per: 1d }} }}\n"));
+    let claim = payout.claim("assess").await;
+    for amount in [48, 2] {
+        payout.propose(&claim, json!({ "amount": amount })).await;
+    }
+    dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
+    payout.call("quorate_begin_action", json!({ "token": payout.claim("pay").await, "action": 1 })).await;
+    dev.says("ops", "work list", "Escalation: Action 1");
+    let view = payout.json("ops", &format!("runs show {}", payout.run));
+    let item = view["workItems"][0]["id"].as_str().unwrap();
+    let url = format!("{}/admin/v1/work/{item}/skip-action", dev.json["admin"][0].as_str().unwrap());
+    let stale = http("POST", &url, token(&dev.json, "ops@example.com"), r#"{"snapshot":"old","note":"n"}"#).await;
+    assert_eq!(stale.0, 409, "{stale:?}");
+    dev.says("ops", &format!("work decide {item} skipped --note Duplicate --yes"), "Sent.");
+    payout.make(&payout.claim("pay").await, 2, "done").await;
+    let log = std::fs::read_to_string(payout.audit_log().await).unwrap();
+    assert!(log.contains("action_skipped") && log.contains("Action 1, of bank/pay. Duplicate"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_cannot_hide_a_lost_try_with_the_words_of_a_limit() {
+    let payout = Payout::start().await;
+    payout.bind("roles: { finance: g_finance }");
+    let renewed = payout.call("renew", json!({ "token": payout.claim("assess").await, "progress": "Sent" })).await;
+    let note = format!("Action 1 is stopped.\n{}", quorate_statemachine::shard::limits::verdict::CHOICES);
+    payout.call("escalate", json!({ "token": renewed["data"]["token"], "note": note })).await;
+    let view = payout.json("ops", &format!("runs show {}", payout.run));
+    let item = view["workItems"][0]["id"].as_str().unwrap();
+    payout.dev.says("ops", &format!("work decide {item} returned --note Again --yes"), "Sent.");
+    payout.submit(&payout.claim("assess").await).await;
+    assert!(payout.json("ops", "runs find")["items"][0].get("possiblyTwice").is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -228,6 +228,7 @@ fn act(what: &str) -> String {
         "calls_exported" => "exported tool calls",
         "call_freed" => "freed a tool call in",
         "call_settled" => "settled a tool call in",
+        "action_skipped" => "skipped an action in",
         "asked" => "asked a question in",
         "commented" => "commented on",
         "reader_removed" => "removed a reader of",

@@ -128,10 +128,13 @@ impl Actions {
             }
             ToolEvent::Begun { rule, .. } => match action_of(rule.as_ref()) {
                 // A person can skip one call of an action while a later one still counts.
-                Some(action) if self.skipped.contains(&action) => self.queue().contains(&action),
+                Some(action) if self.skipped.contains(&action) => {
+                    self.queue().contains(&action) && self.calls.values().any(|called| *called == action)
+                }
                 Some(action) => is_payment && self.next() == Some(action),
                 None => !is_payment || (self.fixed.is_empty() && self.calls.is_empty()),
             },
+            ToolEvent::Skipped { action, .. } => !row.by.starts_with("agent") && self.next() == Some(*action),
             _ => true,
         }
     }
@@ -173,6 +176,7 @@ impl Actions {
             ToolEvent::Ended { number, result, .. } if result.outcome == CallOutcome::Done => {
                 self.done.extend(self.calls.get(&(step, *number)));
             }
+            ToolEvent::Skipped { action, .. } => _ = self.skipped.insert(*action),
             ToolEvent::Settled { number, settlement, .. } => match settlement.answer {
                 CallAnswer::Happened => self.done.extend(self.calls.get(&(step, *number))),
                 CallAnswer::Skip => self.skipped.extend(self.calls.get(&(step, *number))),

@@ -137,8 +137,8 @@ pub fn is_paid_or_skipped(run: &str, action: u32) -> bool {
 }
 
 /// Before a person tells the cluster.
-pub fn skip(run: &str, call: &Recorded) {
-    with_ledger(run, call.step, |ledger| ledger.skipped.extend(call.action));
+pub fn skip(run: &str, action: Option<u32>) {
+    with_ledger(run, PAY, |ledger| ledger.skipped.extend(action));
 }
 
 /// A person looks for the key of a call.

@@ -95,7 +95,8 @@ pub(super) fn replay(run: &Run) -> Vec<Step> {
                 step.check_outcomes_are_known(run.id);
                 step.claims.push((holder.clone(), step.round));
             }
-            Event::Returned { .. } if matches!(row.events[0], Event::Tool { .. }) => {}
+            Event::Returned { .. } if matches!(&row.events[0], Event::Tool { event, .. } if matches!(**event, ToolEvent::Settled { .. })) =>
+                {}
             Event::Completed { step, .. } | Event::Returned { step, .. } => {
                 let step = &mut steps[*step as usize];
                 if row.by.starts_with("agent") {
@@ -198,6 +199,7 @@ impl Step {
             | ToolEvent::Proposed { .. }
             | ToolEvent::Withdrawn { .. }
             | ToolEvent::Fixed { .. }
+            | ToolEvent::Skipped { .. }
             | ToolEvent::Shown(_)
             | ToolEvent::TokensUsed { .. } => {}
         }

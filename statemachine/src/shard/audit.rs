@@ -204,6 +204,15 @@ fn entry(head: &Head, process: &Process, row: &JournalRow) -> Object {
         let reason = format!("Call {number}, of {tool}: {}. {}", settlement.answer.as_str(), settlement.note);
         fields.set("reason", reason.trim_end());
     }
+    for event in &row.events {
+        if let Event::OneOfSeveral { count, .. } = event {
+            fields.set("reason", format!("One of {count} approvals at once."));
+        } else if let Event::Tool { event, .. } = event
+            && let ToolEvent::Skipped { action, tool, note } = &**event
+        {
+            fields.set("reason", format!("Action {action}, of {tool}. {note}"));
+        }
+    }
     if let Some(write) = &row.write {
         set_client(&mut fields, &write.client);
     }
@@ -227,6 +236,9 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         Event::ClaimEnded { step, .. } => Some(("claim_ended", Some(*step))),
         Event::Tool { step, event } if matches!(**event, ToolEvent::Settled { .. }) => {
             Some(("call_settled", Some(*step)))
+        }
+        Event::Tool { step, event } if matches!(**event, ToolEvent::Skipped { .. }) => {
+            Some(("action_skipped", Some(*step)))
         }
         Event::Tool { step, event } => {
             matches!(**event, ToolEvent::Freed { .. }).then_some(("call_freed", Some(*step)))

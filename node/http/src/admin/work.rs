@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{ErrorBody, FoundRun, WorkPage, WorkQuery};
+use quorate_model::admin::{ErrorBody, FoundRun, SkipActionRequest, WorkPage, WorkQuery};
 use quorate_service::operations::Human;
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Allowed, EmptyChange, PathParams, QueryParams};
+use super::extract::{Allowed, EmptyChange, JsonChange, PathParams, QueryParams};
 
 /// Lists the open work items of a person or a group, the oldest first. Omits restricted runs that the caller may not read.
 #[utoipa::path(
@@ -62,4 +62,24 @@ pub(super) async fn release_item(
     EmptyChange(id): EmptyChange,
 ) -> Result<Json<FoundRun>, AdminError> {
     Ok(Json(admin.operations.set_taken(&caller, id, &item, false).await?))
+}
+
+/// Skips the action that has stopped a step, such as one above a limit. The agents then make the later actions. For those who may decide the item.
+#[utoipa::path(
+    post, path = "/admin/v1/work/{item}/skip-action", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
+    request_body = SkipActionRequest,
+    responses(
+        (status = 200, body = FoundRun),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The item is closed or has no such action, the run's data have changed, or an upgrade is not complete"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn skip_action(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Human>,
+    PathParams(item): PathParams<String>,
+    JsonChange(id, request): JsonChange<SkipActionRequest>,
+) -> Result<Json<FoundRun>, AdminError> {
+    Ok(Json(admin.operations.skip_action(&caller, id, &item, request).await?))
 }

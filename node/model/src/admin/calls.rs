@@ -48,6 +48,7 @@ pub struct RecordedCall {
 }
 
 /// `again` asks for a second effect of a call that is done. `skip`: an action did not happen, and the step goes on without it.
+/// A step with one route stays with people if all its actions are skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CallAnswer {
@@ -114,6 +115,15 @@ pub struct SettleCallRequest {
     /// `true`: only show the call, and check that the answer fits its outcome.
     #[serde(default)]
     pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SkipActionRequest {
+    /// `snapshot` of the work item, as for the tool `decide`.
+    pub snapshot: String,
+    /// Why the action is not made. The run and the audit log show it.
+    pub note: String,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -76,6 +76,7 @@ pub enum Act {
     CallEnded,
     CallFreed,
     CallSettled,
+    ActionSkipped,
     /// A person wants a second effect of a call that is done.
     SecondEffect,
     Asked,
@@ -167,6 +168,7 @@ impl Entry {
             Act::CallEnded => "outcome of a call reported",
             Act::CallFreed => "call freed",
             Act::CallSettled => "call settled",
+            Act::ActionSkipped => "action skipped",
             Act::SecondEffect => "second effect requested",
             Act::Asked => "question",
             Act::Commented => "comment",

@@ -144,6 +144,7 @@ pub enum EventKind {
         expires: String,
     },
     ActionProposed(Box<ToolCall>),
+    ActionSkipped(Box<ToolCall>),
     ActionsWithdrawn {
         actions: Vec<u32>,
     },
@@ -306,6 +307,7 @@ impl Event {
             EventName::CallOmitted => of_step(EventKind::CallOmitted { tool: field(event, "tool")? }),
             EventName::ReceiptIssued => of_step(EventKind::ReceiptIssued { expires: field(event, "expiresAt")? }),
             EventName::ActionProposed => of_step(EventKind::ActionProposed(super::read(event)?)),
+            EventName::ActionSkipped => of_step(EventKind::ActionSkipped(super::read(event)?)),
             EventName::ActionsWithdrawn => of_step(EventKind::ActionsWithdrawn { actions: field(event, "actions")? }),
             EventName::ActionsFixed => of_step(EventKind::ActionsFixed { actions: field(event, "actions")? }),
             EventName::CallsShown => of_step(EventKind::CallsShown { actions: field(event, "actions")? }),

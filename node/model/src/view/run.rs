@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use agentprocess::json::Object;
 use quorate_statemachine::shard::actions::plan::HEADING;
+use quorate_statemachine::shard::actions::skip::SKIP_CHOICE;
 use quorate_statemachine::shard::limits::verdict::CHOICES;
 use serde::{Deserialize, Deserializer};
 
@@ -163,7 +164,19 @@ impl WorkItem {
     /// Which call a limit or an announcement has stopped, and why. A return of the step allows that call.
     pub fn stopped_call(&self) -> Option<&str> {
         let escalation = self.escalation.as_ref().filter(|escalation| escalation.by == "server")?;
-        escalation.note.strip_suffix(CHOICES).map(str::trim_end)
+        escalation.note.strip_suffix(CHOICES).map(|note| note.trim_end().trim_end_matches(SKIP_CHOICE).trim_end())
+    }
+
+    /// Whether the step can go on without the action that has stopped it.
+    pub fn offers_skip(&self) -> bool {
+        self.escalation
+            .as_ref()
+            .is_some_and(|escalation| escalation.by == "server" && escalation.note.contains(SKIP_CHOICE))
+    }
+
+    /// Those of the tool `decide`, and `skipped` if the item offers that.
+    pub fn decisions(&self) -> Vec<String> {
+        self.decide.decisions.iter().cloned().chain(self.offers_skip().then(|| "skipped".to_owned())).collect()
     }
 
     /// The work that a check was unsure about.

@@ -76,6 +76,10 @@ impl Actions {
             "reached" => drop(self.shown.remove(step)),
             "calls_shown" => drop(self.shown.insert(step.to_owned(), numbers(event).collect())),
             "call_ended" | "call_settled" => self.add_outcome(step, event),
+            "action_skipped" => {
+                let action = self.all.get_mut(&number(event, "action"));
+                action.ok_or("the record lacks the proposal of a skipped action")?.is_skipped = true;
+            }
             _ => {}
         }
         Ok(())

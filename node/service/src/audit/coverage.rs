@@ -34,6 +34,7 @@ pub enum Gap {
     FreeArguments,
     NoFourEyes,
     Limits,
+    Allowed,
 }
 
 impl Coverage {
@@ -97,6 +98,7 @@ impl Gap {
             Self::FreeArguments => "A call had arguments that the agent was free to choose",
             Self::NoFourEyes => "An approval had no four-eyes rule, so the requester could give it",
             Self::Limits => "An action had limits across runs, which one record cannot show",
+            Self::Allowed => "A person allowed a call that a limit or an announcement had stopped",
         }
     }
 }

@@ -94,6 +94,9 @@ impl RuleChecker {
         let checked = self.actions.begin(event, is_repeat, &self.run, &mut self.coverage);
         checked.map_err(|how| format!("the run breaks a rule of its actions: {step} calls {tool} {how}"))?;
         let place = format!("{step} calls {tool}");
+        if let Some(person) = rule.get("allowedBy").and_then(Value::as_str) {
+            self.coverage.add_gap(Gap::Allowed, format!("{place}, allowed by {person}"));
+        }
         if action.is_some() {
             return Ok(());
         }

@@ -1,20 +1,21 @@
 //! Lists, settles and frees recorded tool calls (TOOL-JOURNAL).
 
 use quorate_model::admin::{
-    ActionsQuery, CallAnswer, FreeCallRequest, FreedCall, RecordedCall, RunActions, RunCalls, SettleCallRequest,
-    SettleResult, SettledCall, UnsettledCalls, UnsettledQuery,
+    ActionsQuery, CallAnswer, FoundRun, FreeCallRequest, FreedCall, RecordedCall, RunActions, RunCalls,
+    SettleCallRequest, SettleResult, SettledCall, SkipActionRequest, UnsettledCalls, UnsettledQuery,
 };
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::{self, Settled, Settlement};
 use quorate_proto::{Code, FeatureLevels, Refusal, Reply, RunId, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
 use super::search::typed;
+use super::take::item_id;
 use super::{Human, Inspector, OperationError, Operations, Owner};
-use crate::api::envelope::retry;
+use crate::api::envelope::{invalid, retry};
 
 const NOTE_CHARS_MAX: usize = 1000;
 
@@ -97,6 +98,28 @@ impl Operations {
             return Ok(call);
         }
         Err(Refusal::new(Code::Conflict, format!("The call does not take this answer now. {}", call.outcome_text())))
+    }
+
+    /// Returns an escalated step without the action that has stopped it. The shard checks who may.
+    pub async fn skip_action(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        item: &str,
+        SkipActionRequest { snapshot, note }: SkipActionRequest,
+    ) -> Result<FoundRun, OperationError> {
+        self.api.require_level(FeatureLevels::LIMITS).await?;
+        let run = item_id(item)?.run;
+        let note = note.trim().to_owned();
+        if note.is_empty() {
+            return Err(invalid(vec!["note: required".to_owned()]).into());
+        }
+        if note.chars().count() > NOTE_CHARS_MAX {
+            return Err(invalid(vec![format!("note: at most {NOTE_CHARS_MAX} characters")]).into());
+        }
+        let decide = Decide { run, work_item: item.to_owned(), snapshot, decision: Decision::Skipped { note } };
+        self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?;
+        Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
 
     /// Lets a recorded tool call no longer count, so that its step can make another.

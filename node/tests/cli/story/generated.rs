@@ -131,7 +131,9 @@ async fn each_holder_value_note_and_verdict_of_the_signed_record_is_in_the_print
     // The tests of the pages find these in the story.
     unseen.retain(|name| !["commented", "one_of_several", "verdict_hidden", "sample_ended"].contains(name));
     // The tests of the commands for actions find these in the story.
-    unseen.retain(|name| !["action_proposed", "actions_withdrawn", "actions_fixed", "calls_shown"].contains(name));
+    unseen.retain(|name| {
+        !["action_proposed", "actions_withdrawn", "actions_fixed", "action_skipped", "calls_shown"].contains(name)
+    });
     // The tests of restores find these in the story.
     unseen.retain(|name| !["restored", "confirmed"].contains(name));
     // The tests of the worker find these in the story.

@@ -12,7 +12,7 @@ use crate::lists::group_name;
 pub(super) struct Way {
     /// See [`super::send::decision`].
     pub(super) value: String,
-    /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `third`, `no` or `end`.
+    /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `omit`, `third`, `no` or `end`.
     pub(super) class: &'static str,
     pub(super) title: String,
     pub(super) key: String,
@@ -85,9 +85,13 @@ impl Ballot {
                 give_back("yes")
             };
             let complete = ("third", "Complete with your result".to_owned());
-            let buttons = vec![("yes", returned.title.clone()), complete, ("no", end_button.1)];
-            let ways = vec![returned, way("completed", "third", "Do it yourself", "c", "on"), fail];
-            ("What should happen?", ways, None, buttons, "on-yes on-no")
+            let mut buttons = vec![("yes", returned.title.clone()), complete, ("no", end_button.1)];
+            let mut ways = vec![returned, way("completed", "third", "Do it yourself", "c", "on"), fail];
+            if item.view.offers_skip() {
+                ways.insert(1, way(SKIPPED, "omit", "Skip it", "s", "on"));
+                buttons.push(("omit", "Go on without this action".to_owned()));
+            }
+            ("What should happen?", ways, None, buttons, "on-yes on-omit on-no")
         } else {
             let routes = routes(run, item, posted);
             let has_routes = !routes.is_empty();
@@ -118,6 +122,8 @@ impl Ballot {
     }
 }
 
+/// The only choice that the tool `decide` lacks.
+pub(super) const SKIPPED: &str = "skipped";
 /// Comes before the id of the next step in the value of a choice.
 pub(super) const ROUTE: &str = "to.";
 

@@ -27,10 +27,8 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::{get, post};
 use quorate_model::admin::ErrorDetails;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::Web;
-use super::actions::having_seen_actions;
 use super::error::PageError;
 use super::inbox::filter::{Address, Filter};
 use super::inbox::following;
@@ -106,11 +104,9 @@ async fn decide(
         if let Some(stopped) = approval::unseen(&web, &visitor, (&run, &item), &posted).await? {
             refused = stopped;
         } else if refused.issues.is_empty() {
-            let arguments = send::arguments(&run_id, &item, &posted, &visitor.clock);
             let next = following(&web, &visitor, &list, &id).await;
-            let informed = approval::has_shown_actions(&posted).then(|| having_seen_actions(caller));
-            match web.call::<IgnoredAny>(informed.as_ref().unwrap_or(caller), "decide", &arguments).await {
-                Ok(_) => return Ok(continue_after(&visitor, &run, &id, &list, next.as_deref())),
+            match send::decide(&web, &visitor, &run_id, &item, &posted).await {
+                Ok(()) => return Ok(continue_after(&visitor, &run, &id, &list, next.as_deref())),
                 Err(PageError::Refused(error)) if is_about_the_form(&error.code) => refused = error,
                 Err(error) => return Err(error),
             }
@@ -133,6 +129,7 @@ async fn decide(
     };
     let message = match &*refused.code {
         "retry" => "The server could not say whether your decision was taken. Send it again: it counts once.",
+        "conflict" if refused.issues == ["no_action"] => refused.message.as_str(),
         "conflict" => "This form was sent before with other answers. Check them, and send it again.",
         "stale" => "The data changed while you were reading. Nothing was decided.",
         approval::UNSEEN => refused.message.as_str(),

@@ -9,12 +9,16 @@ use axum::extract::{DefaultBodyLimit, Form, FromRequest as _, Multipart, Request
 use axum::http::StatusCode;
 use quorate_http::http::body::{BodyReader, RequestBody};
 use quorate_http::http::upload::{Upload, encoded_file_name, is_multipart};
-use quorate_model::admin::ErrorDetails;
+use quorate_model::admin::{ErrorDetails, SkipActionRequest};
 use quorate_proto::{Caller, RunId};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
 
-use super::ballot::ROUTE;
+use super::approval::has_shown_actions;
+use super::ballot::{ROUTE, SKIPPED};
 use crate::Web;
+use crate::actions::having_seen_actions;
 use crate::error::PageError;
 use crate::form::{self, Posted};
 use crate::item::run::{Item, Run};
@@ -125,8 +129,32 @@ pub(super) async fn warnings(
     Ok([issues.into_vec(), warnings].concat())
 }
 
-/// The arguments of `decide`.
-pub(super) fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
+pub(super) async fn decide(
+    web: &Web,
+    visitor: &Visitor,
+    run: &str,
+    item: &Item,
+    posted: &Posted,
+) -> Result<(), PageError> {
+    if decision(posted) == Some(SKIPPED) {
+        let field = |name| posted.one(name).unwrap_or_default().replace("\r\n", "\n");
+        let request = SkipActionRequest { snapshot: field("snapshot"), note: field("note") };
+        let human = visitor.human()?;
+        let item = item.view.id.clone();
+        let change =
+            visitor.form_change(posted.one("request").unwrap_or_default(), json!(["skip_action", item, request]));
+        return web
+            .change(change, async move |operations, id| operations.skip_action(&human, id, &item, request).await)
+            .await
+            .map(drop);
+    }
+    let informed = has_shown_actions(posted).then(|| having_seen_actions(&visitor.caller));
+    let arguments = arguments(run, item, posted, &visitor.clock);
+    web.call::<IgnoredAny>(informed.as_ref().unwrap_or(&visitor.caller), "decide", &arguments).await.map(drop)
+}
+
+/// The arguments of the tool `decide`.
+fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
     let (mut arguments, chosen) = (Object::new(), posted.one("decision").unwrap_or_default());
     arguments.set("runId", run).set("workItemId", item.view.id.as_str());
     arguments.set("snapshot", posted.one("snapshot").unwrap_or_default());

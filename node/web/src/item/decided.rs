@@ -53,6 +53,7 @@ impl Closed {
             "approved" => "approved",
             "rejected" => "rejected",
             "returned" => "gave back",
+            "skipped" => "skipped an action of",
             "failed" => "ended",
             "cancelled" => "cancelled",
             _ => "completed",

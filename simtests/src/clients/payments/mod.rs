@@ -170,6 +170,9 @@ async fn make_move(owner: &mut Owner, agent: &mut Agent, view: &'static Value) -
                 return None;
             }
         }
+        if treasurer::skip_sometimes(view["run"]["id"].as_str()?, item).await.is_some() {
+            return None;
+        }
         return treasurer::decide(view, item, treasurer::any_decision(item)).await;
     }
     if let Some(step) = first("ready") {

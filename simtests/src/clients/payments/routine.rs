@@ -60,6 +60,7 @@ async fn make_move(process: &'static str, run: &str, view: &'static Value) -> Op
             "approve" if dice().percent(20) => "rejected",
             "approve" => "approved",
             _ if settle(process, run).await.is_some() => return Some(()),
+            _ if treasurer::skip_sometimes(run, item).await.is_some() => return Some(()),
             _ => "returned",
         };
         return treasurer::decide(view, item, decision).await.map(drop);

@@ -1,7 +1,8 @@
 //! The people of a process that pays. They tell the bank what they approve and write off.
 
-use quorate_proto::shard::Action;
+use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::{CallAnswer, CallOutcome, Settlement};
+use quorate_statemachine::shard::actions::skip::SKIP_CHOICE;
 use serde_json::{Value, json};
 
 use super::claim::any_work;
@@ -12,8 +13,8 @@ use crate::clients::repairs::{is_accepted, send};
 use crate::dice::dice;
 use crate::invariants::tool_calls::{self, Recorded};
 use crate::invariants::{ledger, limits};
-use crate::rules;
 use crate::world::elapsed;
+use crate::{report, rules};
 
 pub async fn read(run: &str) -> Option<&'static Value> {
     Call::read(TREASURER, "get_run", json!({ "runId": run })).send().await
@@ -42,6 +43,22 @@ pub async fn decide(view: &'static Value, item: &'static Value, decision: &str) 
         return limits::allow(view["run"]["id"].as_str(), send).await;
     }
     send.await
+}
+
+/// Sometimes skips the action that the note of an escalation names first. `None` if she has not.
+pub async fn skip_sometimes(run: &str, item: &'static Value) -> Option<()> {
+    let note = item["escalation"]["note"].as_str().filter(|note| note.contains(SKIP_CHOICE) && dice().percent(40))?;
+    let action = note.split([' ', ',']).find_map(|word| word.parse().ok());
+    ledger::skip(run, action);
+    let run = run.parse().ok()?;
+    let decide = Decide {
+        run,
+        work_item: item["id"].as_str()?.to_owned(),
+        snapshot: item["snapshot"].as_str()?.to_owned(),
+        decision: Decision::Skipped { note: "a duplicate".to_owned() },
+    };
+    let is_skipped = is_accepted(approver::of_item(item), run, Action::Decide(Box::new(decide))).await?;
+    is_skipped.then(|| report::count("event", "SkippedBeforeCall"))
 }
 
 pub async fn decide_first(run: &str, decision: &str) -> Option<()> {
@@ -76,7 +93,7 @@ pub async fn settle(by: &'static str, process: &str, run: &str, call: &Recorded,
     let settlement = Box::new(Settlement { answer, note: "statement 7".to_owned() });
     let action = Action::SettleCall { run: id, step: call.step.to_owned(), number: call.number, settlement };
     if answer == CallAnswer::Skip {
-        ledger::skip(run, call);
+        ledger::skip(run, call.action);
     }
     if answer != CallAnswer::Happened {
         limits::write_off(run, call.action);

@@ -8,7 +8,7 @@ use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
 
 use super::plan::{Action, ActionRow, Plan, Progress};
 use super::state::{self, State};
-use super::{judge, references};
+use super::{judge, references, skip};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
@@ -36,6 +36,8 @@ enum Obstacle {
         subject: String,
         note: String,
     },
+    /// The result of an earlier action lacks one of its arguments.
+    Reference(String),
     Other(String),
 }
 
@@ -88,7 +90,7 @@ pub(crate) fn begin(
         if state.is_done() { state.result(facts) } else { Ok(None) }
     };
     if let Some(why) = references::resolve(&mut arguments, &result_of)? {
-        return stop(change, &mut plan, step, number, Obstacle::Other(why));
+        return stop(change, &mut plan, step, number, Obstacle::Reference(why));
     }
     let call = ToolCall { arguments: arguments.as_object().cloned().unwrap_or_default(), ..action.call.clone() };
     plan.store(change);
@@ -189,23 +191,26 @@ fn question(facts: Facts<'_>, plan: &Plan, action: &Action, schema: Option<&str>
 }
 
 fn stop(change: &mut Change, plan: &mut Plan, step: StepIndex, action: u32, why: Obstacle) -> Result<Begun, Fatal> {
+    let not_possible = |why: &str| {
+        format!(
+            "Action {action} cannot be made.\n{why} The actions after it wait. Repair the cause and give this step back to the \
+             agents, or do the rest by hand and complete it."
+        )
+    };
     match why {
         Obstacle::Call(number, row) if row.outcome() == CallOutcome::Failed => {
             tools::escalate_failure(change, step, number, &row.tool)?;
         }
         Obstacle::Call(number, row) => tools::escalate(change, step, number, &row.tool)?,
         Obstacle::Question { subject, note } => {
-            tools::give_to_people(change, step, note)?;
+            plan.store(change);
+            skip::escalate(change, step, Some(action), &note, None)?;
+            *plan = Plan::of(Facts::of(change))?;
             plan.questions.insert(subject, change.head.revision);
             plan.store(change);
         }
-        Obstacle::Other(why) => {
-            let note = format!(
-                "Action {action} cannot be made.\n{why} The actions after it wait. Repair the cause and give this step back to the \
-                 agents, or do the rest by hand and complete it."
-            );
-            tools::give_to_people(change, step, note)?;
-        }
+        Obstacle::Reference(why) => skip::escalate(change, step, Some(action), &not_possible(&why), None)?,
+        Obstacle::Other(why) => tools::give_to_people(change, step, not_possible(&why))?,
     }
     Ok(Begun::Escalated)
 }
@@ -251,24 +256,6 @@ fn record(
     calls.store(change);
     ActionRow { call: Some(number), ..action.row.clone() }.store(change, action.number);
     Ok(Begun::Call(number))
-}
-
-/// The caller frees its call.
-pub(crate) fn skip(change: &mut Change, number: u32) -> Result<(), Fatal> {
-    ActionRow { is_skipped: true, ..ActionRow::of(Facts::of(change), number)? }.store(change, number);
-    Ok(())
-}
-
-/// Whether the step has actions to make, and people have skipped each.
-pub(crate) fn are_all_skipped(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
-    let facts = Facts::of(change);
-    let queue = Plan::of(facts)?.queue(facts, step);
-    for number in &queue {
-        if !ActionRow::of(facts, *number)?.is_skipped {
-            return Ok(false);
-        }
-    }
-    Ok(!queue.is_empty())
 }
 
 pub(crate) fn is_done(change: &Change, number: u32) -> Result<bool, Fatal> {

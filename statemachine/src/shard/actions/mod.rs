@@ -12,6 +12,7 @@ pub mod plan;
 pub(crate) mod propose;
 mod references;
 pub(crate) mod shown;
+pub mod skip;
 pub(crate) mod state;
 pub mod view;
 

@@ -121,6 +121,13 @@ impl List {
 }
 
 impl Plan {
+    /// The subjects of the questions in the present escalation of a step.
+    pub(crate) fn open_questions(&self, step: &StepHead) -> Vec<String> {
+        let escalated = step.item.as_ref().and_then(|item| item.escalation).map(|place| place.revision);
+        let open = self.questions.iter().filter(|(_, asked)| Some(**asked) == escalated);
+        open.map(|(subject, _)| subject.clone()).collect()
+    }
+
     pub(crate) fn of(facts: Facts<'_>) -> Result<Self, Fatal> {
         Ok(facts.row(&Key::Plan { run: facts.head.run })?.unwrap_or_default())
     }

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
+use agentprocess::{Process, StepIndex};
 use quorate_proto::FeatureLevels;
 use quorate_proto::controls::{Gates, Need};
 use quorate_proto::tools::{Approved, ToolRule, ToolRules};
@@ -34,7 +34,7 @@ pub(super) fn record(change: &mut Change, plan: &mut Plan, approval: StepIndex, 
     }
     let facts = Facts::of(change);
     let mut shown = at_present(facts, &rules, change.gates()?, plan, approval, item);
-    shown.text = text(facts, &shown)?;
+    shown.text = text(facts, &shown, &unseen_tools(facts.process, &rules, approval))?;
     store(change, plan, approval, shown).map(|()| true)
 }
 
@@ -134,8 +134,16 @@ pub(super) fn bound_calls(rules: &ToolRules) -> impl Iterator<Item = BoundCall<'
     tools.chain(rules.receipts.iter().map(|(step, approved)| BoundCall { step, tool: None, approved }))
 }
 
+/// The tools whose calls can be proposed after this approval, and then pass their threshold.
+pub(super) fn unseen_tools<'a>(process: &Process, rules: &'a ToolRules, approval: StepIndex) -> BTreeSet<&'a str> {
+    let later = following(process, [approval], None);
+    let is_later = |step: &String| process.step_index(step).is_some_and(|step| later.contains(&step));
+    let with_threshold = rules.actions().filter(|bound| !bound.action.approval_if.0.is_empty());
+    with_threshold.filter(|bound| bound.action.proposed_in.iter().any(is_later)).map(|bound| bound.tool).collect()
+}
+
 /// `None` if the actions do not fit. Bound values are run data, which each client shows.
-fn text(facts: Facts<'_>, shown: &Shown) -> Result<Option<String>, Fatal> {
+fn text(facts: Facts<'_>, shown: &Shown, unseen_tools: &BTreeSet<&str>) -> Result<Option<String>, Fatal> {
     let mut text = String::new();
     for number in &shown.actions {
         let Action { row, call, .. } = Action::of(facts, *number)?;
@@ -147,6 +155,9 @@ fn text(facts: Facts<'_>, shown: &Shown) -> Result<Option<String>, Fatal> {
     }
     if shown.actions.is_empty() && shown.rules.actions().next().is_some() {
         text.push_str("\nNo action is proposed.");
+    }
+    for tool in unseen_tools {
+        _ = write!(text, "\nLater calls of {tool} that pass its threshold are made without another approval.");
     }
     for bound in bound_calls(&shown.rules) {
         let values = Value::from(bound.values(facts)?);

@@ -1,4 +1,4 @@
-//! What has become of an action. Only its calls say that, so it cannot contradict the journal.
+//! What has become of an action. A call that counts decides that, so it cannot contradict the journal.
 
 use agentprocess::StepIndex;
 use quorate_proto::tools::{CallOutcome, CallResult};
@@ -18,7 +18,7 @@ pub(crate) enum State {
 
 impl State {
     pub(crate) fn of(facts: Facts<'_>, row: &ActionRow) -> Result<Self, Fatal> {
-        let Some(last) = row.call else { return Ok(Self::Open) };
+        let Some(last) = row.call else { return Ok(if row.is_skipped { Self::Skipped } else { Self::Open }) };
         let calls = Calls::of_call(facts.store(), facts.head.run, row.made_in, last)?;
         let counted = calls.numbered().filter(|(_, call)| call.counts());
         Ok(match counted.max_by_key(|(number, call)| (call.outcome() == CallOutcome::Done, *number)) {

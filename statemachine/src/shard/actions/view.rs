@@ -11,7 +11,6 @@ use super::judge;
 use super::plan::{Action, ActionRow, Plan};
 use super::shown::{self, BoundCall};
 use super::state::{self, State};
-use crate::gates::following;
 use crate::shard::rules;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::Shown;
@@ -133,22 +132,9 @@ impl View<'_> {
             let made = self.begun_besides(&shown.actions)?;
             fields.set("made", self.actions(&made, None, None)?).set("calls", self.calls(&shown)?);
             fields.set("reasons", self.reasons(Some(&process.steps[step].id))?);
-            fields.set("unseenTools", self.unseen_tools(step));
+            fields.set("unseenTools", texts(shown::unseen_tools(process, &self.rules, step)));
         }
         Ok((shown.actions.len(), fields))
-    }
-
-    /// The tools whose calls can be proposed after this approval, and then pass their threshold.
-    fn unseen_tools(&self, approval: StepIndex) -> Vec<Value> {
-        let process = self.facts.process;
-        let later = following(process, [approval], None);
-        let is_later = |step: &String| process.step_index(step).is_some_and(|step| later.contains(&step));
-        let with_threshold = self.rules.actions().filter(|bound| !bound.action.approval_if.0.is_empty());
-        let tools: BTreeSet<_> = with_threshold
-            .filter(|bound| bound.action.proposed_in.iter().any(is_later))
-            .map(|bound| bound.tool)
-            .collect();
-        tools.into_iter().map(Value::from).collect()
     }
 
     fn begun_besides(&self, numbers: &[u32]) -> Result<Vec<u32>, Fatal> {

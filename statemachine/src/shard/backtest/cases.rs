@@ -189,6 +189,7 @@ impl Try {
             }
             ToolEvent::Withdrawn { .. }
             | ToolEvent::Fixed { .. }
+            | ToolEvent::Skipped { .. }
             | ToolEvent::Shown(_)
             | ToolEvent::Refused { .. }
             | ToolEvent::Repeated { .. }

@@ -47,6 +47,7 @@ pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
         | ToolEvent::Proposed { .. }
         | ToolEvent::Withdrawn { .. }
         | ToolEvent::Fixed { .. }
+        | ToolEvent::Skipped { .. }
         | ToolEvent::Shown(_) => None,
     }
 }

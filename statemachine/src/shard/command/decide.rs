@@ -8,6 +8,8 @@ use quorate_proto::{Code, Grant, Refusal, WorkItemId};
 
 use super::{Call, CommandResult, take, work};
 use crate::shard::actions::plan::Plan;
+use crate::shard::actions::skip;
+use crate::shard::limits::verdict;
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::people::four_eyes;
 use crate::shard::refuse;
@@ -63,8 +65,13 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
         }
         (Decision::Returned { note }, StepKind::Agent(_) | StepKind::Task { .. }) => {
             super::confirm::check_return(call, &change, step)?;
-            crate::shard::limits::verdict::answer(&mut change, step, call.caller())?;
+            verdict::answer(&mut change, step, call.caller())?;
             change.emit(Event::Returned { step: position(step)?, by: by.clone(), note: note.clone() })?;
+        }
+        (Decision::Skipped { note }, StepKind::Agent(_) | StepKind::Task { .. }) => {
+            super::confirm::check_return(call, &change, step)?;
+            verdict::check_approver(&change, step, call.caller(), "Skipping an action changes what was approved.")?;
+            skip::decide(&mut change, step, call.caller(), note)?;
         }
         (Decision::Approved { note }, StepKind::Approve { next, .. }) => {
             let note = note.clone().filter(|n| !n.trim().is_empty());
@@ -87,7 +94,8 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
             | Decision::Approved { .. }
             | Decision::ApprovedAmong { .. }
             | Decision::Rejected { .. }
-            | Decision::Returned { .. },
+            | Decision::Returned { .. }
+            | Decision::Skipped { .. },
             _,
         ) => {
             return Err(Fatal("a work item offers a decision that its step does not support".to_owned()).into());
@@ -167,7 +175,7 @@ fn decision_name(decision: &Decision) -> &'static str {
         Decision::Completed(_) => "completed",
         Decision::Approved { .. } | Decision::ApprovedAmong { .. } => "approved",
         Decision::Rejected { .. } => "rejected",
-        Decision::Returned { .. } => "returned",
+        Decision::Returned { .. } | Decision::Skipped { .. } => "returned",
         Decision::Failed { .. } => "failed",
     }
 }

@@ -1,12 +1,12 @@
 //! A person says what has become of a tool call, or frees it (TOOL-JOURNAL).
 
-use agentprocess::{Next, StepIndex, StepKind, Work};
+use agentprocess::StepIndex;
 use quorate_proto::tools::{CallAnswer, CallOutcome, Settled, Settlement};
 use quorate_proto::{CallerKind, Code, Refusal, Reply, RunId, share_name};
 
 use super::tool_calls::no_such_call;
 use super::{Call, CommandResult};
-use crate::shard::actions::make;
+use crate::shard::actions::skip;
 use crate::shard::people::four_eyes;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::{Change, SERVER};
@@ -30,8 +30,9 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settleme
     let row = calls.get_mut(number).ok_or_else(no_such_call)?;
     unsettled::check_answer(&change.head, row, settlement.answer)?;
     let tool = row.tool.clone();
-    if let Some(action) = row.details.action.filter(|_| settlement.answer == CallAnswer::Skip) {
-        make::skip(&mut change, action)?;
+    let skipped = row.details.action.filter(|_| settlement.answer == CallAnswer::Skip);
+    if let Some(action) = skipped {
+        skip::mark(&mut change, action)?;
     }
     let revision = change.head.revision + 1;
     let needs_second_person = settlement.answer == CallAnswer::Again && is_first_of_two(call, &change, row)?;
@@ -48,8 +49,10 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settleme
     }
     let settled = ToolEvent::Settled { number, tool, settlement: settlement.clone(), needs_second_person };
     change.emit(event(calls.position, settled))?;
-    let needs_outcome =
-        settlement.answer == CallAnswer::Skip && would_end_undone(&change, calls.position as StepIndex)?;
+    let needs_outcome = match skipped {
+        Some(action) => skip::would_end_undone(&change, calls.position as StepIndex, action)?,
+        None => false,
+    };
     if needs_second_person || needs_outcome || !waits_only_for_calls(&change, &calls)? {
         calls.store(&mut change);
         let settled = if needs_second_person { Settled::NeedsSecondPerson } else { Settled::Recorded };
@@ -146,12 +149,6 @@ fn waits_only_for_calls(change: &Change, calls: &Calls) -> Result<bool, Fatal> {
         Some(matches!(event, Event::Escalated { by, note, .. } if by != SERVER || is_about_a_call(note)))
     })?;
     Ok(is_about_calls && !calls.is_past && unsettled::numbers(calls, step).is_empty())
-}
-
-/// Whether the step would take its only route without having made any action. The run could then end as `paid` without a payment.
-fn would_end_undone(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
-    let has_one_route = matches!(change.process().steps[step].kind, StepKind::Agent(Work { next: Next::One(_), .. }));
-    Ok(has_one_route && make::are_all_skipped(change, step)?)
 }
 
 /// Unlike a return, this starts no new round: the step's other calls are not made again.

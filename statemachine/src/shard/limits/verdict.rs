@@ -17,6 +17,7 @@ use quorate_proto::{Caller, RunId};
 use super::counters::anchor;
 use super::demand::{self, Demand, short_hash};
 use crate::shard::actions::plan::Plan;
+use crate::shard::actions::skip;
 use crate::shard::people::four_eyes::Excluded;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
@@ -28,7 +29,7 @@ use crate::store::{Fatal, Read};
 /// The last line of a note that asks whether a call may be made. Pages and commands recognize such a note by it.
 pub const CHOICES: &str = "To allow it, choose “Make the call anyway” (returned). If it has happened, choose “Do it yourself” \
                            (completed). Otherwise, choose “End the run as failed” (failed).";
-const LATER_ACTIONS: &str = "More actions wait behind it. They are made only if you allow this one. Otherwise, make them by hand or in a new run.";
+const LATER_ACTIONS: &str = "More actions wait behind it. They are not made if you complete the step or end the run.";
 /// Such a note starts with this if its call is an action.
 const ACTION: &str = "Action ";
 /// The starts of the subjects of questions.
@@ -289,8 +290,7 @@ pub(crate) fn ask(change: &mut Change, candidate: &Candidate<'_>, questions: Vec
     if candidate.action.is_some() && queue.last().copied() != candidate.action {
         lines.push(LATER_ACTIONS.to_owned());
     }
-    lines.push(CHOICES.to_owned());
-    tools::give_to_people(change, candidate.step, lines.join("\n"))?;
+    skip::escalate(change, candidate.step, candidate.action, &lines.join("\n"), Some(CHOICES))?;
     let mut plan = Plan::of(Facts::of(change))?;
     plan.questions.extend(questions.into_iter().map(|question| (question.subject, change.head.revision)));
     plan.store(change);
@@ -302,12 +302,10 @@ pub fn stops_action(note: &str) -> bool {
     note.starts_with(ACTION) && note.ends_with(CHOICES)
 }
 
-/// The subjects of the questions in the step's present escalation.
+/// The subjects of the open questions about limits and announcements.
 fn open_subjects(change: &Change, step: StepIndex, plan: &Plan) -> Vec<String> {
-    let escalation = change.head.steps[step].item.as_ref().and_then(|item| item.escalation);
-    let open = plan.questions.iter().filter(|(_, asked)| escalation.is_some_and(|place| place.revision == **asked));
-    let own = open.filter(|(subject, _)| subject.starts_with(LIMIT) || subject.starts_with(ANNOUNCED));
-    own.map(|(subject, _)| subject.clone()).collect()
+    let open = plan.open_questions(&change.head.steps[step]).into_iter();
+    open.filter(|subject| subject.starts_with(LIMIT) || subject.starts_with(ANNOUNCED)).collect()
 }
 
 /// Operators return many steps at once, such as after an outage. That must not allow a call that nobody has looked at.
@@ -324,7 +322,7 @@ pub(crate) fn answer(change: &mut Change, step: StepIndex, caller: &Caller) -> R
     let mut plan = Plan::of(Facts::of(change))?;
     let subjects = open_subjects(change, step, &plan);
     if subjects.iter().any(|subject| subject.starts_with(LIMIT)) {
-        check_approver(change, step, caller)?;
+        check_approver(change, step, caller, "Making the call anyway approves an action above a limit.")?;
     }
     if !subjects.is_empty() {
         plan.allowed_by.extend(subjects.into_iter().map(|subject| (subject, caller.id.clone())));
@@ -333,17 +331,14 @@ pub(crate) fn answer(change: &mut Change, step: StepIndex, caller: &Caller) -> R
     Ok(())
 }
 
-/// To allow an action above a limit is an approval, so it excludes the same people.
-fn check_approver(change: &Change, step: StepIndex, caller: &Caller) -> Result<(), CommandError> {
+/// Refuses the people whom four-eyes rules exclude from approving the actions of the step. `why` starts the message.
+pub(crate) fn check_approver(change: &Change, step: StepIndex, caller: &Caller, why: &str) -> Result<(), CommandError> {
     let (process, rules) = (change.process(), tools::rules(change.store, &change.head.org, &change.head.process)?);
     let own = rules.actions().filter(|bound| bound.made_in == process.steps[step].id);
     for approval in own.filter_map(|bound| process.step_index(&bound.action.approval)) {
         let excluded = Excluded::with(change.store, &change.head, process, approval, false)?;
         if let Some(reason) = excluded.reason(caller.own_names()) {
-            return Err(refuse::forbidden(&format!(
-                "Making the call anyway approves an action above a limit. {reason}"
-            ))
-            .into());
+            return Err(refuse::forbidden(&format!("{why} {reason}")).into());
         }
     }
     Ok(())

@@ -5,7 +5,7 @@ use quorate_proto::WorkItemId;
 
 use crate::shard::audit::{act, step_id};
 use crate::shard::run::data::set_if_some;
-use crate::shard::run::event::{Event, Record};
+use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::fold::{begin, fold};
 use crate::shard::run::head::{Head, Pointer};
 use crate::shard::run::journal::Journal;
@@ -39,16 +39,23 @@ pub fn closed_item(
             if let (Some(step), None) = (step, open) {
                 let mut fields = Object::new();
                 fields.set("at", row.at.to_string()).set("by", row.by.as_str());
-                fields.set("what", act(event).map_or("withdrawn", |(what, _)| what));
+                let skip_note = row.events.iter().find_map(skip_note);
+                let what = act(event).map_or("withdrawn", |(what, _)| what);
+                fields.set("what", if skip_note.is_some() { "skipped" } else { what });
                 let step = u32::try_from(step).ok().and_then(|step| step_id(&definition.process, step));
                 set_if_some(&mut fields, "step", step);
-                set_if_some(&mut fields, "note", note(event));
+                set_if_some(&mut fields, "note", skip_note.or_else(|| note(event)));
                 return Ok(Some(fields));
             }
             step = open;
         }
     }
     Ok(None)
+}
+
+fn skip_note(event: &Event) -> Option<&str> {
+    let Event::Tool { event, .. } = event else { return None };
+    if let ToolEvent::Skipped { note, .. } = &**event { Some(note) } else { None }
 }
 
 fn note(event: &Event) -> Option<&str> {

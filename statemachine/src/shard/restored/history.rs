@@ -120,6 +120,11 @@ impl History {
             self.acts.push(format!("{text} at {at}"));
             self.items.push((UndoneKind::Decision, *at, text));
         }
+        if let ToolEvent::Skipped { action, .. } = event {
+            let text = format!("{id}: action {action} skipped by {by}");
+            self.acts.push(format!("{text} at {at}"));
+            self.items.push((UndoneKind::Decision, *at, text));
+        }
         // The restored run would make this call again.
         if let ToolEvent::Settled { number, tool, .. } | ToolEvent::Ended { number, tool, .. } = event
             && call(sources.restored, *number)?.is_some_and(|row| !row.counts())

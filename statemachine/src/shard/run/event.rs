@@ -218,6 +218,12 @@ pub enum ToolEvent {
     },
     /// The work item of an approval has opened.
     Shown(Shown),
+    /// A person has skipped an action that the server had stopped before its call.
+    Skipped {
+        action: u32,
+        tool: String,
+        note: String,
+    },
 }
 
 /// What an approval allows. Other bindings can narrow it, but never add to it.

@@ -146,7 +146,7 @@ pub(crate) fn escalate(change: &mut Change, step: StepIndex, number: u32, tool: 
 pub(crate) fn escalate_failure(change: &mut Change, step: StepIndex, number: u32, tool: &str) -> Result<(), Fatal> {
     let note = format!(
         "{FAILED_NOTE}{tool}.\nThe actions after call {number} wait. An owner of the process or an operator answers “It happened”, \
-         “It did not happen” or “Skip it”, and the step goes on."
+         “It did not happen” or “Skip it”. The step then goes on, unless it has one route and all its actions are skipped."
     );
     give_to_people(change, step, note)
 }

@@ -41,6 +41,7 @@ pub(crate) fn name(event: &ToolEvent) -> EventName {
         ToolEvent::Withdrawn { .. } => EventName::ActionsWithdrawn,
         ToolEvent::Fixed { .. } => EventName::ActionsFixed,
         ToolEvent::Shown(_) => EventName::CallsShown,
+        ToolEvent::Skipped { .. } => EventName::ActionSkipped,
     }
 }
 
@@ -78,6 +79,9 @@ pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
             fields.set("madeIn", made_in.as_str()).set("schema", schema.clone());
         }
         ToolEvent::Withdrawn { actions } | ToolEvent::Fixed { actions } => _ = fields.set("actions", numbers(actions)),
+        ToolEvent::Skipped { action, tool, note } => {
+            fields.set("action", u64::from(*action)).set("tool", tool.as_str()).set("note", note.as_str());
+        }
         ToolEvent::Shown(shown) => {
             let rules = |tools: &BTreeMap<String, ToolRule>| {
                 object(&tools.iter().map(|(tool, rule)| (tool, rule.to_json())).collect())

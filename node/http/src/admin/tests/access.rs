@@ -33,6 +33,7 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "GET /work",
             "POST /work/reassign",
             "POST /work/{item}/release",
+            "POST /work/{item}/skip-action",
             "POST /work/{item}/take",
         ],
     ),

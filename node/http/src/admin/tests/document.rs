@@ -5,6 +5,7 @@ use serde_json::json;
 use super::{BASE, TestCaller, TestServer};
 
 #[tokio::test]
+#[expect(clippy::too_many_lines, reason = "it names each route")]
 async fn the_document_describes_every_route() {
     let server = TestServer::new();
     let document = server.ok("GET", "/openapi.json", "").await;
@@ -100,6 +101,7 @@ async fn the_document_describes_every_route() {
         "/admin/v1/work",
         "/admin/v1/work/reassign",
         "/admin/v1/work/{item}/release",
+        "/admin/v1/work/{item}/skip-action",
         "/admin/v1/work/{item}/take",
         "/admin/v1/writes/pause",
         "/admin/v1/writes/pauses",

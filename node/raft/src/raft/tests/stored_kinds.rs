@@ -72,7 +72,7 @@ kinds! {
         EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
         TakeItem ReleaseItem StartBound SendEventByKey RemoveReader RecordCalls FreeCall ReportTokens Comment TakeStep SubmitAndTake
         SettleCall Confirm;
-    Decision: Completed Approved Rejected Returned Failed ApprovedAmong;
+    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
     HomesCommand: Set Send Receive ForgetFreed;

@@ -16,7 +16,7 @@ use super::retention::{clean, keep_for, on_node, rows};
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use super::tool_calls::{PROCESS, Refund, assert_refused, refusal};
 
-const SEND: &str = r#"{"amount":1,"id":{"$result":{"action":1,"pointer":"/id"}}}"#;
+pub(super) const SEND: &str = r#"{"amount":1,"id":{"$result":{"action":1,"pointer":"/id"}}}"#;
 
 impl<G: TestGroups> Refund<'_, G> {
     pub(super) fn begin_action(&self, claim: &Value, action: u64) -> Value {
@@ -35,7 +35,7 @@ impl<G: TestGroups> Refund<'_, G> {
 
     /// Returns the note that people get.
     #[track_caller]
-    fn stopped_at(&self, claim: &Value, action: u64) -> String {
+    pub(super) fn stopped_at(&self, claim: &Value, action: u64) -> String {
         let answer = self.begin_action(claim, action);
         assert_eq!(at(&answer, "data.escalated"), Some(&true.into()), "{answer}");
         text(&self.item(), "escalation.note")
@@ -81,6 +81,8 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     refund.make(&claim, 1, "done", r#"{"id":"R-1"}"#);
     refund.make(&claim, 2, "failed", "No.");
     settle(&refund, "olga", 2, CallAnswer::Skip).unwrap();
+    refund.with(&refund.claim("pay"), "quorate_begin_action", r#""action":3,"schema":"s2""#);
+    assert_eq!(refund.skip_as(&caller("olga")), "");
 }
 
 #[test]

@@ -5,22 +5,20 @@ use futures_util::TryStreamExt as _;
 use quorate_proto::tools::CallAnswer;
 use quorate_raft::memory::MemoryGroups;
 
-use super::action_calls::approved;
+use super::action_calls::{SEND, approved};
 use super::actions::{ABOVE_100, amount, start};
 use super::outcomes::settle;
 use super::server::{TestServer, wait};
 use super::tool_calls::{Refund, refusal};
 use crate::audit::{AuditKey, Chain, verify};
 
-const SEND: &str = r#"{"amount":1,"id":{"$result":{"action":1,"pointer":"/id"}}}"#;
-
 /// The lines of a record without its signature.
 #[derive(Clone)]
-struct Record(Vec<String>);
+pub(super) struct Record(Vec<String>);
 
 impl Record {
     #[track_caller]
-    fn of(refund: &Refund<'_, MemoryGroups>) -> Self {
+    pub(super) fn of(refund: &Refund<'_, MemoryGroups>) -> Self {
         let lines: Vec<_> = wait(async {
             refund.server.api.run_record("demo", refund.run.parse().unwrap()).await?.try_collect().await
         })
@@ -41,14 +39,14 @@ impl Record {
     }
 
     #[track_caller]
-    fn replaced(&self, event: &str, old: &str, new: &str) -> Self {
+    pub(super) fn replaced(&self, event: &str, old: &str, new: &str) -> Self {
         let (mut copy, line) = (self.clone(), self.find(event, old));
         copy.0[line] = copy.0[line].replace(old, new);
         copy
     }
 
     #[track_caller]
-    fn without(&self, event: &str, part: &str) -> Self {
+    pub(super) fn without(&self, event: &str, part: &str) -> Self {
         let mut copy = self.clone();
         copy.0.remove(self.find(event, part));
         copy
@@ -56,7 +54,7 @@ impl Record {
 
     /// Signs it anew.
     #[track_caller]
-    fn assert_fault(&self, expected: &str) {
+    pub(super) fn assert_fault(&self, expected: &str) {
         let (mut chain, mut file) = (Chain::default(), Vec::new());
         for line in &self.0 {
             let mut fields = json::parse(line.as_bytes(), 100).unwrap().as_object().unwrap().clone();

@@ -5,6 +5,7 @@ mod action_calls;
 mod action_limits;
 mod action_notices;
 mod action_record;
+mod action_skips;
 mod actions;
 mod announcements;
 mod arguments;

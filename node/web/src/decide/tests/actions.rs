@@ -285,6 +285,25 @@ fn a_full_limit_comes_first_and_is_not_the_word_of_the_agent() {
 }
 
 #[test]
+fn the_page_skips_an_action_above_a_limit() {
+    let limit = "made_in: pay, limits: { daily: { sum: /amount, at_most: 500, per: 1d } },";
+    let payouts = Payouts::new(&ONE_AMOUNT.replace("made_in: pay,", limit));
+    let run = payouts.waiting("A", &[r#"{"amount":480000}"#, r#"{"amount":1}"#], "{}");
+    payouts.send(&run, &payouts.item(&run), "approved");
+    payouts.call("quorate_begin_action", &format!(r#"{},"action":1"#, payouts.claim(&run, "pay")));
+    let (olga, address) = (caller("olga"), payouts.0.item(&run));
+    let page = payouts.0.page(&olga, &address);
+    assert_has(&page, &[">Skip it<"]);
+    let skip = |note| payouts.0.submit(&olga, &address, &page, &[("decision", "skipped"), ("note", note)], &[]).status;
+    assert_eq!(skip(" "), StatusCode::UNPROCESSABLE_ENTITY);
+    for _double_click in 0..2 {
+        assert_eq!(skip("Too much."), StatusCode::SEE_OTHER);
+    }
+    assert_has(&payouts.0.page(&olga, &address), &["skipped an action of", "Too much."]);
+    assert_has(&payouts.page(&format!("/runs/{run}")), &["action skipped", "action 1, of bank/pay", "Too much."]);
+}
+
+#[test]
 fn an_approval_without_a_proposal_says_so() {
     let payouts = Payouts::new(&ONE_AMOUNT.replace("made_in: pay,", "made_in: pay, required: false,"));
     let run = payouts.waiting("A", NOTHING, "{}");
@@ -301,6 +320,7 @@ fn an_approval_before_the_proposal_says_that_a_payment_can_follow_unseen() {
         site.server.publish(&PROCESS.replace("steps:", steps));
         site.bind("payout", bindings);
         let run = site.start("payout", r#"{"invoice":"A","amount":48}"#);
+        assert_eq!(text(&site.run(&run), "workItems.0.text").contains("Later calls of bank/pay"), warns);
         assert_eq!(Payouts(site).item(&run).contains(WARNING), warns, "{bindings}");
     }
     let payouts = Payouts::new(ONE_AMOUNT);

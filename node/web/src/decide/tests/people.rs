@@ -175,6 +175,7 @@ fn each_of_several_approvals_keeps_its_rules() {
         assert_has(&site.post(&fin, path, &form).html(), &reasons);
     }
     assert_has(&site.page(&fin, &format!("/runs/{}", runs[0])), &["One of several: 6 at once"]);
+    assert_has(&site.page(&caller("olga"), "/audit"), &["One of 6 approvals at once."]);
     assert!(at(&site.run(&runs[2]), "workItems.0").is_some());
 
     site.bind("spesen", "one_by_one: [freigabe]");

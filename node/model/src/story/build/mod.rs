@@ -1,19 +1,19 @@
 //! Gives each event of a journal its place in the story.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod tool_calls;
+
+use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
-use quorate_proto::tools::CallOutcome;
 use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
 use quorate_statemachine::shard::limits::verdict::stops_action;
 
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
 use super::calls::StepCalls;
-use super::entry::CALL;
 use super::{Act, Actor, Entry, Fact, Wording};
 use crate::admin::AssignedTo;
 use crate::sentence::quantity;
-use crate::view::{Change, Event, EventKind, Record, RunView, ToolCall};
+use crate::view::{Change, Event, EventKind, Record, RunView};
 use crate::view::{Comment, Evidence};
 
 const SERVER: &str = "server";
@@ -24,7 +24,6 @@ pub(super) const READ: &str = "Read";
 pub(super) const REFUSED_CALL: &str = "Refused call";
 pub(super) const REPEATED_CALL: &str = "Not made again";
 pub(super) const RECEIPT: &str = "Receipt issued";
-const NO_OUTCOME: &str = " → unknown";
 
 pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {
     let mut builder = Builder {
@@ -136,34 +135,6 @@ struct Try {
 }
 
 impl Try {
-    fn add_read(&mut self, call: &ToolCall) {
-        self.entry.line(READ, format!("{call} → {}", call.outcome_text(false)));
-    }
-
-    fn add_refusal(&mut self, call: &ToolCall) {
-        self.entry.facts.push(Fact::Warning { label: REFUSED_CALL, text: format!("{call}. {}", call.reason) });
-    }
-
-    fn add_proposal(&mut self, call: &ToolCall) {
-        self.actions.propose(&mut self.entry, call);
-    }
-
-    /// Returns false if the try has no line for this call.
-    fn add_outcome(&mut self, number: u32, outcome: &str, made_action: Option<u32>) -> bool {
-        let start = format!("{number}. ");
-        let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
-        let Some(position) = self.entry.facts.iter().position(is_begun) else { return false };
-        if made_action.is_some() && !self.actions.has_room() {
-            self.entry.facts.remove(position);
-        } else if let Fact::Line { text, .. } = &mut self.entry.facts[position] {
-            text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
-        }
-        if let Some(action) = made_action {
-            self.actions.add_made(action);
-        }
-        true
-    }
-
     fn into_entry(mut self) -> Entry {
         self.actions.add_rest(&mut self.entry);
         self.entry.line("Agent’s report", self.report);
@@ -276,6 +247,7 @@ impl Builder<'_> {
             EventKind::ReceiptIssued { expires } => self.add_receipt(change, step, expires),
             EventKind::CallFreed(call) => self.free_call(change, event, call),
             EventKind::ActionProposed(call) => self.open_try(change, step).add_proposal(call),
+            EventKind::ActionSkipped(call) => self.skip_action(change, event, call),
             EventKind::ActionsWithdrawn { actions } => {
                 self.open_try(change, step).entry.line(WITHDRAWN, actions::numbers(actions));
             }
@@ -360,114 +332,6 @@ impl Builder<'_> {
                 sha256: Some(file.sha256),
             }])
         }));
-    }
-
-    fn calls_of(&mut self, step: &str) -> &mut StepCalls {
-        self.calls.entry(step.to_owned()).or_default()
-    }
-
-    fn add_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
-        self.calls_of(step).begin(call);
-        let open = self.open_try(change, step);
-        open.calls.push(call.call);
-        open.has_called_tools = true;
-        open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.call, actions::call_text(call)));
-    }
-
-    /// The outcome joins its call while that try is open. A later one is an act of its own.
-    fn end_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        let step = event.step.as_deref().unwrap_or_default();
-        let outcome = call.outcome_text(self.calls_of(step).has_success_rule(call.call));
-        let made_action = self.calls_of(step).action(call.call).filter(|_| call.outcome.as_deref() == Some("done"));
-        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.call, &outcome, made_action)) {
-            let text = format!("{}. {} → {outcome}", call.call, call.tool);
-            self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
-        }
-        self.learn_outcome(
-            step,
-            call.call,
-            call.outcome.as_deref().and_then(CallOutcome::parse).unwrap_or(CallOutcome::Unknown),
-        );
-    }
-
-    fn learn_outcome(&mut self, step: &str, number: u32, outcome: CallOutcome) {
-        if self.calls_of(step).end(number, outcome)
-            && let Some(entry) = self.entries.last_mut()
-        {
-            let text = format!("Call {number} was made again after a person had said that it did not happen.");
-            entry.facts.push(Fact::Warning { label: POSSIBLY_TWICE, text });
-        }
-    }
-
-    fn free_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        self.calls_of(event.step.as_deref().unwrap_or_default()).free(call.call);
-        let text = format!("{}, of {}", call.call, call.tool);
-        self.push(change, event, Act::CallFreed, &change.by)
-            .line("Freed call", text)
-            .said("Reason", Some(&call.reason));
-    }
-
-    fn repeat_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
-        let is_done = self.calls_of(step).is_done(call.call);
-        let open = self.open_try(change, step);
-        open.calls.extend(is_done.then_some(call.call));
-        let text = format!("The agent got the recorded result of call {}, of {}.", call.call, call.tool);
-        open.entry.line(REPEATED_CALL, text);
-    }
-
-    fn settle_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        let (act, answer, note) = match call.answer.as_str() {
-            "happened" => (Act::CallSettled, "It happened", "Reference"),
-            "not_happened" => (Act::CallSettled, "It did not happen", "Note"),
-            "skip" => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
-            _ if call.needs_second_person => (Act::SecondEffect, "A second person must agree", "Reason"),
-            _ => (Act::SecondEffect, "It may be made once more", "Reason"),
-        };
-        let step = event.step.as_deref().unwrap_or_default();
-        let action = self.calls_of(step).action(call.call).map(|action| format!(" (action {action})"));
-        let text = format!("call {}, of {}{}", call.call, call.tool, action.unwrap_or_default());
-        self.push(change, event, act, &change.by).line(answer, text).said(note, Some(&call.note));
-        if call.answer == "happened" {
-            self.learn_outcome(step, call.call, CallOutcome::Done);
-        } else if !call.needs_second_person {
-            self.calls_of(step).free(call.call);
-        }
-    }
-
-    /// It follows the completion of its step.
-    fn omit_call(&mut self, step: &str, tool: &str) {
-        if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
-            let text = format!("The record has no successful call of {tool}.");
-            done.facts.push(Fact::Warning { label: "The call was not made", text });
-        }
-    }
-
-    /// It follows the completion of its step, too.
-    fn fix_actions(&mut self, step: &str, numbers: &[u32]) {
-        if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
-            done.line("Final proposal", actions::numbers(numbers));
-            // A step that has only read and proposed has had no effect.
-            if self.calls.get(step).is_none_or(StepCalls::is_empty) {
-                done.facts.retain(|fact| !matches!(fact, Fact::Warning { label: POSSIBLY_TWICE, .. }));
-            }
-        }
-        self.actions.fixed.insert(step.to_owned(), numbers.to_vec());
-    }
-
-    /// For the end of the run. Without its start, the story could miss the call of an action.
-    fn add_not_made(&mut self) {
-        if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
-            let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();
-            self.add_consequence("Not made", actions::numbers(&self.actions.not_made(&called)));
-        }
-    }
-
-    fn add_receipt(&mut self, change: &Change, step: &str, expires: &str) {
-        let text = format!("valid until {} at the latest", self.wording.moment(expires));
-        let open = self.open_try(change, step);
-        if open.actions.has_room() {
-            open.entry.line(RECEIPT, text);
-        }
     }
 
     /// The entry for refused work: the open try of an agent, or a new one for a person.

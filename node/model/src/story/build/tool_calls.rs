@@ -1,0 +1,164 @@
+//! Tells of tool calls and actions.
+
+use std::collections::BTreeSet;
+
+use agentprocess::json::Value;
+use quorate_proto::tools::CallOutcome;
+
+use super::{Builder, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL, Try};
+use crate::story::calls::StepCalls;
+use crate::story::entry::CALL;
+use crate::story::{Act, Fact, actions};
+use crate::view::{Change, Event, ToolCall};
+
+const NO_OUTCOME: &str = " → unknown";
+
+impl Try {
+    pub(super) fn add_read(&mut self, call: &ToolCall) {
+        self.entry.line(READ, format!("{call} → {}", call.outcome_text(false)));
+    }
+
+    pub(super) fn add_refusal(&mut self, call: &ToolCall) {
+        self.entry.facts.push(Fact::Warning { label: REFUSED_CALL, text: format!("{call}. {}", call.reason) });
+    }
+
+    pub(super) fn add_proposal(&mut self, call: &ToolCall) {
+        self.actions.propose(&mut self.entry, call);
+    }
+
+    /// Returns false if the try has no line for this call.
+    fn add_outcome(&mut self, number: u32, outcome: &str, made_action: Option<u32>) -> bool {
+        let start = format!("{number}. ");
+        let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
+        let Some(position) = self.entry.facts.iter().position(is_begun) else { return false };
+        if made_action.is_some() && !self.actions.has_room() {
+            self.entry.facts.remove(position);
+        } else if let Fact::Line { text, .. } = &mut self.entry.facts[position] {
+            text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
+        }
+        if let Some(action) = made_action {
+            self.actions.add_made(action);
+        }
+        true
+    }
+}
+
+impl Builder<'_> {
+    fn calls_of(&mut self, step: &str) -> &mut StepCalls {
+        self.calls.entry(step.to_owned()).or_default()
+    }
+
+    pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
+        self.calls_of(step).begin(call);
+        let allowed_by = call.rule.get("allowedBy").and_then(Value::as_str).map(self.wording.name);
+        let open = self.open_try(change, step);
+        open.calls.push(call.call);
+        open.has_called_tools = true;
+        open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.call, actions::call_text(call)));
+        if let Some(person) = allowed_by {
+            open.entry
+                .line("Made anyway", format!("The server had stopped call {}, and {person} allowed it.", call.call));
+        }
+    }
+
+    pub(super) fn skip_action(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        let text = format!("action {}, of {}", call.action.unwrap_or_default(), call.tool);
+        self.push(change, event, Act::ActionSkipped, &change.by).line("Skipped", text).said("Note", Some(&call.note));
+    }
+
+    /// The outcome joins its call while that try is open. A later one is an act of its own.
+    pub(super) fn end_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        let step = event.step.as_deref().unwrap_or_default();
+        let outcome = call.outcome_text(self.calls_of(step).has_success_rule(call.call));
+        let made_action = self.calls_of(step).action(call.call).filter(|_| call.outcome.as_deref() == Some("done"));
+        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.call, &outcome, made_action)) {
+            let text = format!("{}. {} → {outcome}", call.call, call.tool);
+            self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
+        }
+        self.learn_outcome(
+            step,
+            call.call,
+            call.outcome.as_deref().and_then(CallOutcome::parse).unwrap_or(CallOutcome::Unknown),
+        );
+    }
+
+    fn learn_outcome(&mut self, step: &str, number: u32, outcome: CallOutcome) {
+        if self.calls_of(step).end(number, outcome)
+            && let Some(entry) = self.entries.last_mut()
+        {
+            let text = format!("Call {number} was made again after a person had said that it did not happen.");
+            entry.facts.push(Fact::Warning { label: POSSIBLY_TWICE, text });
+        }
+    }
+
+    pub(super) fn free_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        self.calls_of(event.step.as_deref().unwrap_or_default()).free(call.call);
+        let text = format!("{}, of {}", call.call, call.tool);
+        self.push(change, event, Act::CallFreed, &change.by)
+            .line("Freed call", text)
+            .said("Reason", Some(&call.reason));
+    }
+
+    pub(super) fn repeat_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
+        let is_done = self.calls_of(step).is_done(call.call);
+        let open = self.open_try(change, step);
+        open.calls.extend(is_done.then_some(call.call));
+        let text = format!("The agent got the recorded result of call {}, of {}.", call.call, call.tool);
+        open.entry.line(REPEATED_CALL, text);
+    }
+
+    pub(super) fn settle_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        let (act, answer, note) = match call.answer.as_str() {
+            "happened" => (Act::CallSettled, "It happened", "Reference"),
+            "not_happened" => (Act::CallSettled, "It did not happen", "Note"),
+            "skip" => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
+            _ if call.needs_second_person => (Act::SecondEffect, "A second person must agree", "Reason"),
+            _ => (Act::SecondEffect, "It may be made once more", "Reason"),
+        };
+        let step = event.step.as_deref().unwrap_or_default();
+        let action = self.calls_of(step).action(call.call).map(|action| format!(" (action {action})"));
+        let text = format!("call {}, of {}{}", call.call, call.tool, action.unwrap_or_default());
+        self.push(change, event, act, &change.by).line(answer, text).said(note, Some(&call.note));
+        if call.answer == "happened" {
+            self.learn_outcome(step, call.call, CallOutcome::Done);
+        } else if !call.needs_second_person {
+            self.calls_of(step).free(call.call);
+        }
+    }
+
+    /// It follows the completion of its step.
+    pub(super) fn omit_call(&mut self, step: &str, tool: &str) {
+        if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
+            let text = format!("The record has no successful call of {tool}.");
+            done.facts.push(Fact::Warning { label: "The call was not made", text });
+        }
+    }
+
+    /// It follows the completion of its step, too.
+    pub(super) fn fix_actions(&mut self, step: &str, numbers: &[u32]) {
+        if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
+            done.line("Final proposal", actions::numbers(numbers));
+            // A step that has only read and proposed has had no effect.
+            if self.calls.get(step).is_none_or(StepCalls::is_empty) {
+                done.facts.retain(|fact| !matches!(fact, Fact::Warning { label: POSSIBLY_TWICE, .. }));
+            }
+        }
+        self.actions.fixed.insert(step.to_owned(), numbers.to_vec());
+    }
+
+    /// For the end of the run. Without its start, the story could miss the call of an action.
+    pub(super) fn add_not_made(&mut self) {
+        if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
+            let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();
+            self.add_consequence("Not made", actions::numbers(&self.actions.not_made(&called)));
+        }
+    }
+
+    pub(super) fn add_receipt(&mut self, change: &Change, step: &str, expires: &str) {
+        let text = format!("valid until {} at the latest", self.wording.moment(expires));
+        let open = self.open_try(change, step);
+        if open.actions.has_room() {
+            open.entry.line(RECEIPT, text);
+        }
+    }
+}

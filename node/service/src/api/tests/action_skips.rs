@@ -1,0 +1,110 @@
+//! A person skips an action that the server has stopped before its call.
+
+use quorate_proto::Caller;
+use quorate_proto::catalog::ChangeId;
+use quorate_proto::shard::{Action, Decide, Decision};
+use quorate_statemachine::shard::actions::skip::SKIP_CHOICE;
+
+use super::action_calls::{SEND, approved};
+use super::action_limits::{ONCE, assert_has};
+use super::action_record::Record;
+use super::actions::{ABOVE_100, amount, rule, start};
+use super::server::{TestGroups, TestServer, at, caller, text, wait};
+use super::tool_calls::{Refund, assert_refused, refusal};
+
+const SMALL: &str = "limits: { daily: { sum: /amount, at_most: 50, per: 1d } }";
+const NO_ACTION: &str = "no action that you can skip";
+
+impl<G: TestGroups> Refund<'_, G> {
+    /// Returns the message of a refusal.
+    pub(super) fn skip_as(&self, who: &Caller) -> String {
+        let run = self.run.parse().unwrap();
+        let [work_item, snapshot] = ["id", "snapshot"].map(|field| text(&self.item(), field));
+        let decide = Decide { run, work_item, snapshot, decision: Decision::Skipped { note: "Paid.".to_owned() } };
+        let id = ChangeId { request: [self.next_request(); 16], body: [79; 16] };
+        let refusal = wait(self.server.api.repair_run(who, id, run, Action::Decide(Box::new(decide)))).err();
+        refusal.map(|refusal| refusal.message).unwrap_or_default()
+    }
+}
+
+#[test]
+fn the_actions_behind_a_duplicate_are_made_without_it() {
+    let server = TestServer::new();
+    let refund = start(&server, &format!("{ABOVE_100}, {ONCE}"));
+    let calls = [(1, "A"), (2, "A"), (3, "B")].map(|(amount, id)| format!(r#"{{"amount":{amount},"invoice":"{id}"}}"#));
+    let claim = approved(&refund, &calls);
+    refund.make(&claim, 1, "done", "");
+    assert_has(&refund.stopped_at(&claim, 2), SKIP_CHOICE);
+    for outsider in [&caller("fin"), &refund.agent] {
+        assert_has(&refund.skip_as(outsider), "Only the people this work item is assigned to");
+    }
+    assert_eq!(refund.skip_as(&caller("olga")), "");
+
+    let claim = refund.claim("pay");
+    assert_refused(&refund.begin_action(&claim, 2), "Action 2 is done");
+    refund.make(&claim, 3, "done", "");
+    assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
+    assert_eq!(refund.states(), ["done", "skipped", "done"]);
+    let record = Record::of(&refund);
+    record.without("action_skipped", "").assert_fault("before action 2 is done");
+    record.replaced("action_skipped", r#""action":2"#, r#""action":3"#).assert_fault("made or skipped before");
+}
+
+#[test]
+fn an_action_that_needs_a_skipped_one_can_be_skipped_too() {
+    let server = TestServer::new();
+    let refund = start(&server, &format!("{ABOVE_100}, {SMALL}"));
+    refund.stopped_at(&approved(&refund, &[&amount(60), SEND, &amount(50)]), 1);
+    assert_eq!(refund.skip_as(&caller("olga")), "");
+    assert_has(&refund.stopped_at(&refund.claim("pay"), 2), "needs the result of action 1");
+    assert_eq!(refund.skip_as(&caller("olga")), "");
+    refund.make(&refund.claim("pay"), 3, "done", "");
+}
+
+#[test]
+fn no_skip_lets_a_run_end_as_paid_without_a_payment() {
+    let server = TestServer::new();
+    let refund = start(&server, &format!("{ABOVE_100}, {SMALL}"));
+    refund.stopped_at(&approved(&refund, &[60, 70].map(amount)), 1);
+    assert_eq!(refund.skip_as(&caller("olga")), "");
+    assert!(!refund.stopped_at(&refund.claim("pay"), 2).contains(SKIP_CHOICE));
+    assert_has(&refund.skip_as(&caller("olga")), NO_ACTION);
+}
+
+#[test]
+fn a_skip_does_not_accept_a_changed_tool_for_the_later_actions() {
+    let server = TestServer::new();
+    let refund = start(&server, ABOVE_100);
+    let mut claim = approved(&refund, &[1, 2, 3].map(amount));
+    for action in [1, 2] {
+        let answer = refund.with(&claim, "quorate_begin_action", &format!(r#""action":{action},"schema":"s2""#));
+        assert_eq!(at(&answer, "data.escalated"), Some(&true.into()), "{answer}");
+        assert_eq!(refund.skip_as(&caller("olga")), "");
+        claim = refund.claim("pay");
+    }
+}
+
+#[test]
+fn only_the_present_offer_of_the_server_counts() {
+    let server = TestServer::new();
+    let refund = start(&server, &format!("{ABOVE_100}, {SMALL}"));
+    refund.stopped_at(&approved(&refund, &[60, 1].map(amount)), 1);
+    refund.decide("olga", "returned");
+    refund.with(&refund.claim("pay"), "escalate", &format!(r#""note":"{SKIP_CHOICE}""#));
+    assert_has(&refund.skip_as(&caller("olga")), NO_ACTION);
+    refund.decide("olga", "returned");
+    refund.make(&refund.claim("pay"), 1, "unknown", "");
+    assert_has(&refund.skip_as(&caller("olga")), NO_ACTION);
+}
+
+#[test]
+fn four_eyes_rules_exclude_the_requester_from_skipping() {
+    let server = TestServer::new();
+    let options = format!("{ABOVE_100}, {SMALL}");
+    let refund = start(&server, &options);
+    refund.bind(&format!("{}\nfour_eyes: {{ ok: {{ requester: true }} }}\n", rule(&options)));
+    refund.stopped_at(&approved(&refund, &[60, 1].map(amount)), 1);
+    let mut requester = caller("mira");
+    requester.groups.insert("g_ops".to_owned());
+    assert_has(&refund.skip_as(&requester), "changes what was approved");
+}
