@@ -1,5 +1,6 @@
 //! The jobs that look after the replicas of this node. Their work is in `node/cluster` and `node/raft`.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use quorate_cluster::cluster::control::{ControlLoop, LOOP_INTERVAL};
@@ -8,7 +9,7 @@ use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 use tokio::time::sleep;
 
-use crate::runner::{Job, Next, ROUND_LIMIT, Scope};
+use crate::runner::{Job, Next, Scope};
 
 impl Job for ControlLoop {
     const NAME: &'static str = "control";
@@ -23,8 +24,16 @@ impl Job for ControlLoop {
 
 /// Lets the replicas of each group that this node leads compute a digest, once in each interval.
 pub struct CheckConsistency<'a> {
-    pub groups: &'a RaftGroups,
-    pub interval: Duration,
+    groups: &'a RaftGroups,
+    interval: Duration,
+    /// The groups that are left in this interval. Each round checks one, except the first round.
+    due: VecDeque<GroupId>,
+}
+
+impl<'a> CheckConsistency<'a> {
+    pub fn new(groups: &'a RaftGroups, interval: Duration) -> Self {
+        Self { groups, interval, due: VecDeque::new() }
+    }
 }
 
 impl Job for CheckConsistency<'_> {
@@ -32,17 +41,19 @@ impl Job for CheckConsistency<'_> {
     const SCOPE: Scope = Scope::Node;
     const INTERVAL: Duration = Duration::from_millis(1);
 
-    fn round_limit(&self) -> Duration {
-        self.interval.saturating_add(ROUND_LIMIT)
-    }
-
     async fn round(&mut self) -> Result<Next, String> {
-        let shards = self.groups.shards();
-        for group in std::iter::once(GroupId::Catalog).chain(shards.groups()) {
-            sleep(self.interval / (u32::from(shards.total) + 1)).await;
+        if let Some(group) = self.due.pop_front() {
             self.groups.check_consistency(group).await;
         }
-        Ok(Next::Now)
+        if self.due.is_empty() {
+            self.due = std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()).collect();
+        }
+        Ok(Next::Later)
+    }
+
+    /// A round must not sleep. After a long pause of its machine, it would count as hanging.
+    async fn wait(&mut self, _: Option<Duration>) {
+        sleep(self.interval / (u32::from(self.groups.shards().total) + 1)).await;
     }
 }
 

@@ -55,7 +55,7 @@ pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -
     jobs! {
         (node, api, groups, clock)
         |_| ControlLoop::new(node.control.clone()),
-        |_| replicas::CheckConsistency { groups, interval: Duration::from_secs(node.control.health_limits.digest_every_s) },
+        |_| replicas::CheckConsistency::new(groups, Duration::from_secs(node.control.health_limits.digest_every_s)),
         |_| replicas::SendDigests(groups),
         |_| replicas::Scrub { groups, interval: Duration::from_secs(node.control.health_limits.scrub_every_s) },
         |_| homes::FollowHomes(api),
