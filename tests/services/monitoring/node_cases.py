@@ -62,6 +62,7 @@ def renewed_key_is_invalid(experiment: Experiment) -> None:
     (cluster.folder / "node.key").write_text("no key")
     experiment.wait_for_alerts(instance=node.instance)
     wait_for_text(cluster.status, "it cannot restart")
+    (cluster.folder / "node.key").unlink()
     renew_certificate(cluster, days=30)
     experiment.wait_until_quiet()
 
