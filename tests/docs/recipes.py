@@ -232,7 +232,8 @@ def month_end(server: Server) -> None:
 def payout(server: Server) -> None:
     invoice: dict[str, Any] = {"invoice": "4711", "amount": 48}
     run = server.start("limited-payout", **invoice)
-    expect_refusal(server.attempt(MIRA, "start_run", process="limited-payout", inputs=invoice), "conflict", "key_in_use")
+    again = server.attempt(MIRA, "start_run", process="limited-payout", inputs=invoice)
+    expect_refusal(again, "conflict", "key_in_use")
 
     token = server.claim(run, "prepare")
     for number, amount in [("4711", 4800), ("4712", 48)]:
