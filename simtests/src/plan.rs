@@ -103,7 +103,8 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         latency_ms,
         election_timeout_ms: dice.of(&[600, 600, 600, 600, 1000, 2000]),
         // A step with several calls must fit into a lease, since most agents here do not renew it.
-        lease_ms: dice.of(&[1000, 2000, 5000]).max(12 * flush_ms),
+        // A call needs up to twelve messages in a row, and an agent needs several calls in one lease.
+        lease_ms: dice.of(&[1000, 2000, 5000]).max(12 * flush_ms).max(40 * latency_ms),
         remove_after: dice.percent(50).then_some(dice.ms(2000, 6000)),
         snapshot_entries: dice.of(&[16, 64, 10_000]),
         aged_snapshot_ms: None,

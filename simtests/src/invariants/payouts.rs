@@ -127,6 +127,8 @@ pub async fn check_routine_runs_end() {
 }
 
 pub async fn check_ends(process: &'static str, run: &str) {
-    let ended = crate::world::within_every(Duration::from_mins(1), 100, async || routine::advance(process, run).await);
+    // A run can need a thousand messages in a row.
+    let limit = Duration::from_mins(1) + 1000 * Duration::from_millis(crate::world::world().setup.latency_ms);
+    let ended = crate::world::within_every(limit, 100, async || routine::advance(process, run).await);
     ended.await.unwrap_or_else(|why| violated!("{why}"));
 }
