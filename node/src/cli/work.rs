@@ -161,8 +161,8 @@ async fn list(mcp: &Mcp, process: Option<String>, limit: u64) -> anyhow::Result<
             let case = shorten(context.and_then(|it| it.case.as_deref()).unwrap_or_default(), CASE_LENGTH_MAX);
             let requester = context.and_then(|it| it.requester.clone()).unwrap_or_default();
             let text = texts.get(&item.id).cloned().unwrap_or_else(|| instruction::plain(&item.text));
-            let cause = item.escalation.as_ref().map(|escalation| escalation.note.lines().next().unwrap_or(&text));
-            let text = cause.map_or_else(|| text.clone(), |cause| format!("Escalation: {cause}"));
+            let why = item.escalation.as_ref().map(|escalation| escalation.note.lines().next().unwrap_or(&text));
+            let text = why.map_or_else(|| text.clone(), |why| format!("Escalation: {why}"));
             let summary = summaries.get(&item.id).cloned().unwrap_or_default();
             Some([item.id.clone(), process.clone(), due, case, requester, summary, text])
         });
