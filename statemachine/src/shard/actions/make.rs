@@ -36,7 +36,7 @@ enum Obstacle {
         subject: String,
         note: String,
     },
-    /// The result of an earlier action lacks one of its arguments.
+    /// The action needs a value that no result of an earlier action has.
     Reference(String),
     Other(String),
 }
