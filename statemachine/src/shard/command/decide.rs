@@ -71,6 +71,7 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
         (Decision::Skipped { note }, StepKind::Agent(_) | StepKind::Task { .. }) => {
             super::confirm::check_return(call, &change, step)?;
             verdict::check_approver(&change, step, call.caller(), "Skipping an action changes what was approved.")?;
+            four_eyes::check_protection(&change, call.caller(), "Ask another person to skip the action.")?;
             skip::decide(&mut change, step, call.caller(), note)?;
         }
         (Decision::Approved { note }, StepKind::Approve { next, .. }) => {

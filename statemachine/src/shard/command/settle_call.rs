@@ -92,13 +92,7 @@ fn open(call: &Call, change: &Change, step: &str, number: u32, verb: &str) -> Re
     if !call.manages(&change.head)? {
         return Err(refuse::forbidden(&format!("Only an owner or an operator {verb}s a call.")).into());
     }
-    if call.rules(&change.head.process)?.controls.protected
-        && four_eyes::is_requester(call.store, &change.head, call.caller())?
-    {
-        let message =
-            format!("You have started this run, and its process is protected. Ask another owner to {verb} the call.");
-        return Err(refuse::forbidden(&message).into());
-    }
+    four_eyes::check_protection(change, call.caller(), &format!("Ask another owner to {verb} the call."))?;
     let step = change.process().step_index(step).ok_or_else(step_not_found)?;
     let calls = Calls::in_change(change, step)?.or_past(call.store, number)?;
     let row = calls.get(number).ok_or_else(no_such_call)?;

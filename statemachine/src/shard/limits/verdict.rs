@@ -18,7 +18,7 @@ use super::counters::anchor;
 use super::demand::{self, Demand, short_hash};
 use crate::shard::actions::plan::Plan;
 use crate::shard::actions::skip;
-use crate::shard::people::four_eyes::Excluded;
+use crate::shard::people::four_eyes::{self, Excluded};
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
@@ -323,6 +323,9 @@ pub(crate) fn answer(change: &mut Change, step: StepIndex, caller: &Caller) -> R
     let subjects = open_subjects(change, step, &plan);
     if subjects.iter().any(|subject| subject.starts_with(LIMIT)) {
         check_approver(change, step, caller, "Making the call anyway approves an action above a limit.")?;
+    }
+    if subjects.iter().any(|subject| subject.starts_with(ANNOUNCED)) {
+        four_eyes::check_protection(change, caller, "Ask another person to check whether the call has happened.")?;
     }
     if !subjects.is_empty() {
         plan.allowed_by.extend(subjects.into_iter().map(|subject| (subject, caller.id.clone())));

@@ -14,6 +14,7 @@ use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId, share_name};
 
 use super::{choosers, marks};
 use crate::key_bytes::range;
+use crate::shard::refuse::{self, CommandError};
 use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -159,8 +160,18 @@ pub(crate) fn requester(store: &dyn Read, head: &Head) -> Result<Vec<String>, Fa
     Ok(names)
 }
 
-pub(crate) fn is_requester(store: &dyn Read, head: &Head, caller: &Caller) -> Result<bool, Fatal> {
+fn is_requester(store: &dyn Read, head: &Head, caller: &Caller) -> Result<bool, Fatal> {
     Ok(share_name(&requester(store, head)?, caller.own_names()))
+}
+
+/// In a protected process, the requester has no say in whether a call of her run has happened, or is left out. `advice` ends the refusal.
+pub(crate) fn check_protection(change: &Change, caller: &Caller, advice: &str) -> Result<(), CommandError> {
+    let Change { store, head, .. } = change;
+    if rules::get(*store, &head.org, &head.process)?.controls.protected && is_requester(*store, head, caller)? {
+        let message = format!("You have started this run, and its process is protected. {advice}");
+        return Err(refuse::forbidden(&message).into());
+    }
+    Ok(())
 }
 
 /// Who has approved or done a step. Nobody has after a rejection.

@@ -14,6 +14,12 @@ use super::tool_calls::{Refund, assert_refused, refusal};
 
 const SMALL: &str = "limits: { daily: { sum: /amount, at_most: 50, per: 1d } }";
 const NO_ACTION: &str = "no action that you can skip";
+pub(super) const PROTECTED: &str = "protected: true\naccess: { owners: [g_ops] }\n";
+
+/// She is in the group that gets escalations.
+pub(super) fn requester() -> Caller {
+    Caller { groups: ["g_ops".to_owned()].into(), ..caller("mira") }
+}
 
 impl<G: TestGroups> Refund<'_, G> {
     /// Returns the message of a refusal.
@@ -104,7 +110,19 @@ fn four_eyes_rules_exclude_the_requester_from_skipping() {
     let refund = start(&server, &options);
     refund.bind(&format!("{}\nfour_eyes: {{ ok: {{ requester: true }} }}\n", rule(&options)));
     refund.stopped_at(&approved(&refund, &[60, 1].map(amount)), 1);
-    let mut requester = caller("mira");
-    requester.groups.insert("g_ops".to_owned());
-    assert_has(&refund.skip_as(&requester), "changes what was approved");
+    assert_has(&refund.skip_as(&requester()), "changes what was approved");
+}
+
+#[test]
+fn the_requester_skips_nothing_in_a_protected_process() {
+    let server = TestServer::new();
+    let options = format!("{ABOVE_100}, {SMALL}");
+    let refund = start(&server, &options);
+    refund.stopped_at(&approved(&refund, &[60, 70, 1].map(amount)), 1);
+    assert_eq!(refund.skip_as(&requester()), "");
+
+    refund.bind(&(rule(&options) + PROTECTED));
+    refund.stopped_at(&refund.claim("pay"), 2);
+    assert_has(&refund.skip_as(&requester()), "its process is protected");
+    assert_eq!(refund.skip_as(&caller("olga")), "");
 }

@@ -18,6 +18,8 @@ use quorate_raft::memory::MemoryGroups;
 use tokio::time::Instant;
 
 use super::action_limits::{ONCE, Payouts, assert_has};
+use super::action_skips::{PROTECTED, requester};
+use super::actions::{ABOVE_100, amount, rule, start};
 use super::server::{TestServer, at, caller, text, wait};
 use super::tool_calls::{RIGHT, Refund, assert_refused, tools};
 use crate::announce::Announcer;
@@ -76,6 +78,24 @@ fn only_one_history_makes_a_call_unasked() {
     assert_has(&in_third.attempt("done"), FOREIGN);
     old.advance(60);
     assert_has(&run.attempt("done"), FOREIGN);
+}
+
+#[test]
+fn the_requester_of_a_protected_run_cannot_have_an_announced_call_repeated() {
+    let store = Store::default();
+    let [old, new] = ["old", "new"].map(|id| store.cluster(id));
+    let run = start(&old, ABOVE_100);
+    run.bind(&(rule(ABOVE_100) + PROTECTED));
+    run.assess(&[200, 300].map(amount), "ok");
+    run.decide("fin", "approved");
+    let in_new = restored(&run, &new);
+    run.make(&run.claim("pay"), 1, "done", "");
+
+    assert_has(&in_new.stopped_at(&in_new.claim("pay"), 1), FOREIGN);
+    assert_has(&in_new.allow_as(&requester()), "its process is protected");
+    assert_eq!(in_new.skip_as(&caller("olga")), "");
+    in_new.make(&in_new.claim("pay"), 2, "done", "");
+    assert_eq!(in_new.states(), ["skipped", "done"]);
 }
 
 #[test]
