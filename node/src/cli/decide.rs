@@ -21,6 +21,7 @@ use super::fields::{Given, ask_for_missing, parse_value, values};
 use super::mcp::Mcp;
 use super::run_view::{context, item_text, state_text};
 use super::runs::get_run;
+use super::settle::warn_of_repeats;
 use super::story::journal;
 use super::terminal::{ask, confirm, is_interactive, line};
 use super::upload::upload;
@@ -114,6 +115,9 @@ impl Decide {
         if let Some(stopped) = item.stopped_call().filter(|_| decision == Decision::Returned) {
             let lines: Vec<_> = stopped.lines().map(line).collect();
             eprintln!("Returning the step makes this call anyway:\n  {}\n", lines.join("\n  "));
+        }
+        if matches!(decision, Decision::Returned | Decision::Rejected) {
+            warn_of_repeats(connection, &view.run.id, &item.step_id).await;
         }
         self.refuse_unused_options(decision)?;
         let mut output = values(&item.output, &self.outputs)?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
@@ -14,13 +15,14 @@ use quorate_service::operations::{Operations, who};
 use reqwest::{Method, Url};
 use serde::Serialize;
 
-use super::client::Client;
+use super::client::{Client, Connection};
 use super::escalations::run_id;
 use super::suggestion::suggest;
 use super::terminal::{confirm, line};
 
 /// In a list, and in a file of answers.
 const CALLS_MAX: usize = 10_000;
+const WARNING_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Subcommand)]
 pub(super) enum Settle {
@@ -158,6 +160,21 @@ fn print_run_calls(found: &RunCalls) {
     }
     if found.omitted > 0 {
         println!("Not shown: {}", quantity(found.omitted, "earlier call"));
+    }
+}
+
+/// Says what a return or a rejection at `step` does with the calls so far. It says nothing to a person who cannot list them, since she
+/// may decide without the administration API.
+pub(super) async fn warn_of_repeats(connection: &Connection, run: &str, step: &str) {
+    let Ok(client) = connection.open() else { return };
+    let path = format!("/runs/{run}/calls");
+    let Ok(Ok(found)) = tokio::time::timeout(WARNING_TIMEOUT, client.get::<RunCalls>(&path)).await else { return };
+    for call in found.calls.iter().filter(|call| call.can_come_again(step)) {
+        eprintln!("{}\n  If an agent asks for this call again: {}", describe(call), call.repeat_text());
+        if call.unsettled {
+            let command = format!("runs settle-call {run} {} {} ANSWER", call.step, call.call);
+            eprintln!("  Settle it first: {}", suggest(command));
+        }
     }
 }
 

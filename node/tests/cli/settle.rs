@@ -44,7 +44,10 @@ async fn an_operator_settles_one_call_and_then_several() {
     says("runs calls --process pay", "no call waits");
     says("runs stuck", &format!("unsettled_call {one} pay"));
 
+    let shown: Value = serde_json::from_str(&says(&format!("runs show {one} --json"), "workItems")).unwrap();
+    let item = shown["workItems"][0]["id"].as_str().unwrap();
     let settle = format!("runs settle-call {one} pay 1");
+    says(&format!("work decide {item} returned --note Again."), &format!("{settle} ANSWER"));
     says(&format!("{settle} happened --yes"), "its reference");
     says(&format!("{settle} again --note n --dry-run"), "does not take this answer");
     says(&format!("{settle} happened --note T-1 --dry-run"), r#"to = "a""#);

@@ -124,6 +124,11 @@ impl RecordedCall {
         }
     }
 
+    /// Whether a return or a rejection at this step lets agents ask for the call again.
+    pub fn can_come_again(&self, step: &str) -> bool {
+        self.outcome != "not_made" && (self.step == step || self.reworked_by.iter().any(|approval| approval == step))
+    }
+
     /// What becomes of the same call after a return or a rework, in sentences.
     pub fn repeat_text(&self) -> &'static str {
         match self.on_repeat.as_str() {

@@ -104,17 +104,12 @@ pub(super) fn hold_up(calls: &RunCalls, run: &Run, item: &Item) -> bool {
     item.view.candidate().is_none() && calls.calls.iter().any(is_asked)
 }
 
-/// Whether a return or a rejection at this step lets agents ask for the call again.
-pub(super) fn can_come_again(call: &RecordedCall, step: &str) -> bool {
-    call.outcome != "not_made" && (call.step == step || call.reworked_by.iter().any(|approval| approval == step))
-}
-
 impl CallsPage {
     pub(super) async fn new(web: &Web, visitor: &Visitor, run: &Run, found: &RunCalls) -> Result<Self, PageError> {
         let calls = found.calls.iter().map(|call| Call::new(call.clone(), run, visitor));
         let (asked, others) = calls.partition(|call| needs_answer(&call.found, found, run));
         let items = run.view.work_items.iter();
-        let items = items.filter(|item| found.calls.iter().any(|call| can_come_again(call, &item.step_id)));
+        let items = items.filter(|item| found.calls.iter().any(|call| call.can_come_again(&item.step_id)));
         let items = items.map(|item| OpenItem {
             id: item.id.clone(),
             step: run.titles.step(&item.step_id),

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::approval::Approval;
 use super::ballot::{Ballot, Way, deciders, routes};
 use super::briefing::Briefing;
-use super::calls::{Call, can_come_again};
+use super::calls::Call;
 use super::changes::{StepChanges, seen, since};
 use super::start_form::start_form;
 use super::upload::Limit;
@@ -152,7 +152,7 @@ impl Page {
         let (journal, names, standing, cases, calls) =
             tokio::join!(web.api.last_changes(&visitor.caller, id, None), web.names(org), standing, cases, calls);
         let RunCalls { mut calls, omitted: omitted_calls, .. } = calls?;
-        calls.retain(|call| can_come_again(call, &step.id));
+        calls.retain(|call| call.can_come_again(&step.id));
         let standing = standing?;
         let changes: Vec<Change> = journal?.changes.iter().map(read_view).collect::<Result<_, _>>()?;
         let approval = Approval::read(web, visitor, item, &standing, &changes, &names).await;
