@@ -70,9 +70,7 @@ pub fn judge(
         Failure::Crashed(Crash { cause, issue }) => blame(Fault::Crash, cause, issue.as_deref().map(gave_up)),
         Failure::Retry(issues) if has_tries_left => Verdict::Retry(issues),
         Failure::Retry(issues) => {
-            let issues = issues.join("\n");
-            let first = issues.lines().next().unwrap_or_default();
-            bad_result(format!("The result was refused: {first}\n{}", gave_up(&issues)))
+            bad_result(format!("The result was refused: {}\nThe worker gave up after try {tries}.", issues.join("\n")))
         }
         Failure::Undeliverable(issue) => bad_result(format!(
             "The work is done, but its result cannot be submitted: {issue}\nReturning the step does the work again."
