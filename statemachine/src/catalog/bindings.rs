@@ -8,6 +8,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::bindings::{Bindings, InstallRules};
 use quorate_proto::catalog::SetBindings;
 use quorate_proto::codec;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -48,12 +49,27 @@ impl Proposal {
         let result = (&set.seen_number, &set.seen_version, &set.publish, &set.roles, &set.escalations, &set.bindings);
         hex(&Sha256::digest(codec::encode(&result))[..12])
     }
+
+    /// Whether this owner or operator counts as the second person.
+    pub fn is_second(&self, id: &str, is_owner: bool) -> bool {
+        self.set.by != id && (self.is_owner || is_owner)
+    }
+
+    fn waits_at(&self, now: Timestamp) -> bool {
+        now < self.at.plus(Self::LIFE)
+    }
 }
 
 /// `None` also if it has expired. Each change of the process deletes it.
 pub fn proposal(store: &dyn Read, org: &str, process: &str, now: Timestamp) -> Result<Option<Proposal>, Fatal> {
     let found: Option<Proposal> = read::row(store, &Key::Proposal(org, process))?;
-    Ok(found.filter(|proposal| now < proposal.at.plus(Proposal::LIFE)))
+    Ok(found.filter(|proposal| proposal.waits_at(now)))
+}
+
+/// The proposals that wait in an organization, sorted by process.
+pub fn proposals(store: &dyn Read, org: &str, now: Timestamp) -> Result<Vec<Proposal>, Fatal> {
+    let rows = scan::<Proposal>(store, keys::processes(Tag::Proposal, org, None))?;
+    Ok(rows.into_iter().map(|(_, _, proposal)| proposal).filter(|proposal| proposal.waits_at(now)).collect())
 }
 
 /// `None` if the process never had bindings.
@@ -84,7 +100,7 @@ pub fn changes(store: &dyn Read) -> Result<u64, Fatal> {
     Ok(read::row(store, &Key::BindingsChanges)?.unwrap_or_default())
 }
 
-fn scan(store: &dyn Read, range: Range<Vec<u8>>) -> Result<Vec<(String, String, BindingsRow)>, Fatal> {
+fn scan<T: DeserializeOwned>(store: &dyn Read, range: Range<Vec<u8>>) -> Result<Vec<(String, String, T)>, Fatal> {
     let rows = store.scan(range, false, usize::MAX)?.into_iter().map(|(key, row)| {
         let mut reader = Reader(&key[1..]);
         let (org, process) = reader

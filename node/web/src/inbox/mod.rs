@@ -4,6 +4,7 @@ mod calls;
 mod cases;
 pub(crate) mod filter;
 mod order;
+mod proposals;
 mod questions;
 mod row;
 mod sample;
@@ -34,7 +35,7 @@ use super::Web;
 use super::error::PageError;
 use super::frame::{Frame, Section};
 use super::item::decided::{AfterDecision, Done};
-use super::lists::{Versions, person_named};
+use super::lists::Versions;
 use super::next_item::count;
 use super::next_item::{address, urgent};
 use super::time::Clock;
@@ -73,6 +74,7 @@ struct InboxPage {
     saved: Vec<View>,
     parts: Vec<Part>,
     unsettled: calls::Unsettled,
+    proposals: Vec<proposals::Row>,
     questions: Vec<questions::Asked>,
     /// The steps of which the person can approve several items at once.
     together: Vec<together::Offer>,
@@ -136,6 +138,7 @@ async fn show(
         saved,
         parts: Context { versions: &versions, cases: &cases, names: &names, clock, waiting: &waiting, filter: &filter }
             .parts(&shown),
+        proposals: proposals::read(&catalog, &visitor, &names)?,
         questions: questions::for_person(&with_questions, &visitor.caller, &names),
         together,
         processes: processes(&inbox.items, &filter, &names),
@@ -155,15 +158,11 @@ async fn show(
 async fn read(web: &Web, visitor: &Visitor, filter: &Filter, limit: usize) -> Result<(Inbox, Versions), PageError> {
     let query =
         InboxQuery { caller: (*visitor.caller).clone(), search: filter.search.clone(), seen: Timestamp(0), limit };
-    let mut inbox = web.api.inbox(query.clone()).await?;
-    if inbox.items.is_empty()
-        && let Some(search) = person_named(web, visitor, &filter.search).await
-    {
-        inbox = web.api.inbox(InboxQuery { search, ..query.clone() }).await?;
-    }
-    if !filter.search.is_empty() {
-        Box::pin(search::add_rows(web, visitor, query, &mut inbox.items)).await?;
-    }
+    let inbox = if filter.search.is_empty() {
+        web.api.inbox(query).await?
+    } else {
+        Box::pin(search::find(web, visitor, &query)).await?
+    };
     let catalog = web.catalog().await.map_err(Refusal::from)?;
     let wanted = inbox.items.iter().map(|item| (&*item.process, item.version)).collect();
     let versions = Versions::read(&catalog, &visitor.caller.org, wanted)?;

@@ -80,7 +80,7 @@ pub(in crate::catalog) fn propose(
     let id = Proposal::id_of(wanted);
     if let Some(first) = bindings::proposal(store, org, process, at)?.filter(|first| Proposal::id_of(&first.set) == id)
     {
-        if first.set.by == *by || !(first.is_owner || is_owner) {
+        if !first.is_second(by, is_owner) {
             return Ok(Ok(CatalogReply::Done));
         }
         let mut confirmed = wanted.clone();

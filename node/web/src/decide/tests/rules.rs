@@ -206,6 +206,9 @@ fn an_owner_changes_the_threshold_of_an_action_in_its_currency() {
     assert_has(&save().html(), &["Your change waits for a second person"]);
     assert_has(&file(&protected), &["above: 10000\n"]);
     assert_has(&protected.page(&caller("olga"), "/audit?q=only+proposes"), &["proposed new bindings for"]);
+    for (who, is_asked) in [("olga", true), ("kim", false), ("mira", false)] {
+        assert_eq!(protected.page(&caller(who), "/").contains("Changes that need a second person"), is_asked, "{who}");
+    }
 }
 
 #[test]
