@@ -14,7 +14,7 @@ use super::tool_calls::{Refund, assert_refused, refusal};
 
 const SMALL: &str = "limits: { daily: { sum: /amount, at_most: 50, per: 1d } }";
 const NO_ACTION: &str = "no action that you can skip";
-pub(super) const PROTECTED: &str = "protected: true\naccess: { owners: [g_ops] }\n";
+pub(super) const PROTECTED: &str = "protected: true\naccess: { owners: [olga@example.com, kim@example.com] }\n";
 
 /// She is in the group that gets escalations.
 pub(super) fn requester() -> Caller {
