@@ -309,11 +309,13 @@ async fn a_node_with_a_deleted_replica_does_not_vote_for_an_outdated_candidate()
 
 /// `change_members` proposes both entries of a change. If it stops after the first, openraft stays in
 /// the joint configuration.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_interrupted_change_of_voters_is_finished() {
     // With a delay, the joint configuration can be observed.
     let cluster = Cluster::start(TestNetwork::with_delay(Duration::from_millis(5))).await;
     cluster.change_members(&[1, 2, 3]).await;
+    // A new leader refuses a change until it has committed an entry.
+    write(&cluster.nodes[&1], 1).await.unwrap();
     let is_joint = |groups: &RaftGroups| {
         let metrics = groups.group(SHARD).unwrap().raft().metrics();
         let metrics = metrics.borrow_watched();
@@ -324,7 +326,7 @@ async fn an_interrupted_change_of_voters_is_finished() {
     let change = leader.change_members(SHARD, MemberChange::Demote(removed));
     tokio::select! {
         biased;
-        () = async { while !is_joint(leader) { tokio::task::yield_now().await } } => (),
+        () = async { while !is_joint(leader) { tokio::time::sleep(Duration::from_millis(1)).await } } => (),
         () = change => panic!("the change ended before it was interrupted"),
     }
     tokio::time::sleep(Duration::from_millis(100)).await;
