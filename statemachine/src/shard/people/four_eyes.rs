@@ -164,7 +164,7 @@ fn is_requester(store: &dyn Read, head: &Head, caller: &Caller) -> Result<bool, 
     Ok(share_name(&requester(store, head)?, caller.own_names()))
 }
 
-/// In a protected process, the requester has no say in whether a call of her run has happened, or is left out. `advice` ends the refusal.
+/// In a protected process, the requester cannot settle, repeat or skip a call of her run. `advice` ends the refusal.
 pub(crate) fn check_protection(change: &Change, caller: &Caller, advice: &str) -> Result<(), CommandError> {
     let Change { store, head, .. } = change;
     if rules::get(*store, &head.org, &head.process)?.controls.protected && is_requester(*store, head, caller)? {
