@@ -4,6 +4,7 @@ actions:
     proposed_in: assess
     approval: finance_approval
     made_in: pay
+    valid_for: 7d
     approval_if: { /amount: { above: 100 } }
     require:
       /order: { equals: { path: inputs.orderId } }

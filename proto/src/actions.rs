@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value};
+use agentprocess::time::Span;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::Checks;
 use crate::id::RunId;
-use crate::limits::Limit;
+use crate::limits::{Limit, period_text};
 
 /// An argument that is an object with only this field refers to the result of an earlier action.
 pub const REFERENCE: &str = "$result";
@@ -30,6 +31,9 @@ pub struct ActionRule {
     pub receipt: bool,
     /// By name.
     pub limits: BTreeMap<String, Limit>,
+    /// A call must begin within this time after its approval. Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule).
+    #[serde(skip)]
+    pub valid_for: Option<Span>,
 }
 
 impl ActionRule {
@@ -58,6 +62,9 @@ impl ActionRule {
         }
         if self.receipt {
             fields.set("receipt", true);
+        }
+        if let Some(valid_for) = self.valid_for {
+            fields.set("valid_for", period_text(valid_for));
         }
     }
 

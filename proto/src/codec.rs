@@ -2,8 +2,8 @@
 //!
 //! serde handles a `Vec<u8>` byte by byte. Give a large one `#[serde(with = "serde_bytes")]`, which copies the same bytes at once.
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The format that this build writes.
 pub const FORMAT: u8 = 2;
@@ -102,6 +102,22 @@ fn decode_start<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Result<(T, &[u
         }
         Some((other, _)) => Err(DecodeError(format!("this build cannot read format {other}"))),
         None => Err(DecodeError("no bytes".to_owned())),
+    }
+}
+
+/// Stores a value as JSON, whose fields have names. Unlike a plain value, it can later gain optional fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Named<T>(pub T);
+
+impl<T: Serialize> Serialize for Named<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&serde_json::to_string(&self.0).map_err(serde::ser::Error::custom)?)
+    }
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Named<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        serde_json::from_str(&String::deserialize(deserializer)?).map(Self).map_err(serde::de::Error::custom)
     }
 }
 

@@ -82,4 +82,6 @@ event_names! {
     SampleEnded = "sample_ended",
     Restored = "restored",
     Confirmed = "confirmed",
+    Answered = "answered",
+    CallMadeByHand = "call_made_by_hand",
 }

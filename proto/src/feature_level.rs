@@ -16,7 +16,7 @@ pub struct FeatureLevels {
 
 impl FeatureLevels {
     /// Those of this release.
-    pub const SUPPORTED: Self = Self { oldest: 1, newest: 5 };
+    pub const SUPPORTED: Self = Self { oldest: 1, newest: 6 };
     /// The first level with the profile `workflow-1`.
     pub const WORKFLOWS: u32 = 2;
     /// The first level at which shards count runs for the figures of processes.
@@ -82,6 +82,8 @@ impl FeatureLevels {
     pub const WRITE_PAUSES: u32 = 5;
     /// The first level at which owners confirm restored runs, and records and the audit log name each part of a restore.
     pub const CONFIRMATIONS: u32 = 5;
+    /// The first level at which questions are values, one table judges their answers, and approvals can expire.
+    pub const QUESTIONS: u32 = 6;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 

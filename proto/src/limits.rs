@@ -8,6 +8,7 @@ use agentprocess::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
+use crate::codec::Named;
 use crate::id::RunId;
 
 /// One entry of `limits` in the rule of an action.
@@ -27,6 +28,26 @@ pub struct Limit {
     pub unless_approved: bool,
     /// Whether an action waits for room, instead of going to a person.
     pub waits: bool,
+    /// `None`: the escalation group. Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule).
+    #[serde(skip)]
+    pub allowed_by: Option<AllowedBy>,
+}
+
+/// Who may let a call go past a limit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AllowedBy {
+    Group(String),
+    Nobody,
+}
+
+/// As in the bindings.
+impl std::fmt::Display for AllowedBy {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Group(group) => write!(f, "group:{group}"),
+            Self::Nobody => f.write_str("nobody"),
+        }
+    }
 }
 
 impl Limit {
@@ -42,8 +63,12 @@ impl Limit {
             [only] => Some(Value::from(only.as_str())),
             several => Some(several.iter().cloned().map(Value::from).collect::<Vec<_>>().into()),
         };
+        let allowed_by = self.allowed_by.as_ref().map(|who| Value::from(who.to_string()));
         let Some(per) = self.per else {
             fields.set("once_for", values);
+            if let Some(allowed_by) = allowed_by {
+                fields.set("allowed_by", allowed_by);
+            }
             return fields;
         };
         let mut by_currency = Object::new();
@@ -59,6 +84,7 @@ impl Limit {
             ("for_each", values),
             ("unless_approved", self.unless_approved.then(|| true.into())),
             ("when_full", self.waits.then(|| "wait".into())),
+            ("allowed_by", allowed_by),
         ];
         for (name, value) in all.into_iter().filter_map(|(name, value)| Some((name, value?))) {
             fields.set(name, value);
@@ -127,8 +153,23 @@ pub enum Fate {
 pub enum CounterCommand {
     /// The reply is `Done` or `CounterFull`.
     Reserve(Reserve),
-    /// Ends these reservations, unless a later claim has them now. Both commands also delete some uses whose period is over.
-    Settle(Vec<(UseId, Hold, Fate)>),
+    /// Ends these reservations, unless a later claim has them now. Each command also deletes some uses whose period is over.
+    Resolve(Vec<(UseId, Hold, Fate)>),
+    /// Adds a use, whether or not the counter has room. Since feature level 6, like the next one.
+    Count(Named<LateUse>),
+    /// To the shard of their runs: the counters have these late uses.
+    Counted(Vec<UseId>),
+}
+
+/// A call that counts although it has no reservation, such as one that a person has made by hand.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LateUse {
+    pub id: UseId,
+    pub run: RunId,
+    pub amount: Amount,
+    /// When the call began.
+    pub at: Timestamp,
+    pub per: Option<Span>,
 }
 
 /// Why a counter has no room.
@@ -149,6 +190,8 @@ pub enum CounterQuery {
         process: String,
         limits: Vec<String>,
     },
+    /// The first uses that this shard still has to send to their counters. Since feature level 6.
+    Late,
 }
 
 /// The answer to the [`CounterQuery`] of the same name.
@@ -157,6 +200,7 @@ pub enum CounterAnswer {
     Place(CounterPlace),
     Fates(Vec<Fate>),
     Usage(Vec<LimitUse>),
+    Late(Vec<Named<LateUse>>),
 }
 
 /// What a present or earlier home of a counter knows about it, like [`KeyHolder`](crate::KeyHolder).

@@ -465,6 +465,10 @@ pub enum Decision {
     Skipped {
         note: String,
     },
+    /// A return after the person has made the stopped action herself. Since feature level 6.
+    MadeByHand {
+        reference: String,
+    },
 }
 
 /// Submitted work.

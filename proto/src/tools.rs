@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value};
+use agentprocess::time::Span;
 use serde::{Deserialize, Serialize};
 
 use crate::actions::ActionRule;
+use crate::codec::Named;
 use crate::condition::Condition;
-use crate::limits::{Clearance, Limit};
+use crate::limits::{AllowedBy, Clearance, Limit};
 
 /// The sections `tools`, `actions` and `receipts` of the bindings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +45,11 @@ impl ToolRules {
     /// The rule by which a step proposes calls of a tool.
     pub fn proposal(&self, step: &str, tool: &str) -> Option<BoundAction<'_>> {
         self.actions().find(|bound| bound.tool == tool && bound.action.proposed_in.contains(step))
+    }
+
+    /// Whether nodes below feature level 6 could not read them.
+    pub fn needs_questions(&self) -> bool {
+        self.actions().any(|bound| AddedToAction::of(bound.action).is_some())
     }
 
     pub fn makes_actions(&self, step: &str) -> bool {
@@ -172,12 +179,39 @@ enum StoredWrites {
     None,
     Some(bool),
     WithEffect(Option<bool>, EffectRule),
+    WithAdded(Option<bool>, EffectRule, Named<AddedToAction>),
+}
+
+/// The fields of an [`ActionRule`] from feature level 6 on. A new field goes here.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct AddedToAction {
+    valid_for: Option<Span>,
+    /// By the name of the limit.
+    allowed_by: BTreeMap<String, AllowedBy>,
+}
+
+impl AddedToAction {
+    /// `None` if the rule has none of them.
+    fn of(action: &ActionRule) -> Option<Self> {
+        let allowed_by =
+            action.limits.iter().filter_map(|(name, limit)| Some((name.clone(), limit.allowed_by.clone()?)));
+        Some(Self { valid_for: action.valid_for, allowed_by: allowed_by.collect() }).filter(|it| *it != Self::default())
+    }
+
+    fn put_into(mut self, action: &mut ActionRule) {
+        action.valid_for = self.valid_for;
+        for (name, limit) in &mut action.limits {
+            limit.allowed_by = self.allowed_by.remove(name);
+        }
+    }
 }
 
 impl From<ToolRule> for StoredToolRule {
     fn from(ToolRule { approved, free, calls, writes, repeatable, hash_only, effect }: ToolRule) -> Self {
         let writes = if effect == EffectRule::default() {
             writes.map_or(StoredWrites::None, StoredWrites::Some)
+        } else if let Some(added) = effect.action.as_deref().and_then(AddedToAction::of) {
+            StoredWrites::WithAdded(writes, effect, Named(added))
         } else {
             StoredWrites::WithEffect(writes, effect)
         };
@@ -191,6 +225,12 @@ impl From<StoredToolRule> for ToolRule {
             StoredWrites::None => (None, EffectRule::default()),
             StoredWrites::Some(writes) => (Some(writes), EffectRule::default()),
             StoredWrites::WithEffect(writes, effect) => (writes, effect),
+            StoredWrites::WithAdded(writes, mut effect, Named(added)) => {
+                if let Some(action) = &mut effect.action {
+                    added.put_into(action);
+                }
+                (writes, effect)
+            }
         };
         Self { approved, free, calls, writes, repeatable, hash_only, effect }
     }

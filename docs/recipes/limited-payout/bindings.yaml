@@ -3,6 +3,7 @@ key: invoice
 actions:
   bank/transfer:
     calls: 1
+    valid_for: 7d
     require:
       /invoice: { equals: { path: inputs.invoice } }
       /amount: { at_most: { path: inputs.amount } }

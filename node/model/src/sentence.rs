@@ -10,6 +10,9 @@ pub use quorate_proto::titles::{capital, title};
 
 const NEXT: &str = "Next:";
 const OUTCOME: &str = "Outcome:";
+/// Stands for the decision of the first of two people. The audit log has this name for it.
+pub const AWAITS_SECOND_PERSON: &str = "answered";
+const SECOND_PERSON: &str = "a second person must allow it, too";
 const BRANCH_DONE: &str = "end of this branch";
 
 /// What a decision leads to, such as “Next:” and “Pay (agent)”. It is a label, because step ids do not fit into sentences.
@@ -33,7 +36,10 @@ pub fn after(process: &Process, titles: &Titles, step: StepIndex, decision: &str
     let this = process.steps.get(step)?;
     match (decision, &this.kind) {
         ("failed", _) => Some(says(OUTCOME, "failed")),
-        ("returned" | "skipped", StepKind::Agent(_)) => Some(next_step(&titles.step(&this.id), "agent")),
+        (AWAITS_SECOND_PERSON, _) => Some(says(NEXT, SECOND_PERSON)),
+        ("returned" | "skipped" | "made_by_hand", StepKind::Agent(_)) => {
+            Some(next_step(&titles.step(&this.id), "agent"))
+        }
         ("returned", _) => Some(next_step(&titles.step(&this.id), "its assignee")),
         ("rejected", StepKind::Approve { on_reject, .. }) => Some(match on_reject {
             Some(step) => leads_to(process, titles, Target::Step(*step)),
@@ -54,7 +60,8 @@ pub fn after(process: &Process, titles: &Titles, step: StepIndex, decision: &str
 pub fn after_without_process(step: &str, kind: &str, decision: &str, next: Option<&str>) -> Consequence {
     match (decision, next) {
         ("failed", _) => says(OUTCOME, "failed"),
-        ("returned" | "skipped", _) if kind == "agent" => next_step(&title(step), "agent"),
+        (AWAITS_SECOND_PERSON, _) => says(NEXT, SECOND_PERSON),
+        ("returned" | "skipped" | "made_by_hand", _) if kind == "agent" => next_step(&title(step), "agent"),
         ("returned", _) => next_step(&title(step), "its assignee"),
         ("rejected", _) => says(NEXT, "an earlier step or the end, as the process says"),
         ("completed", Some("join")) => says(NEXT, BRANCH_DONE),

@@ -17,9 +17,9 @@ async fn stored(mcp: &Mcp, id: &str) -> anyhow::Result<Option<Box<RawValue>>> {
     Ok(text.map(RawValue::from_string).transpose()?)
 }
 
-/// `None` also if the item is no approval.
+/// `None` also if the item is neither an approval nor an escalation.
 pub(super) async fn stored_of_item(mcp: &Mcp, item: &WorkItem) -> anyhow::Result<Option<Box<RawValue>>> {
-    if item.kind != "approve" {
+    if item.kind != "approve" && !item.is_escalated() {
         return Ok(None);
     }
     stored(mcp, &item.id).await.context("cannot read what approving does")

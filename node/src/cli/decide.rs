@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 
 use agentprocess::json::{Object, Value};
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::{Args, ValueEnum};
-use quorate_model::admin::SkipActionRequest;
-use quorate_model::sentence::after_without_process;
-use quorate_model::view::{Record, RunContext, RunView, WorkItem};
+use quorate_model::admin::{MadeByHandRequest, SkipActionRequest};
+use quorate_model::sentence::{AWAITS_SECOND_PERSON, after_without_process};
+use quorate_model::view::{Record, RunView, WorkItem};
+use quorate_proto::question::{Answer, Offer};
 use quorate_service::api::ACTIONS_PROFILE;
 use reqwest::Method;
 use serde::de::IgnoredAny;
@@ -30,7 +31,7 @@ use super::work::find;
 /// Decide a work item
 ///
 /// At a terminal, it shows the item, asks for what is missing, and asks once more before it sends the decision. In a
-/// script, pass everything as options, and add --yes. Before an approval, it always prints each call that approving allows.
+/// script, pass everything as options, and add --yes. Before an approval or a return, it always prints each call that this allows.
 #[derive(Args)]
 pub(super) struct Decide {
     /// Id of the work item
@@ -40,6 +41,9 @@ pub(super) struct Decide {
     /// Why. Required with rejected, returned, skipped and failed
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
+    /// With made-by-hand: what identifies the action in the other system, such as the id of the payment
+    #[arg(long, value_name = "TEXT")]
+    reference: Option<String>,
     /// With completed: a result. Can be repeated
     #[arg(long = "output", value_name = "NAME=VALUE", value_parser = parse_value)]
     outputs: Vec<Given>,
@@ -80,6 +84,9 @@ enum Decision {
     /// Go on without the action that has stopped the step
     #[value(alias = "skip")]
     Skipped,
+    /// You have made the action that has stopped the step yourself. It counts in its limits
+    #[value(alias = "made_by_hand")]
+    MadeByHand,
     /// End the run as failed
     Failed,
 }
@@ -88,6 +95,38 @@ impl Decision {
     fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }
+
+    fn answer(self) -> Answer {
+        match self {
+            Self::Completed => Answer::Complete,
+            Self::Approved => Answer::Approve,
+            Self::Rejected => Answer::Reject,
+            Self::Returned => Answer::Return,
+            Self::Skipped => Answer::Skip,
+            Self::MadeByHand => Answer::MadeByHand,
+            Self::Failed => Answer::Fail,
+        }
+    }
+
+    fn offered(offer: &Offer) -> Vec<String> {
+        Self::value_variants().iter().filter(|it| offer.has(it.answer())).map(|it| it.name()).collect()
+    }
+}
+
+/// The decisions that the reader has, and why she lacks the others.
+pub(super) fn choices_text(offer: &Offer) -> String {
+    let offered = Decision::offered(offer);
+    if offered.is_empty() {
+        return format!("You cannot decide this. {}", line(offer.refusal(Answer::Fail).unwrap_or_default()));
+    }
+    let mut lines = vec![format!("Your decisions: {}", offered.join(", "))];
+    for decision in Decision::value_variants() {
+        if offer.needs_second_person(decision.answer()) {
+            lines.push(format!("  {}: a second person must give it, too.", decision.name()));
+        }
+        lines.extend(offer.refusal(decision.answer()).map(|why| format!("  Not {}: {}", decision.name(), line(why))));
+    }
+    lines.join("\n")
 }
 
 impl Decide {
@@ -96,24 +135,29 @@ impl Decide {
         let item = &view.work_items[position];
         let is_asked = !self.yes && is_interactive();
         let shows_item = is_asked || (item.candidate().is_some() && self.decision == Some(Decision::Completed));
-        let may_approve = item.kind == "approve" && self.decision.map_or(is_asked, |it| it == Decision::Approved);
-        let before = if shows_item || may_approve { context(mcp, &view.run.id).await } else { RunContext::default() };
+        let before = context(mcp, &view.run.id).await;
+        let offer = item.offer(&before.offers);
         if shows_item {
             let journal = journal(mcp, &view.run.id).await;
             eprintln!("{}\n", item_text(&view, item, &before, &journal));
         }
-        let allowed = if may_approve { allowed(mcp, item, &before).await? } else { None };
+        let releasing = if offer.shows_calls { Decision::Returned } else { Decision::Approved };
+        let may_release = offer.has(releasing.answer()) && self.decision.map_or(is_asked, |it| it == releasing);
+        let allowed = if may_release { allowed(mcp, item, &before).await? } else { None };
         if let Some(allowed) = &allowed {
             eprintln!("{}\n", allowed.to_text());
         }
-        let decision = self.choose(item, is_asked)?;
-        if let Some(allowed) = allowed.filter(|_| decision == Decision::Approved) {
-            ensure!(allowed.too_large.is_none(), "the calls are too large to show, so you can only reject this");
+        let decision = match self.choose(&offer, is_asked) {
+            Ok(decision) => decision,
+            Err(error) => return Err(with_caller_and_assignee(error, mcp, item).await),
+        };
+        if let Some(allowed) = allowed.filter(|_| decision == releasing) {
+            ensure!(allowed.too_large.is_none(), "the calls are too large to show, so you cannot allow them");
             // It tells the server that the person has been shown all actions.
             mcp.profile = format!("{}, {ACTIONS_PROFILE}", mcp.profile);
         }
-        if let Some(stopped) = item.stopped_call().filter(|_| decision == Decision::Returned) {
-            let lines: Vec<_> = stopped.lines().map(line).collect();
+        if let Some(asked) = item.escalation.as_ref().filter(|_| offer.has_stopped_call() && decision == releasing) {
+            let lines: Vec<_> = asked.note.lines().map(line).collect();
             eprintln!("Returning the step makes this call anyway:\n  {}\n", lines.join("\n  "));
         }
         if matches!(decision, Decision::Returned | Decision::Rejected) {
@@ -128,7 +172,9 @@ impl Decide {
         if is_asked {
             self.ask_for_rest(decision, item, &mut output)?;
         }
-        let effect = after_without_process(&item.step_id, &item.kind, &decision.name(), self.next.as_deref());
+        let is_first_of_two = offer.needs_second_person(decision.answer());
+        let act = if is_first_of_two { AWAITS_SECOND_PERSON } else { decision.answer().as_str() };
+        let effect = after_without_process(&item.step_id, &item.kind, act, self.next.as_deref());
         confirm(&line(&format!("{effect}. Send it?")), self.yes)?;
 
         let mut arguments = Object::new();
@@ -146,8 +192,8 @@ impl Decide {
                 arguments.set(name, text.as_str());
             }
         }
-        let sent = if decision == Decision::Skipped {
-            self.skip(mcp, connection, &view.run.id, item).await
+        let sent = if matches!(decision, Decision::Skipped | Decision::MadeByHand) {
+            self.send_to_admin_api(mcp, connection, &view.run.id, item, decision).await
         } else {
             mcp.change(Some(view.run.id.as_str()), "decide", arguments).await
         };
@@ -159,24 +205,33 @@ impl Decide {
         mcp.print(&decided, |view: &RunView| {
             let verb = if view.run.state == "ended" { "has" } else { "is" };
             println!("Sent. Run {} {verb} {}.", view.run.id, state_text(&view.run, &context));
+            if is_first_of_two {
+                println!("The call is not made until a second person allows it, too. She has a new work item.");
+            }
         })
     }
 
-    /// The protocol lacks this decision, so it goes to the administration API. Returns the run, as the tool does.
-    async fn skip(
+    /// For the decisions that the protocol lacks. Returns the run, as the tool does.
+    async fn send_to_admin_api(
         &self,
         mcp: &Mcp,
         connection: &Connection,
         run: &str,
         item: &WorkItem,
+        decision: Decision,
     ) -> anyhow::Result<Box<RawValue>> {
-        let request = SkipActionRequest {
-            snapshot: self.snapshot.as_ref().unwrap_or(&item.snapshot).clone(),
-            note: self.note.clone().unwrap_or_default(),
+        let snapshot = self.snapshot.as_ref().unwrap_or(&item.snapshot).clone();
+        let (route, request) = if decision == Decision::Skipped {
+            let note = self.note.clone().unwrap_or_default();
+            ("skip-action", serde_json::to_string(&SkipActionRequest { snapshot, note })?)
+        } else {
+            let reference =
+                self.reference.clone().context("made-by-hand needs --reference, such as the id of the payment")?;
+            ("made-by-hand", serde_json::to_string(&MadeByHandRequest { snapshot, reference })?)
         };
-        let path = format!("/work/{}/skip-action", item.id);
-        let _: IgnoredAny = connection.open()?.send(Method::POST, &path, serde_json::to_string(&request)?).await?;
-        get_run(mcp, run).await.context("the action is skipped, but the run cannot be read")
+        let _: IgnoredAny =
+            connection.open()?.send(Method::POST, &format!("/work/{}/{route}", item.id), request).await?;
+        get_run(mcp, run).await.context("your decision is recorded, but the run cannot be read")
     }
 
     /// Takes all that the options do not correct from the work that a check was unsure about. Returns the output.
@@ -199,12 +254,19 @@ impl Decide {
                 "--{option} is possible only with completed; remove it"
             );
         }
+        let is_by_hand = decision == Decision::MadeByHand;
+        ensure!(self.reference.is_none() || is_by_hand, "--reference is possible only with made-by-hand; remove it");
+        ensure!(self.note.is_none() || !is_by_hand, "made-by-hand takes no --note; use --reference");
         Ok(())
     }
 
     /// There is no default: a person or a script has to name the decision.
-    fn choose(&self, item: &WorkItem, is_asked: bool) -> anyhow::Result<Decision> {
-        let decisions = item.decisions();
+    fn choose(&self, offer: &Offer, is_asked: bool) -> anyhow::Result<Decision> {
+        let wanted = self.decision.and_then(|decision| offer.refusal(decision.answer()));
+        if let Some(reason) = wanted.or(offer.refusal(Answer::Fail)) {
+            bail!("{}", line(reason));
+        }
+        let decisions = Decision::offered(offer);
         let possible = decisions.join(", ");
         if let Some(decision) = self.decision {
             let is_possible = decisions.contains(&decision.name());
@@ -244,7 +306,15 @@ impl Decide {
             Decision::Rejected | Decision::Returned | Decision::Skipped | Decision::Failed if self.note.is_none() => {
                 self.note = answer(ask("Why:")?);
             }
-            Decision::Approved | Decision::Rejected | Decision::Returned | Decision::Skipped | Decision::Failed => {}
+            Decision::MadeByHand if self.reference.is_none() => {
+                self.reference = answer(ask("Reference, such as the id of the payment:")?);
+            }
+            Decision::Approved
+            | Decision::Rejected
+            | Decision::Returned
+            | Decision::Skipped
+            | Decision::MadeByHand
+            | Decision::Failed => {}
         }
         Ok(())
     }

@@ -120,6 +120,9 @@ fn print_groups(found: &EscalationGroups) {
             for group in found.groups.iter().filter(|group| !group.tool_calls.is_empty()) {
                 println!("The steps of {} have already called {}.", group.id, line(&group.called()));
             }
+            for group in found.groups.iter().filter(|group| group.needs_own_decision) {
+                println!("The steps of {} can cause a call, so each needs a decision of its own.", group.id);
+            }
             println!("\nTo give a group back to the agents: {}", suggest("runs return GROUP --note TEXT"));
         }
     }
@@ -143,6 +146,11 @@ impl Return {
         let group = listed.groups.into_iter().find(|listed| listed.id == group).with_context(|| {
             format!("no open escalation is in the group {group}; to see the groups: {}", suggest("runs escalations"))
         })?;
+        ensure!(
+            !group.needs_own_decision,
+            "a return of these steps can cause a call, so each needs a decision of its own; to see one: {}",
+            suggest(format!("runs show {}", group.examples.first().map_or("RUN", String::as_str)))
+        );
         let count = limit.map_or(group.count, |limit| group.count.min(limit.into()));
         let send = async |limit| -> anyhow::Result<ReturnedGroup> {
             // Steps that fail again meanwhile stay escalated.

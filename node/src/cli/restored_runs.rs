@@ -4,8 +4,11 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_model::admin::{ConfirmRuns, ConfirmedRuns, RESTORED_RUNS_MAX, RestoredRun, RestoredRuns};
 use quorate_model::sentence::quantity;
+use quorate_model::view::allowed::Allowed;
+use quorate_model::view::instruction::in_utc;
 use quorate_service::operations::{Operations, who};
 use reqwest::{Method, Url};
+use serde_json::value::RawValue;
 
 use super::client::Client;
 use super::escalations::run_id;
@@ -79,13 +82,16 @@ async fn list(client: &Client, process: Option<&str>) -> anyhow::Result<Restored
 
 fn table(runs: &[RestoredRun]) -> String {
     let mut rows = Vec::new();
-    for RestoredRun { run, key, steps, backup } in runs {
+    for RestoredRun { run, key, steps, backup, refused } in runs {
         let steps: Vec<_> =
             steps.iter().map(|step| format!("{}{}", step.id, if step.needs_check { " (CHECK)" } else { "" })).collect();
         let name = key.as_ref().or(run.subject.as_ref().map(|subject| &subject.value)).map_or("-", String::as_str);
         let first = backup.first().map_or("nothing more", String::as_str);
         rows.push([&*run.id, &run.process, name, &run.started_by, &steps.join(", "), first].map(line));
         rows.extend(backup.iter().skip(1).map(|fact| ["", "", "", "", "", fact].map(line)));
+        rows.extend(
+            refused.iter().map(|reason| ["", "", "", "", "", &format!("You cannot confirm it. {reason}")].map(line)),
+        );
     }
     complete_table(["RUN", "PROCESS", "NAME", "REQUESTER", "STEPS", "THE BACKUP KNOWS"], &rows)
 }
@@ -116,6 +122,9 @@ impl Confirm {
             runs = listed.into_iter().map(|item| item.run.id).collect();
         }
         if !dry_run && !runs.is_empty() {
+            for run in runs.iter().filter(|_| !yes) {
+                print_actions(client, run).await;
+            }
             let count = quantity(runs.len() as u64, "run");
             confirm(&format!("Confirm {count}? Agents then make their calls, even if a cancellation was lost."), yes)?;
         }
@@ -129,6 +138,15 @@ impl Confirm {
         client.print(&results, print_results)?;
         ensure!(results.runs.iter().all(|result| result.error.is_none()), "some runs cannot be confirmed");
         Ok(())
+    }
+}
+
+/// The confirmation reports a run that cannot be read.
+async fn print_actions(client: &Client, run: &str) {
+    let Ok(stored) = client.get::<Box<RawValue>>(&format!("/runs/{run}/actions")).await else { return };
+    let text = serde_json::from_str(stored.get()).map(|actions| Allowed::of_run(&actions, &in_utc).to_text());
+    if let Some(text) = text.ok().filter(|text| !text.is_empty()) {
+        eprintln!("{run}\n{text}\n");
     }
 }
 

@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 
 use super::actions::{allowed, stored_of_item};
 use super::client::{Client, Connection};
-use super::decide::Decide;
+use super::decide::{Decide, choices_text};
 use super::deputy::Deputy;
 use super::fields::warn_of_unknown_process;
 use super::mcp::{Mcp, read};
@@ -128,6 +128,9 @@ async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
         fields.insert("workItem".to_owned(), items.swap_remove(position));
         let actions = stored_of_item(mcp, &view.work_items[position]).await?;
         fields.extend(actions.map(|actions| ("actions".to_owned(), actions)));
+        if let Some(offer) = context(mcp, &view.run.id).await.offers.get(item) {
+            fields.insert("offer".to_owned(), serde_json::value::to_raw_value(offer)?);
+        }
         println!("{}", serde_json::to_string(&fields)?);
     } else {
         let (context, journal) = tokio::join!(context(mcp, &view.run.id), journal(mcp, &view.run.id));
@@ -137,6 +140,9 @@ async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
         // It comes last, so that it is next to the prompt.
         if let Some(allowed) = allowed {
             println!("\n{}", allowed.to_text());
+        }
+        if item.is_escalated() {
+            println!("\n{}", choices_text(&item.offer(&context.offers)));
         }
     }
     Ok(())

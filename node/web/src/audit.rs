@@ -229,6 +229,8 @@ fn act(what: &str) -> String {
         "call_freed" => "freed a tool call in",
         "call_settled" => "settled a tool call in",
         "action_skipped" => "skipped an action in",
+        "call_made_by_hand" => "made an action by hand in",
+        "answered" => "was the first of two to allow a call in",
         "asked" => "asked a question in",
         "commented" => "commented on",
         "reader_removed" => "removed a reader of",

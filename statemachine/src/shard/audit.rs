@@ -11,6 +11,7 @@ use quorate_proto::comment::Comment;
 use quorate_proto::{AuditKey, ClientInfo, EventName, FileId, JournalPart, Page, RunId, codec};
 
 use super::call_index::entries;
+use super::questions::for_auditors;
 use super::run::change::WriteBatch;
 use super::run::data::{self, set_if_some};
 use super::run::event::{Delivery, Event, JournalRow, Record, ToolEvent, WorkRecord};
@@ -205,7 +206,11 @@ fn entry(head: &Head, process: &Process, row: &JournalRow) -> Object {
         fields.set("reason", reason.trim_end());
     }
     for event in &row.events {
-        if let Event::OneOfSeveral { count, .. } = event {
+        if let Event::Answered { answer, .. } = event {
+            let mut answered = Object::new();
+            for_auditors::add_answer(&mut answered, head, &answer.0);
+            fields.set("answered", answered).set("requester", head.started_by.as_str());
+        } else if let Event::OneOfSeveral { count, .. } = event {
             fields.set("reason", format!("One of {count} approvals at once."));
         } else if let Event::Tool { event, .. } = event
             && let ToolEvent::Skipped { action, tool, note } = &**event
@@ -240,11 +245,16 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         Event::Tool { step, event } if matches!(**event, ToolEvent::Skipped { .. }) => {
             Some(("action_skipped", Some(*step)))
         }
+        Event::Tool { step, event } if matches!(**event, ToolEvent::MadeByHand { .. }) => {
+            Some(("call_made_by_hand", Some(*step)))
+        }
+        // Any other answer has an effect, and the event of that follows.
+        Event::Answered { step, answer, .. } => answer.0.needs_second_person.then_some(("answered", Some(*step))),
         Event::Tool { step, event } => {
             matches!(**event, ToolEvent::Freed { .. }).then_some(("call_freed", Some(*step)))
         }
         Event::CheckEscalated(escalation) => Some(("submitted", Some(escalation.step))),
-        Event::Escalated { step, .. } => Some(("escalated", Some(*step))),
+        Event::Escalated { step, .. } | Event::Asked { step, .. } => Some(("escalated", Some(*step))),
         Event::Returned { step, .. } => Some(("returned", Some(*step))),
         Event::Completed { step, record, .. } => record_name(record).map(|name| (name, Some(*step))),
         Event::Reached { .. }
@@ -324,7 +334,8 @@ fn show(head: &Head, process: &Process, journal: &Journal, event: &Event, at: Ti
         Event::Renewed { step, .. } => of_step(EventName::Renewed, step),
         Event::LeaseEnded { step } => of_step(EventName::LeaseEnded, step),
         Event::Refused { step, .. } => of_step(EventName::Refused, step),
-        Event::Escalated { step, .. } => of_step(EventName::Escalated, step),
+        Event::Escalated { step, .. } | Event::Asked { step, .. } => of_step(EventName::Escalated, step),
+        Event::Answered { step, .. } => of_step(EventName::Answered, step),
         Event::EvaluationStarted { step, .. } => of_step(EventName::CheckStarted, step),
         Event::EvaluationEnded { step, .. } => of_step(EventName::CheckEnded, step),
         Event::CheckFailed { step, .. } => of_step(EventName::CheckFailed, step),
@@ -395,6 +406,10 @@ fn add_details(
         }
         Event::Escalated { note, group, .. } => {
             fields.set("note", note.as_str()).set("group", group.as_str());
+        }
+        Event::Asked { to, question, .. } => for_auditors::add_question(fields.set("group", to.name()), &question.0),
+        Event::Answered { answer, rules, .. } => {
+            for_auditors::add_answer(fields.set("rules", rules.clone()), head, &answer.0);
         }
         Event::CheckFailed { issues, verdict, .. } => {
             fields.set("issues", texts(issues)).set("check", verdict.clone());

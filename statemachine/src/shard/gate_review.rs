@@ -8,10 +8,10 @@ use quorate_proto::{RunId, RunState, codec};
 use serde::{Deserialize, Serialize};
 
 use super::blocking;
+use super::catch_up::catch_up;
 use super::finish::finish;
 use super::run::change::{Change, SERVER};
 use super::run::gates;
-use super::settle::settle;
 use super::storage::definitions::Definitions;
 use super::storage::keys::{Facet, Key};
 use super::storage::ranges::runs_range;
@@ -87,7 +87,7 @@ pub(super) fn review_run(
     let mut change = Change::open(store, definitions, head, at)?;
     let weight = gates::weight(&change, RUNS_PER_TICK)?;
     if blocking::enforce(&mut change)? {
-        settle(&mut change)?;
+        catch_up(&mut change)?;
         finish(change, SERVER)?.apply(store);
     }
     Ok(weight)

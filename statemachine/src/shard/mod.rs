@@ -13,14 +13,16 @@
 //! |---|---|---|
 //! | 6 | Entries and queries | `apply`, `query`, `read`, `command`, `install`, `gate_review`, `timers`, `backtest` |
 //! | 6 | The same for one subject | `access::query`, `pauses::install`, `people::reassign`, `people::review`, `restored::compare`, `submission::refused_work` |
-//! | 5 | What follows each change of a run | `blocking`, `settle`, `finish` |
-//! | 4 | Subjects with rows about runs | `access`, `call_index`, `deletion`, `figures`, `limits`, `lists`, `people`, `request_ids`, `restored`, `steps`, `submission`, `webhooks` |
-//! | 4 | Views of them | `audit`, `outbox`, `topics`, `view`, `storage::verify`, `tools::backfill` |
+//! | 5 | What follows each change of a run | `blocking`, `catch_up`, `finish` |
+//! | 4 | Subjects with rows about runs | `access`, `call_index`, `deletion`, `figures`, `limits`, `lists`, `people`, `questions`, `request_ids`, `restored`, `steps`, `submission`, `webhooks` |
+//! | 4 | Views of them | `audit`, `outbox`, `topics`, `view`, `storage::verify`, `tools::backfill`, `tools::for_people` |
 //! | 3 | Tool calls | `tools`, `actions` |
+//! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::released::subjects` |
 //! | 2 | A change of one run, and its gates | `run` |
 //! | 2 | The actions that gates judge | `actions::plan`, `actions::judge` |
 //! | 2 | What one step shows | `steps::item`, `steps::reports` |
 //! | 1 | Rows | `storage`, `rules`, `pauses`, `refuse` |
+//! | 1 | The notes of questions | `questions::note`, `questions::released::notes` |
 //! | 1 | The stored form of a run | `run::event`, `run::head`, `run::fold`, `run::journal`, `run::data`, `run::timer` |
 
 pub mod access;
@@ -30,6 +32,7 @@ pub mod audit;
 pub mod backtest;
 mod blocking;
 pub mod call_index;
+mod catch_up;
 mod command;
 pub mod deletion;
 pub mod figures;
@@ -42,13 +45,14 @@ pub mod outbox;
 pub mod pauses;
 pub mod people;
 pub mod query;
+pub mod questions;
 pub mod read;
 pub mod refuse;
 pub mod request_ids;
 pub mod restored;
 pub mod rules;
 pub mod run;
-mod settle;
+
 pub mod steps;
 pub mod storage;
 pub mod submission;

@@ -3,7 +3,7 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::figures::FigureFilter;
 use quorate_proto::shard::FileCheck;
-use quorate_proto::{FileId, FileInfo, FilePart, Query, QueryAnswer};
+use quorate_proto::{Caller, FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
 use super::access::{self, Sight};
@@ -22,10 +22,10 @@ const FILE_PART_BYTES: usize = 1 << 20;
 
 /// The answer to `query` as of `at`.
 pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query: &Query) -> Result<QueryAnswer, Fatal> {
-    answer_within(state, definitions, at, query, None)
+    answer_within(state, definitions, at, query, None, None)
 }
 
-/// The same with lists that have only the runs in `sight`.
+/// The same with lists that have only the runs in `sight`. The views of questions say what `reader` may answer.
 #[expect(clippy::too_many_lines, reason = "it names each query")]
 pub(super) fn answer_within(
     state: &dyn Read,
@@ -33,6 +33,7 @@ pub(super) fn answer_within(
     at: Timestamp,
     query: &Query,
     sight: Option<&Sight>,
+    reader: Option<&Caller>,
 ) -> Result<QueryAnswer, Fatal> {
     Ok(match query {
         Query::ForReader { reader, query } => access::query::answer(state, definitions, at, reader, query)?,
@@ -102,13 +103,13 @@ pub(super) fn answer_within(
             let page = (after.as_ref(), *limit);
             QueryAnswer::Runs(search::page_within(state, definitions, (org, sight), search, page, at)?)
         }
-        Query::Run { org, run } => QueryAnswer::Runs(search::run(state, definitions, org, *run, at)?),
+        Query::Run { org, run } => QueryAnswer::Runs(search::run(state, definitions, org, *run, reader, at)?),
         Query::Stuck { org, list, after, limit } => {
             QueryAnswer::Work(stuck::page_within(state, definitions, (org, list), sight, (after.as_ref(), *limit), at)?)
         }
         Query::RestoredRuns { org, filter, after, limit } => {
             let page = (after.as_ref(), *limit);
-            QueryAnswer::Work(super::restored::table::page(state, definitions, (org, sight), filter, page, at)?)
+            QueryAnswer::Work(super::restored::table::page(state, definitions, (org, sight), filter, reader, page, at)?)
         }
         Query::GroupsWithWork { org } => QueryAnswer::GroupsWithWork(stuck::groups_with_work(state, org)?),
         Query::LastChanges { org, run, before, limit } => {
@@ -133,10 +134,11 @@ pub(super) fn answer_within(
             definitions,
             (org, *run),
             only.as_ref(),
+            reader,
             at,
         )?),
         Query::Actions { org, of, bytes_max } => {
-            QueryAnswer::Actions(super::actions::view::of_runs(state, definitions, org, of, *bytes_max)?)
+            QueryAnswer::Actions(super::actions::view::of_runs(state, definitions, at, org, of, *bytes_max)?)
         }
         Query::Counters(query) => QueryAnswer::Counters(super::limits::answer(state, definitions, at, query)?),
         Query::Calls { org, filter, after, limit } => {

@@ -15,6 +15,7 @@ pub const MAKE: &str = "make";
 pub const DONE: &str = "done";
 pub const REFUSED: &str = "refused";
 pub const NOT_MADE: &str = "not_made";
+/// Runs have it in their inputs, and other replicas look for it there. So it never changes.
 const SECOND_TIME: &str = "Second time: ";
 const NOTE_CHARS: usize = 500;
 

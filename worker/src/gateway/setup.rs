@@ -167,13 +167,14 @@ impl GatewayInitArgs {
         if !writing.is_empty() {
             text.push_str(
                 "\n# Each call of these tools needs the approval. A tool that may write and has no rule here is refused.\n\
-                 # For a threshold, write: { approval_if: { /amount: { above: 100 } } }\n\
+                 # A call that has not begun within valid_for goes to the approvers again.\n\
+                 # For a threshold, add: approval_if: { /amount: { above: 100 } }\n\
                  actions:\n",
             );
         }
         for tool in writing {
             // Writing to a string cannot fail.
-            let _ = writeln!(text, "  {}: {{}}", json!(tool.path()));
+            let _ = writeln!(text, "  {}: {{ valid_for: 1d }}", json!(tool.path()));
         }
         text
     }

@@ -130,6 +130,7 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(work::list_work))
         .routes(routes!(work::take_item))
         .routes(routes!(work::skip_action))
+        .routes(routes!(work::record_made_by_hand))
         .routes(routes!(work::release_item))
         .routes(routes!(rights::explain_rights))
         .routes(routes!(rights::review_access))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{ErrorBody, FoundRun, SkipActionRequest, WorkPage, WorkQuery};
+use quorate_model::admin::{ErrorBody, FoundRun, MadeByHandRequest, SkipActionRequest, WorkPage, WorkQuery};
 use quorate_service::operations::Human;
 
 use super::Admin;
@@ -82,4 +82,24 @@ pub(super) async fn skip_action(
     JsonChange(id, request): JsonChange<SkipActionRequest>,
 ) -> Result<Json<FoundRun>, AdminError> {
     Ok(Json(admin.operations.skip_action(&caller, id, &item, request).await?))
+}
+
+/// Records that you have made the action that has stopped a step yourself. It counts in its limits, and the agents make the later actions.
+#[utoipa::path(
+    post, path = "/admin/v1/work/{item}/made-by-hand", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
+    request_body = MadeByHandRequest,
+    responses(
+        (status = 200, body = FoundRun),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The item is closed or has no such action, the run's data have changed, or an upgrade is not complete"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn record_made_by_hand(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Human>,
+    PathParams(item): PathParams<String>,
+    JsonChange(id, request): JsonChange<MadeByHandRequest>,
+) -> Result<Json<FoundRun>, AdminError> {
+    Ok(Json(admin.operations.record_made_by_hand(&caller, id, &item, request).await?))
 }

@@ -27,7 +27,7 @@ pub struct RecordedCall {
     /// When it began (RFC 3339).
     pub at: String,
     /// `running`, `unknown`, `not_made` or `failed`. `done`: its result meets the rule of success. `answered`: the tool has answered,
-    /// and has no such rule. `happened`: a person has said so.
+    /// and has no such rule. `happened`: a person has said so. `made_by_hand`: a person has made it herself.
     pub outcome: String,
     /// The first 4 KiB of the tool's answer, or a person's reference.
     #[serde(default)]
@@ -38,6 +38,9 @@ pub struct RecordedCall {
     pub freed: bool,
     /// What an owner can answer now.
     pub answers: Vec<CallAnswer>,
+    /// Those of `answers` that you may not give, each with the reason. Lists across runs omit it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused: BTreeMap<CallAnswer, String>,
     /// The first of two people who must ask for a second effect.
     pub again_asked_by: Option<String>,
     /// What becomes of the same call after a return or a rework: `made`, `recorded` (it gets this result), `refused` or
@@ -49,7 +52,7 @@ pub struct RecordedCall {
 
 /// `again` asks for a second effect of a call that is done. `skip`: an action did not happen, and the step goes on without it.
 /// A step with one route stays with people if all its actions are skipped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CallAnswer {
     Happened,
@@ -112,7 +115,7 @@ pub struct SettleCallRequest {
     /// The run and the audit log show it.
     #[serde(default)]
     pub note: String,
-    /// `true`: only show the call, and check that the answer fits its outcome.
+    /// `true`: only show the call, and check that the answer fits its outcome, and that you may give it.
     #[serde(default)]
     pub dry_run: bool,
 }
@@ -124,6 +127,15 @@ pub struct SkipActionRequest {
     pub snapshot: String,
     /// Why the action is not made. The run and the audit log show it.
     pub note: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MadeByHandRequest {
+    /// `snapshot` of the work item, as for the tool `decide`.
+    pub snapshot: String,
+    /// What identifies the action in the other system, such as the id of the payment. Later actions get it as its result.
+    pub reference: String,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_proto::question::QuestionKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -23,7 +24,7 @@ pub struct EscalationGroups {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EscalationGroup {
-    /// Depends only on the process, the step and the note.
+    /// Depends only on the process, the step, the note, and a question that needs its own decision.
     pub id: String,
     pub process: String,
     pub step: String,
@@ -39,9 +40,19 @@ pub struct EscalationGroup {
     /// How often these steps have called each tool that may write.
     #[serde(default)]
     pub tool_calls: BTreeMap<String, u64>,
+    /// What they ask, such as `limit`.
+    #[serde(default)]
+    pub question: Vec<String>,
+    /// `true`: a return can cause a call, so each step needs a decision on its work item.
+    #[serde(default)]
+    pub needs_own_decision: bool,
 }
 
 impl EscalationGroup {
+    pub fn is_about_restore(&self) -> bool {
+        [QuestionKind::RestoredRun, QuestionKind::RestoredStep].iter().any(|kind| self.question == [kind.as_str()])
+    }
+
     /// Such as "shop/refund (2×)". Empty without calls.
     pub fn called(&self) -> String {
         self.tool_calls.iter().map(|(tool, calls)| format!("{tool} ({calls}×)")).collect::<Vec<_>>().join(", ")

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_proto::question::Offer;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
@@ -85,6 +86,11 @@ pub struct FoundRun {
     /// By the id of the open work item. Lists omit it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub item_rules: BTreeMap<String, ItemRules>,
+    /// By the id of the open work item: its `question`, the `answers` that you can give, those that `needsSecondPerson`, the reason for
+    /// each answer that is `refused`, and whether a client `showsCalls` before a return. Lists omit it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, Object>)]
+    pub offers: BTreeMap<String, Offer>,
     /// Other names of the starter, or of the person for whom it acted.
     #[serde(default, skip_serializing)]
     pub requester_aliases: Vec<String>,
@@ -267,6 +273,12 @@ pub struct StuckStep {
     pub handoff: Option<StuckHandoff>,
     /// Why the step was escalated.
     pub escalation: Option<StuckEscalation>,
+    /// What an escalated step asks, such as `limit`. The manual's page "Who may answer" has all names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub question: Vec<String>,
+    /// Whether its return can cause a call, so that nobody returns it together with others.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_own_decision: bool,
     /// The event, for `unawaited_event`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub event: Option<HeldEvent>,

@@ -37,6 +37,7 @@ actions:  # calls that an agent proposes, a person approves, and a later step ma
     proposed_in: check
     approval: first_ok
     made_in: pay
+    valid_for: 7d  # after that, the approvers are asked again
     require: { /reference: { equals: { path: inputs.invoice } } }
     show: { /cents: { title: Betrag, currency: EUR, minor_units: true } }
 tools:  # the only tools of a step; others get none that write

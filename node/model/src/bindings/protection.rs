@@ -9,7 +9,7 @@ use quorate_proto::tools::BoundAction;
 use super::order::Weaker;
 use super::reader::{Node, Reader};
 
-const ALONE: &str = "one owner can take over an approval, or free a call that is done";
+const ALONE: &str = "one owner can take over an approval, or a question about a call";
 
 impl Reader<'_> {
     pub(super) fn check_protection(&mut self, root: &Node<'_>, rules: &RunRules) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::tools::CallOutcome;
+use quorate_proto::call_state::{CallNews, CallState};
 
 use crate::view::ToolCall;
 
@@ -16,18 +16,15 @@ struct Call {
     key: String,
     has_success_rule: bool,
     is_repeatable: bool,
-    outcome: CallOutcome,
-    is_freed: bool,
-}
-
-impl Call {
-    fn counts(&self) -> bool {
-        !self.is_freed && self.outcome != CallOutcome::NotMade
-    }
+    state: CallState,
 }
 
 impl StepCalls {
-    pub(super) fn begin(&mut self, ToolCall { call: number, action, tool, key, rule, .. }: &ToolCall) {
+    pub(super) fn begin(
+        &mut self,
+        ToolCall { call: number, action, tool, key, rule, .. }: &ToolCall,
+        state: CallState,
+    ) {
         if rule.get("writes") == Some(&false.into()) {
             return;
         }
@@ -37,8 +34,7 @@ impl StepCalls {
             key: key.clone(),
             has_success_rule: rule.get("success").is_some(),
             is_repeatable: rule.get("repeatable").is_some(),
-            outcome: CallOutcome::Unknown,
-            is_freed: false,
+            state,
         };
         self.0.insert(*number, call);
     }
@@ -53,18 +49,15 @@ impl StepCalls {
     }
 
     /// Returns whether a person had written off this call in error, and it was made again.
-    pub(super) fn end(&mut self, number: u32, outcome: CallOutcome) -> bool {
-        let Some(call) = self.0.get_mut(&number).filter(|call| call.outcome != CallOutcome::Done) else { return false };
-        call.outcome = outcome;
-        let counts_again = outcome == CallOutcome::Done && std::mem::take(&mut call.is_freed);
+    pub(super) fn learn(&mut self, number: u32, news: CallNews) -> bool {
+        let Some(call) = self.0.get_mut(&number) else { return false };
+        let was_denied = call.state == CallState::Denied;
+        call.state = call.state.after(news);
         let call = &self.0[&number];
-        counts_again && !call.is_repeatable && self.counted_after(number).any(|other| other.key == call.key)
-    }
-
-    pub(super) fn free(&mut self, number: u32) {
-        if let Some(call) = self.0.get_mut(&number) {
-            call.is_freed = true;
-        }
+        was_denied
+            && call.state.is_done()
+            && !call.is_repeatable
+            && self.counted_after(number).any(|other| other.key == call.key)
     }
 
     pub(super) fn action(&self, number: u32) -> Option<u32> {
@@ -73,11 +66,11 @@ impl StepCalls {
 
     /// The actions with a call that may have had an effect.
     pub(super) fn called_actions(&self) -> impl Iterator<Item = u32> {
-        self.0.values().filter(|call| call.counts()).filter_map(|call| call.action)
+        self.0.values().filter(|call| call.state.counts()).filter_map(|call| call.action)
     }
 
     pub(super) fn is_done(&self, number: u32) -> bool {
-        self.0.get(&number).is_some_and(|call| call.outcome == CallOutcome::Done)
+        self.0.get(&number).is_some_and(|call| call.state.is_done())
     }
 
     /// Whether the calls show that lost claims had no second effect. The last claim has made the calls `seen`, or has got their results.
@@ -87,13 +80,13 @@ impl StepCalls {
             // Another action is another effect, and was meant to be.
             let mut later =
                 self.counted_after(*number).filter(|other| other.tool == call.tool && other.action == call.action);
-            let is_unknown = call.outcome == CallOutcome::Unknown && !call.is_repeatable;
-            !call.counts() || seen.contains(number) || (!is_unknown && later.all(is_same_effect))
+            let is_unknown = call.state == CallState::Unknown && !call.is_repeatable;
+            !call.state.counts() || seen.contains(number) || (!is_unknown && later.all(is_same_effect))
         };
         !self.0.is_empty() && self.0.iter().all(is_harmless)
     }
 
     fn counted_after(&self, number: u32) -> impl Iterator<Item = &Call> {
-        self.0.range(number..).skip(1).map(|(_, call)| call).filter(|call| call.counts())
+        self.0.range(number..).skip(1).map(|(_, call)| call).filter(|call| call.state.counts())
     }
 }

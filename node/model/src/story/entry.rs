@@ -77,6 +77,9 @@ pub enum Act {
     CallFreed,
     CallSettled,
     ActionSkipped,
+    MadeByHand,
+    /// The first of two people has allowed a call that the server had stopped.
+    AllowedFirst,
     /// A person wants a second effect of a call that is done.
     SecondEffect,
     Asked,
@@ -169,6 +172,8 @@ impl Entry {
             Act::CallFreed => "call freed",
             Act::CallSettled => "call settled",
             Act::ActionSkipped => "action skipped",
+            Act::MadeByHand => "action made by hand",
+            Act::AllowedFirst => "call allowed, as the first of two people,",
             Act::SecondEffect => "second effect requested",
             Act::Asked => "question",
             Act::Commented => "comment",

@@ -9,6 +9,7 @@ use super::{exact_if_present, exact_object};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Actions {
     pub run: String,
     pub process: String,
@@ -23,6 +24,8 @@ pub struct Actions {
     pub made: Vec<Action>,
     /// Whether the same approval has shown actions before.
     pub is_again: bool,
+    /// Whether the work item is a question of the server, and no approval.
+    pub is_question: bool,
     /// Whether a rule of `actions` belongs to a step after the approval.
     pub expects_actions: bool,
     /// The tools whose calls can be proposed after the approval, and made without another one.
@@ -41,7 +44,7 @@ pub struct Action {
     pub arguments: Object,
     pub proposed_in: String,
     pub made_in: String,
-    /// `proposed`, `open`, `running`, `done`, `failed`, `unknown`, `skipped` or `not_made`.
+    /// `proposed`, `open`, `running`, `done`, `failed`, `unknown`, `skipped`, `not_made`, `made_by_hand` or `expired`.
     pub state: String,
     /// By pointer.
     pub show: BTreeMap<String, Show>,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_proto::question::Offer;
 use quorate_proto::titles::Titles;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +49,9 @@ pub struct RunContext {
     pub more_held_events: bool,
     #[serde(default, skip_serializing_if = "Titles::is_empty")]
     pub titles: Titles,
+    /// What the reader can answer, by the id of each open work item. A server of 0.4.0 sends none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub offers: BTreeMap<String, Offer>,
     /// The names of the inputs and of each step's outputs in the order of the process, by `inputs` or `steps.ID`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fields: BTreeMap<String, Vec<String>>,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::EventName;
+use quorate_statemachine::shard::questions::released::notes;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
@@ -63,6 +64,14 @@ pub enum EventKind {
     Escalated {
         note: String,
         group: String,
+        /// Whether the server has stopped an action before its call.
+        stops_action: bool,
+    },
+    /// The events around it tell what the answer has done.
+    Answered {
+        note: String,
+        /// Whether it is about a work item, and waits for the same answer of another person.
+        awaits_second_person: bool,
     },
     CheckStarted,
     CheckEnded,
@@ -132,6 +141,7 @@ pub enum EventKind {
         reader: String,
     },
     CallBegun(Box<ToolCall>),
+    CallMadeByHand(Box<ToolCall>),
     CallEnded(Box<ToolCall>),
     CallRefused(Box<ToolCall>),
     CallFreed(Box<ToolCall>),
@@ -256,8 +266,19 @@ impl Event {
             EventName::LeaseEnded => of_step(EventKind::LeaseEnded),
             EventName::Refused => of_step(EventKind::Refused { issues: field(event, "issues")? }),
             EventName::Escalated => {
-                of_step(EventKind::Escalated { note: field(event, "note")?, group: field(event, "group")? })
+                let note: String = field(event, "note")?;
+                // Below feature level 6, the record has no question.
+                let stops_action = match event.get("question") {
+                    Some(_) => event.get("action").is_some(),
+                    None => notes::stops_action(&note),
+                };
+                of_step(EventKind::Escalated { note, group: field(event, "group")?, stops_action })
             }
+            EventName::Answered => of_step(EventKind::Answered {
+                note: field(event, "note")?,
+                awaits_second_person: field(event, "needsSecondPerson")? && event.get("item").is_some(),
+            }),
+            EventName::CallMadeByHand => of_step(EventKind::CallMadeByHand(super::read(event)?)),
             EventName::CheckFailed => of_step(EventKind::CheckFailed { check: field(event, "check")? }),
             EventName::CheckEscalated => of_step(EventKind::CheckEscalated {
                 work: field(event, "record")?,

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use agentprocess::json::Object;
-use quorate_statemachine::shard::actions::plan::HEADING;
-use quorate_statemachine::shard::actions::skip::SKIP_CHOICE;
-use quorate_statemachine::shard::limits::verdict::CHOICES;
+use quorate_proto::question::Offer;
+use quorate_statemachine::shard::actions::plan::{HEADING, QUESTION_HEADING};
+use quorate_statemachine::shard::questions::offers;
 use serde::{Deserialize, Deserializer};
 
 use super::{InputFiles, Record, RunData, Verdict, exact_object};
@@ -161,22 +161,12 @@ impl WorkItem {
         self.escalation.is_some()
     }
 
-    /// Which call a limit or an announcement has stopped, and why. A return of the step allows that call.
-    pub fn stopped_call(&self) -> Option<&str> {
-        let escalation = self.escalation.as_ref().filter(|escalation| escalation.by == "server")?;
-        escalation.note.strip_suffix(CHOICES).map(|note| note.trim_end().trim_end_matches(SKIP_CHOICE).trim_end())
-    }
-
-    /// Whether the step can go on without the action that has stopped it.
-    pub fn offers_skip(&self) -> bool {
-        self.escalation
-            .as_ref()
-            .is_some_and(|escalation| escalation.by == "server" && escalation.note.contains(SKIP_CHOICE))
-    }
-
-    /// Those of the tool `decide`, and `skipped` if the item offers that.
-    pub fn decisions(&self) -> Vec<String> {
-        self.decide.decisions.iter().cloned().chain(self.offers_skip().then(|| "skipped".to_owned())).collect()
+    /// What the reader can answer. `offers` are those of the run's view, which a node of 0.4.0 lacks.
+    pub fn offer(&self, offers: &BTreeMap<String, Offer>) -> Offer {
+        offers.get(&self.id).cloned().unwrap_or_else(|| {
+            let escalation = self.escalation.as_ref().filter(|it| it.by == "server" && it.candidate.is_none());
+            offers::of_earlier_release(&self.decide.decisions, escalation.map(|it| it.note.as_str()))
+        })
     }
 
     /// The work that a check was unsure about.
@@ -199,7 +189,8 @@ fn text_of_author<'de, D: Deserializer<'de>>(json: D) -> Result<String, D::Error
 /// Removes what the server adds for clients that know only the protocol. Its arguments are JSON, so they have no line feed and cannot
 /// contain the heading. An author can write the heading, so the lines after it must have the form of the server's.
 fn without_allowed(text: &str) -> &str {
-    let Some((own, added)) = text.rsplit_once(HEADING) else { return text };
+    let splits = [HEADING, QUESTION_HEADING].into_iter().filter_map(|heading| text.rsplit_once(heading));
+    let Some((own, added)) = splits.max_by_key(|(own, _)| own.len()) else { return text };
     let is_of_server = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
         ["Action", number, tool, ..] => number.ends_with(':') && tool.contains('/'),
         [_, "may", "call", tool, ..] => tool.contains('/'),
@@ -223,6 +214,7 @@ mod tests {
             " more than fits here. Decide on the page of this work item.",
         ] {
             assert_eq!(without_allowed(&format!("{author}{HEADING}{added}")), author);
+            assert_eq!(without_allowed(&format!("{author}{QUESTION_HEADING}{added}")), author);
         }
         assert_eq!(without_allowed(&author), author);
     }

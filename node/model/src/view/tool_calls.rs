@@ -120,6 +120,7 @@ impl RecordedCall {
             "done" => "It is done.",
             "answered" => "The tool has answered.",
             "happened" => "A person has said that it happened.",
+            "made_by_hand" => "A person has made it by hand.",
             _ => "Nobody knows whether it took effect.",
         }
     }

@@ -106,6 +106,18 @@ impl Actions {
         }
     }
 
+    pub(super) fn add_made_by_hand(&mut self, event: &Object) -> Result<(), String> {
+        let own = number(event, "action");
+        let action =
+            self.all.get_mut(&own).ok_or("the record lacks the proposal of an action that was made by hand")?;
+        if action.is_finished() {
+            return Err(format!("action {own} is made by hand, although it was made or skipped before"));
+        }
+        action.is_begun = true;
+        action.results.push(string(event, "result").to_owned());
+        Ok(())
+    }
+
     fn add_outcome(&mut self, step: &str, event: &Object) {
         let action = self.calls.get(&(step.to_owned(), number(event, "call")));
         let Some(action) = action.and_then(|action| self.all.get_mut(action)) else { return };

@@ -46,7 +46,7 @@ impl StepCalls {
                     call.standing = Standing::Counts;
                 }
             }
-            ("call_settled", _, "happened") => {
+            ("call_settled", _, "happened") | ("call_made_by_hand", ..) => {
                 call.is_done = true;
                 call.standing = Standing::Counts;
             }

@@ -16,6 +16,7 @@ pub struct Coverage {
 pub enum Rule {
     Gate,
     FourEyes,
+    Answer,
     Approval,
     BoundArgument,
     HashedArgument,
@@ -35,6 +36,7 @@ pub enum Gap {
     NoFourEyes,
     Limits,
     Allowed,
+    MadeByHand,
 }
 
 impl Coverage {
@@ -58,9 +60,10 @@ impl Coverage {
 }
 
 impl Rule {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Gate,
         Self::FourEyes,
+        Self::Answer,
         Self::Approval,
         Self::BoundArgument,
         Self::HashedArgument,
@@ -78,6 +81,7 @@ impl Rule {
                 "A gate had its approval, or did not apply. The gate of an `approval_if` counts in the last two lines."
             }
             Self::FourEyes => "A decision kept its four-eyes rule.",
+            Self::Answer => "A question about calls was answered by the people whom the rules allow.",
             Self::Approval => "A call had the approvals of its rule.",
             Self::BoundArgument => "An argument had the value that the run has.",
             Self::HashedArgument => "A hashed argument had the hash of the value that the run has.",
@@ -99,6 +103,7 @@ impl Gap {
             Self::NoFourEyes => "An approval had no four-eyes rule, so the requester could give it",
             Self::Limits => "An action had limits across runs, which one record cannot show",
             Self::Allowed => "A person allowed a call that a limit or an announcement had stopped",
+            Self::MadeByHand => "A person made an action by hand, so no rule has checked its arguments",
         }
     }
 }

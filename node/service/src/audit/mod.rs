@@ -4,6 +4,7 @@
 //! be found without the server (`docs/contributors/adr/audit-and-retention.md`).
 
 mod actions;
+mod answers;
 mod calls;
 mod chain;
 mod coverage;
@@ -12,6 +13,7 @@ mod rules;
 mod stream;
 mod verify;
 
+pub use answers::changes_calls;
 pub use chain::Chain;
 pub use coverage::{Coverage, Gap, Rule};
 pub use key::{AuditKey, pem, read_public_keys};

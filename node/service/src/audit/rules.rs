@@ -11,6 +11,7 @@ use quorate_proto::controls::Need;
 use sha2::{Digest, Sha256};
 
 use super::actions::Actions;
+use super::answers::{Answers, changes_calls};
 use super::calls::StepCalls;
 use super::coverage::{Coverage, Gap, Rule};
 use super::verify::{list, string};
@@ -29,6 +30,7 @@ pub(super) struct RuleChecker {
     /// By step id.
     calls: BTreeMap<String, StepCalls>,
     actions: Actions,
+    answers: Answers,
 }
 
 #[derive(Default)]
@@ -64,13 +66,20 @@ impl RuleChecker {
                 self.check_gate(step, &rule)?;
                 // A decision without such a rule has an empty one.
                 if !object(&rule, "fourEyes").is_empty() {
-                    self.check_decision(step, by, &rule)?;
+                    if self.is_excluded(by, &object(&rule, "fourEyes"), string(&rule, "address")) {
+                        return Err(format!(
+                            "the run breaks a four-eyes rule: {by} is excluded from {step}, and decides it"
+                        ));
+                    }
                     self.coverage.count(Rule::FourEyes);
                     self.four_eyes_step = Some(step.to_owned());
                 }
             }
             "call_begun" => return self.check_call(step, event),
+            "call_made_by_hand" => return self.check_made_by_hand(step, by, event),
+            "answered" => return self.check_answer(step, by, event),
             "call_ended" | "call_freed" | "call_settled" | "call_repeated" => {
+                self.answers.add_settlement(by, event);
                 let number = number(event, "call");
                 let has_begun = self.calls.get_mut(step).is_some_and(|calls| calls.update(number, event));
                 return if has_begun {
@@ -94,8 +103,10 @@ impl RuleChecker {
         let checked = self.actions.begin(event, is_repeat, &self.run, &mut self.coverage);
         checked.map_err(|how| format!("the run breaks a rule of its actions: {step} calls {tool} {how}"))?;
         let place = format!("{step} calls {tool}");
-        if let Some(person) = rule.get("allowedBy").and_then(Value::as_str) {
-            self.coverage.add_gap(Gap::Allowed, format!("{place}, allowed by {person}"));
+        let people: Vec<_> =
+            texts(&rule, "alsoAllowedBy").chain(rule.get("allowedBy").and_then(Value::as_str)).collect();
+        if !people.is_empty() {
+            self.coverage.add_gap(Gap::Allowed, format!("{place}, allowed by {}", people.join(" and ")));
         }
         if action.is_some() {
             return Ok(());
@@ -171,25 +182,42 @@ impl RuleChecker {
         Ok(())
     }
 
-    fn check_decision(&self, step: &str, by: &str, held: &Object) -> Result<(), String> {
-        let rule = object(held, "fourEyes");
+    fn check_answer(&mut self, step: &str, by: &str, event: &Object) -> Result<(), String> {
+        let broken = |how: &str| format!("the run breaks a rule of who may answer: {by} answers at {step} {how}");
+        self.answers.add(by, &self.requester, event).map_err(broken)?;
+        let rules = object(event, "rules");
+        for (approval, rule) in object(&rules, "fourEyes").iter().filter(|_| changes_calls(event)) {
+            if rule.as_object().is_some_and(|rule| self.is_excluded(by, rule, string(&rules, "address"))) {
+                return Err(broken(&format!("and is excluded from the approval {approval}")));
+            }
+        }
+        self.coverage.count(Rule::Answer);
+        Ok(())
+    }
+
+    /// No rule holds for what a person does outside.
+    fn check_made_by_hand(&mut self, step: &str, by: &str, event: &Object) -> Result<(), String> {
+        let calls = self.calls.entry(step.to_owned()).or_default();
+        calls.begin(number(event, "call"), event, false);
+        calls.update(number(event, "call"), event);
+        self.coverage.add_gap(Gap::MadeByHand, format!("{step} calls {}, made by {by}", string(event, "tool")));
+        self.actions.add_made_by_hand(event)
+    }
+
+    /// `address` is that of the person, if the rule needs it.
+    fn is_excluded(&self, by: &str, rule: &Object, address: &str) -> bool {
         let is_named = |path: &str| {
             let named = self
                 .run
                 .value(path)
                 .into_iter()
                 .flat_map(|value| value.as_array().unwrap_or(std::slice::from_ref(value)));
-            named.filter_map(Value::as_str).any(|named| same_person(named, string(held, "address")))
+            named.filter_map(Value::as_str).any(|named| same_person(named, address))
         };
-        let is_excluded = (rule.get("requester").is_some() && self.requester == by)
-            || texts(&rule, "approvers_of").any(|other| self.run.approver(other) == Some(by))
-            || texts(&rule, "workers_of").any(|other| self.workers.contains(&(other.to_owned(), by.to_owned())))
-            || texts(&rule, "people_in").any(is_named);
-        if is_excluded {
-            Err(format!("the run breaks a four-eyes rule: {by} is excluded from {step}, and decides it"))
-        } else {
-            Ok(())
-        }
+        (rule.get("requester").is_some() && self.requester == by)
+            || texts(rule, "approvers_of").any(|other| self.run.approver(other) == Some(by))
+            || texts(rule, "workers_of").any(|other| self.workers.contains(&(other.to_owned(), by.to_owned())))
+            || texts(rule, "people_in").any(is_named)
     }
 }
 
@@ -221,7 +249,11 @@ pub(super) fn object(fields: &Object, name: &str) -> Object {
     fields.get(name).and_then(Value::as_object).cloned().unwrap_or_default()
 }
 
-fn texts<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+pub(super) fn is_set(fields: &Object, name: &str) -> bool {
+    fields.get(name) == Some(&Value::Bool(true))
+}
+
+pub(super) fn texts<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     fields.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_str)
 }
 
@@ -318,6 +350,39 @@ mod tests {
         let held = r#"fin {"what":"rule_held","step":"ok","rule":{"fourEyes":{"requester":true}}}"#;
         let found = coverage(&[held, APPROVED]).unwrap();
         assert_eq!((found.checked(Rule::FourEyes), found.gaps().count()), (1, 0));
+    }
+
+    #[test]
+    fn an_answer_by_the_wrong_person_is_reported() {
+        let answer = |by: &str, question: &str, answer: &str, rules: &str, rest: &str| {
+            format!(
+                r#"{by} {{"what":"answered","step":"pay","question":["{question}"],"answer":"{answer}","rules":{{{rules}}}{rest}}}"#
+            )
+        };
+        let (protected, four_eyes) = (r#""protected":true"#, r#""fourEyes":{"ok":{"requester":true}}"#);
+        let first = answer("kim", "limit", "returned", protected, r#","needsSecondPerson":true"#);
+        let second = |by| answer(by, "limit", "returned", protected, "");
+        for (events, fault) in [
+            (vec![answer("mira", "changed_tool", "returned", protected, "")], Some("has requested this run")),
+            (
+                vec![answer("m2", "changed_tool", "returned", protected, r#","byRequester":true"#)],
+                Some("has requested"),
+            ),
+            (vec![answer("mira", "restored_run", "confirmed", four_eyes, "")], Some("excluded from the approval ok")),
+            (vec![answer("mira", "unknown_call", "happened", four_eyes, "")], None),
+            (vec![answer("mira", "changed_tool", "failed", protected, "")], None),
+            (vec![answer("kim", "changed_tool", "returned_with_others", "", "")], Some("without seeing")),
+            (vec![answer("kim", "impossible_action", "returned_with_others", "", "")], None),
+            (vec![answer("kim", "done_call", "again", r#""secondPerson":true"#, "")], Some("alone")),
+            (vec![second("kim")], Some("alone")),
+            (vec![first.clone(), second("kim")], Some("alone")),
+            (vec![first.clone(), second("sam")], None),
+            (vec![first.clone(), second("sam"), second("lee")], Some("alone")),
+        ] {
+            let found = check(&events.iter().map(String::as_str).collect::<Vec<_>>()).err();
+            assert_eq!(found.is_some(), fault.is_some(), "{events:?}: {found:?}");
+            assert!(found.unwrap_or_default().contains(fault.unwrap_or_default()), "{events:?}");
+        }
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Settles the reservations in the counters of a shard: it asks the shards of their runs which calls were made. So nothing stays behind if
-//! a node fails between a reservation and its call.
+//! Resolves the reservations in the counters of a shard: it asks the shards of their runs which calls were made. So nothing stays behind if
+//! a node fails between a reservation and its call. It also sends the [late] uses of the shard's own runs to their counters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,21 +8,21 @@ use futures_util::future::join_all;
 use quorate_proto::limits::{CounterAnswer, CounterCommand, CounterQuery, Fate, Hold, UseId};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, FeatureLevels, GroupId};
-use quorate_statemachine::shard::limits::counters;
+use quorate_statemachine::shard::limits::{counters, late};
 
 use crate::api::Api;
 use crate::runner::{Job, Next, Scope};
 
 const RESERVATIONS_PER_ROUND: usize = 256;
 
-pub struct SettleReservations<'a> {
+pub struct ResolveReservations<'a> {
     pub api: &'a Api,
     pub shard: GroupId,
     /// Where the next round continues.
     pub after: Option<UseId>,
 }
 
-impl Job for SettleReservations<'_> {
+impl Job for ResolveReservations<'_> {
     const NAME: &'static str = "limits";
     const SCOPE: Scope = Scope::LedShards;
     const LEVEL: u32 = FeatureLevels::LIMITS;
@@ -32,7 +32,12 @@ impl Job for SettleReservations<'_> {
         let state = self.api.groups().local_state(self.shard).map_err(|e| e.0)?;
         let pending = counters::pending(&state, self.after.as_ref(), RESERVATIONS_PER_ROUND).map_err(|e| e.0)?;
         let needs_sweep = counters::needs_sweep(&state, self.api.clock().now()).map_err(|e| e.0)?;
+        let has_late_uses = !late::pending(&state).map_err(|e| e.0)?.is_empty();
         drop(state);
+        let counted = match self.shard {
+            GroupId::Shard(shard) if has_late_uses => self.api.count_late_uses(shard).await,
+            GroupId::Shard(_) | GroupId::Catalog => Ok(()),
+        };
         self.after = pending.get(RESERVATIONS_PER_ROUND - 1).map(|(id, _)| id.clone());
         let mut by_shard = BTreeMap::<u16, Vec<(UseId, Hold)>>::new();
         for (id, hold) in pending {
@@ -43,15 +48,16 @@ impl Job for SettleReservations<'_> {
         // A shard that is down does not hold up the others.
         let fates: Vec<_> = answers.iter().flatten().flatten().cloned().collect();
         if needs_sweep || !fates.is_empty() {
-            let settle = ShardCommand::Counter(Box::new(CounterCommand::Settle(fates)));
-            self.api.groups().change(self.shard, Command::Shard(settle)).await?;
+            let resolve = ShardCommand::Counter(Box::new(CounterCommand::Resolve(fates)));
+            self.api.groups().change(self.shard, Command::Shard(resolve)).await?;
         }
         answers.into_iter().try_for_each(|answer| answer.map(drop))?;
+        counted.map_err(|refusal| refusal.message)?;
         Ok(Next::now_if(self.after.is_some()))
     }
 }
 
-impl SettleReservations<'_> {
+impl ResolveReservations<'_> {
     async fn known_fates(&self, shard: u16, holds: Vec<(UseId, Hold)>) -> Result<Vec<(UseId, Hold, Fate)>, String> {
         let query = CounterQuery::Fates(holds.iter().map(|(_, hold)| *hold).collect());
         let CounterAnswer::Fates(fates) =

@@ -73,7 +73,7 @@ pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -
         |shard| retention::Deletion { retention: &node.retention, shard: shard_number(shard), cursors: retention::FileCursors::default() },
         |shard| rules::RepairRules { groups, shard, compared: None },
         |shard| deputies::Deputies { groups, clock, shard },
-        |shard| crate::jobs::limits::SettleReservations { api, shard, after: None },
+        |shard| crate::jobs::limits::ResolveReservations { api, shard, after: None },
         |shard| approvals::Approvals { groups, clock, organizations: &node.notices.organizations, shard, reviewer: approvals::Reviewer::default() },
         if let true = node.counts_runs => |shard| figures::Figures { groups, definitions: &node.definitions, shard, clock, organizations: &node.notices.organizations },
         if let Some(watch) = &node.comparison => |_| settings::CompareSettings(watch),

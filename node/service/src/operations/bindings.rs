@@ -287,6 +287,9 @@ impl Operations {
         if file::needs_outcomes(&plan.set.bindings) {
             self.api.check_level(FeatureLevels::OUTCOMES)?;
         }
+        if plan.set.bindings.rules.controls.tools.needs_questions() {
+            self.api.check_level(FeatureLevels::QUESTIONS)?;
+        }
         applied.warnings.extend(open_older_versions(catalog, org, &process, &plan.set.bindings.rules)?);
         Ok(plan)
     }

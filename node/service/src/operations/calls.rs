@@ -1,8 +1,8 @@
 //! Lists, settles and frees recorded tool calls (TOOL-JOURNAL).
 
 use quorate_model::admin::{
-    ActionsQuery, CallAnswer, FoundRun, FreeCallRequest, FreedCall, RecordedCall, RunActions, RunCalls,
-    SettleCallRequest, SettleResult, SettledCall, SkipActionRequest, UnsettledCalls, UnsettledQuery,
+    ActionsQuery, CallAnswer, FoundRun, FreeCallRequest, FreedCall, MadeByHandRequest, RecordedCall, RunActions,
+    RunCalls, SettleCallRequest, SettleResult, SettledCall, SkipActionRequest, UnsettledCalls, UnsettledQuery,
 };
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::catalog::ChangeId;
@@ -94,6 +94,9 @@ impl Operations {
         caller.check(&found.process)?;
         let call =
             found.calls.pop().ok_or_else(|| Refusal::new(Code::NotFound, "The run has no such step or call."))?;
+        if let Some(reason) = call.refused.get(&request.answer) {
+            return Err(Refusal::new(Code::Forbidden, reason));
+        }
         if call.answers.contains(&request.answer) {
             return Ok(call);
         }
@@ -109,15 +112,33 @@ impl Operations {
         SkipActionRequest { snapshot, note }: SkipActionRequest,
     ) -> Result<FoundRun, OperationError> {
         self.api.require_level(FeatureLevels::LIMITS).await?;
+        self.decide_item(caller, id, item, snapshot, Decision::Skipped { note: required("note", &note)? }).await
+    }
+
+    /// Records that the person has made the action that has stopped a step, and returns the step. The shard checks who may.
+    pub async fn record_made_by_hand(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        item: &str,
+        MadeByHandRequest { snapshot, reference }: MadeByHandRequest,
+    ) -> Result<FoundRun, OperationError> {
+        self.api.require_level(FeatureLevels::QUESTIONS).await?;
+        let decision = Decision::MadeByHand { reference: required("reference", &reference)? };
+        self.decide_item(caller, id, item, snapshot, decision).await
+    }
+
+    /// For the decisions that the tool `decide` lacks.
+    async fn decide_item(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        item: &str,
+        snapshot: String,
+        decision: Decision,
+    ) -> Result<FoundRun, OperationError> {
         let run = item_id(item)?.run;
-        let note = note.trim().to_owned();
-        if note.is_empty() {
-            return Err(invalid(vec!["note: required".to_owned()]).into());
-        }
-        if note.chars().count() > NOTE_CHARS_MAX {
-            return Err(invalid(vec![format!("note: at most {NOTE_CHARS_MAX} characters")]).into());
-        }
-        let decide = Decide { run, work_item: item.to_owned(), snapshot, decision: Decision::Skipped { note } };
+        let decide = Decide { run, work_item: item.to_owned(), snapshot, decision };
         self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?;
         Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
@@ -143,6 +164,17 @@ impl Operations {
         }
         Ok(FreedCall { run: run.to_string(), step, call })
     }
+}
+
+fn required(field: &str, text: &str) -> Result<String, Refusal> {
+    let text = text.trim();
+    if text.is_empty() {
+        return Err(invalid(vec![format!("{field}: required")]));
+    }
+    if text.chars().count() > NOTE_CHARS_MAX {
+        return Err(invalid(vec![format!("{field}: at most {NOTE_CHARS_MAX} characters")]));
+    }
+    Ok(text.to_owned())
 }
 
 fn settlement(request: &SettleCallRequest) -> Result<Settlement, Refusal> {

@@ -12,9 +12,11 @@ use quorate_model::admin::{
     ESCALATIONS_MAX, EscalationGroup, EscalationGroups, NotReturned, ReturnGroupRequest, ReturnedGroup, StuckStep,
 };
 use quorate_proto::catalog::ChangeId;
+use quorate_proto::question::Answer;
 use quorate_proto::shard::Action;
 use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
 use quorate_statemachine::shard::data::hex;
+use quorate_statemachine::shard::questions::table::Denial;
 use sha2::{Digest, Sha256};
 
 use super::search::typed;
@@ -40,22 +42,29 @@ struct Escalation {
     line: String,
     since: String,
     tool_calls: BTreeMap<String, u64>,
+    question: Vec<String>,
+    needs_own_decision: bool,
 }
 
 impl Escalation {
     fn read(listed: &Object) -> Result<Self, Refusal> {
-        let StuckStep { run, step_id: step, since, escalation, tool_calls, .. } = typed(listed)?;
+        let StuckStep { run, step_id: step, since, escalation, tool_calls, question, needs_own_decision, .. } =
+            typed(listed)?;
         let item = run.open.iter().find(|open| open.id == step).and_then(|open| open.work_item.as_ref()?.parse().ok());
         let (item, escalation) = item.zip(escalation).ok_or_else(|| retry("unexpected answer of the shard"))?;
         let line = first_line(&escalation.note);
+        // An agent can write the same note as the server.
+        let cause = if needs_own_decision { format!("{} {line}", question.join(" ")) } else { line.clone() };
         Ok(Self {
-            group: group_id(&run.process, &step, &line),
+            group: group_id(&run.process, &step, &cause),
             item,
             process: run.process,
             step,
             line,
             since,
             tool_calls,
+            question,
+            needs_own_decision,
         })
     }
 }
@@ -82,8 +91,17 @@ impl Operations {
             if read > ESCALATIONS_MAX {
                 return Ok(false);
             }
-            let Escalation { group: id, item, process, step, line: note, since, tool_calls } =
-                Escalation::read(listed)?;
+            let Escalation {
+                group: id,
+                item,
+                process,
+                step,
+                line: note,
+                since,
+                tool_calls,
+                question,
+                needs_own_decision,
+            } = Escalation::read(listed)?;
             let (first, last, examples) = (since.clone(), String::new(), Vec::new());
             let new = EscalationGroup {
                 id: id.clone(),
@@ -95,6 +113,8 @@ impl Operations {
                 last,
                 examples,
                 tool_calls: BTreeMap::new(),
+                question,
+                needs_own_decision,
             };
             let group = groups.entry(id).or_insert(new);
             group.count += 1;
@@ -136,20 +156,28 @@ impl Operations {
             if is_past_until || read > ESCALATIONS_MAX || (is_member && items.len() == limit) {
                 return Ok(false);
             }
-            items.extend(is_member.then_some(found.item));
+            items.extend(is_member.then_some((found.item, found.needs_own_decision)));
             Ok(true)
         };
         let is_complete = self.api.read_escalations(caller, add).await?;
         let mut result =
             ReturnedGroup { has_more: !is_complete && !is_past_until, dry_run, ..ReturnedGroup::default() };
         if dry_run {
-            result.returned = items.iter().map(|item| item.run.to_string()).collect();
+            for (item, needs_own_decision) in items {
+                let run = item.run.to_string();
+                if needs_own_decision {
+                    let error = Denial::NotOffered.refusal(Answer::ReturnSeveral).into();
+                    result.failed.push(NotReturned { run, error });
+                } else {
+                    result.returned.push(run);
+                }
+            }
             return Ok(result);
         }
         self.reserve_change(caller, id).await?;
         // Each further step could wait for its time limit, too.
         let (is_unavailable, note) = (&AtomicBool::new(false), &note);
-        let return_one = |item: WorkItemId| async move {
+        let return_one = |(item, _): (WorkItemId, bool)| async move {
             if is_unavailable.load(Ordering::Relaxed) {
                 return None;
             }

@@ -44,7 +44,7 @@ struct Found {
     rules: ItemRules,
     /// For an approval: the names of the person who requested the run.
     requester: Vec<String>,
-    /// Whether it is an approval that the caller must not give to herself, and would.
+    /// Whether it is an approval, or a question about calls, that the caller must not give to herself, and would.
     needs_second_person: bool,
 }
 
@@ -202,7 +202,8 @@ impl Bulk<'_> {
         let rules = run.item_rules.remove(name).unwrap_or_default();
         let requester =
             run.requester_aliases.into_iter().chain([run.started_by]).filter(|_| step.kind == "approve").collect();
-        let needs_second_person = step.kind == "approve"
+        let can_release_calls = step.kind == "approve" || run.offers.get(name).is_some_and(|offer| offer.shows_calls);
+        let needs_second_person = can_release_calls
             && share_name(&self.names, self.caller.own_names())
             && self.operations.api.bindings(&self.caller.org, &run.process).await?.rules.second_person;
         Ok(Found {

@@ -6,7 +6,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, Refusal, RunId};
+use quorate_proto::{Code, FeatureLevels, Refusal, RunId};
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::restored::check_confirmable;
 
@@ -55,6 +55,9 @@ impl Operations {
             return self.api.repair_run(caller, id, run, Action::Confirm { run, note: note.to_owned() }).await;
         }
         let found = self.api.restored_run(caller, run).await?;
+        if let Some(reason) = found.as_ref().and_then(|found| found.refused.as_ref()) {
+            return Err(Refusal::new(Code::Forbidden, reason));
+        }
         check_confirmable(found.iter().flat_map(|found| &found.steps).map(|step| step.needs_check))
     }
 

@@ -1,9 +1,10 @@
 //! Collects the calls of an audit log, each with what later entries say of it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_service::audit::changes_calls;
 use serde::Serialize;
 
 use super::export::{is_set, text, time};
@@ -15,6 +16,8 @@ pub(super) struct Calls {
     pub(super) refused: u64,
     pub(super) of_test_runs: u64,
     positions: HashMap<CallId, usize>,
+    /// The runs and steps whose requester has given an answer that lets calls be made. A confirmation has no step.
+    answered_by_requester: HashSet<[String; 2]>,
     /// The `show` of the last rule. Most calls share it.
     show: Object,
 }
@@ -64,9 +67,13 @@ pub(super) enum Outcome {
 impl Calls {
     /// For each line of a file.
     pub(super) fn add(&mut self, entry: &Object) {
+        let answered = entry.get("answered").and_then(Value::as_object);
+        if answered.is_some_and(|answer| is_set(answer, "byRequester") && changes_calls(answer)) {
+            self.answered_by_requester.insert(["run", "step"].map(|name| text(entry, name).to_owned()));
+        }
         match text(entry, "what") {
-            "call_begun" if text(entry, "mode") == "test" => self.of_test_runs += 1,
-            "call_begun" => self.begin(entry),
+            "call_begun" | "call_made_by_hand" if text(entry, "mode") == "test" => self.of_test_runs += 1,
+            "call_begun" | "call_made_by_hand" => self.begin(entry),
             "call_refused" => self.refused += 1,
             "call_ended" | "call_settled" => self.update(entry),
             _ => {}
@@ -80,8 +87,14 @@ impl Calls {
             self.show = show.clone();
         }
         let approvers = entry.get("approvedBy").and_then(Value::as_array).unwrap_or_default();
-        let approvers: Vec<_> = approvers.iter().filter_map(Value::as_str).map(str::to_owned).collect();
+        let mut approvers: Vec<_> = approvers.iter().filter_map(Value::as_str).map(str::to_owned).collect();
         let requester = text(entry, "requester").to_owned();
+        let has_answered =
+            |step: &str| self.answered_by_requester.contains(&[text(entry, "run").to_owned(), step.to_owned()]);
+        if (has_answered(text(entry, "step")) || has_answered("")) && !approvers.contains(&requester) {
+            approvers.push(requester.clone());
+        }
+        let is_made_by_hand = text(entry, "what") == "call_made_by_hand";
         self.positions.insert(CallId::of(entry), self.all.len());
         self.all.push(Call {
             id: CallId::of(entry),
@@ -99,8 +112,8 @@ impl Calls {
             requester,
             approvers,
             allowed_by: of_rule("allowedBy").and_then(Value::as_str).map(str::to_owned),
-            outcome: Outcome::Unknown,
-            result: String::new(),
+            outcome: if is_made_by_hand { Outcome::Done } else { Outcome::Unknown },
+            result: text(entry, "result").to_owned(),
         });
     }
 

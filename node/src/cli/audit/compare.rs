@@ -232,7 +232,11 @@ fn keeps(name: &str, old: &Value, new: &Value) -> bool {
         // The data of users gets no new fields.
         _ if matches!(name, "arguments" | "hashed" | "inputs" | "output" | "data") => old == new,
         (Value::Object(old), Value::Object(new)) => {
-            old.iter().all(|(name, old)| new.get(name).is_some_and(|new| keeps(name, old, new)))
+            // The note of a question is not stored, and a later release can word it differently.
+            let mut stored = old.iter().filter(|(name, _)| {
+                *name != "note" || text(old, "what") != "escalated" || old.get("question").is_none()
+            });
+            stored.all(|(name, old)| new.get(name).is_some_and(|new| keeps(name, old, new)))
         }
         (Value::Array(old), Value::Array(new)) => {
             old.len() == new.len() && old.iter().zip(new.iter()).all(|(old, new)| keeps(name, old, new))

@@ -34,7 +34,7 @@ pub(super) struct Verify {
     /// In an audit log, report only the calls of this tool, such as bank/transfer. Can be repeated
     #[arg(long = "tool", value_name = "NAME")]
     tools: Vec<String>,
-    /// Exit with status 1 unless each call in the audit log was approved, and not by its requester
+    /// Exit with status 1 unless each call in the audit log was approved, and its requester has neither approved it nor let it go on
     #[arg(long)]
     four_eyes: bool,
 }

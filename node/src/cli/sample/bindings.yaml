@@ -8,6 +8,7 @@ actions:
     proposed_in: prepare_payment
     approval: finance_approval
     made_in: pay
+    valid_for: 7d
     approval_if: { /amount: { above: 400 } }
     require:
       /amount: { at_most: { path: steps.review.output.payable } }

@@ -47,7 +47,7 @@ impl Coverage {
                     Event::Joined { .. } => self.count("a branch joined"),
                     Event::LeaseEnded { .. } => self.count("a lease ended"),
                     Event::Refused { .. } => self.count("work not accepted"),
-                    Event::Escalated { .. } => self.count("escalated"),
+                    Event::Escalated { .. } | Event::Asked { .. } => self.count("escalated"),
                     Event::EvaluationStarted { .. } => self.count("an evaluation started"),
                     Event::EvaluationEnded { .. } => self.count("an evaluation ended"),
                     Event::CheckFailed { .. } => self.count("a check failed"),
@@ -66,6 +66,7 @@ impl Coverage {
                     | Event::Blocked { .. }
                     | Event::RuleHeld { .. }
                     | Event::Tool { .. }
+                    | Event::Answered { .. }
                     | Event::Commented(_)
                     | Event::OneOfSeveral { .. }
                     | Event::VerdictHidden { .. }

@@ -79,6 +79,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             }
             Key::File { .. } => stored_bytes += codec::decode::<FileRow>(value).unwrap().bytes,
             Key::Plan { run }
+            | Key::Waivers { run }
             | Key::Action { run, .. }
             | Key::ActionNumber { run, .. }
             | Key::PastCalls { run, .. } => {
@@ -102,6 +103,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::Counter { .. }
             | Key::CounterUse { .. }
             | Key::CounterHold { .. }
+            | Key::LateUse { .. }
             | Key::CounterExpiry { .. }
             | Key::Doubts { .. }
             | Key::FollowUp { .. }

@@ -68,6 +68,7 @@ struct JournalCheck<'a> {
 }
 
 impl JournalCheck<'_> {
+    #[expect(clippy::too_many_lines, reason = "it names each event")]
     fn event(&mut self, row: &JournalRow, event: &Event) {
         match event {
             Event::Started(_) => {
@@ -119,6 +120,7 @@ impl JournalCheck<'_> {
                 self.during_claim(row, *step as usize, event);
             }
             Event::Blocked { .. } | Event::RuleHeld { .. } | Event::Tool { .. } => panic!("no bindings"),
+            Event::Asked { .. } | Event::Answered { .. } => panic!("no calls"),
             Event::VerdictHidden { .. } | Event::SampleEnded { .. } => panic!("no blind samples"),
             Event::Restored { .. } | Event::Confirmed { .. } => panic!("no restores"),
             Event::ReaderRemoved { .. } | Event::Commented(_) | Event::OneOfSeveral { .. } => panic!("no such call"),

@@ -1,4 +1,5 @@
-//! What stands above the button of an approval: what approving does, why it is needed, and objections.
+//! What stands above the button of an approval: what approving does, why it is needed, and objections. A question whose
+//! return can release calls has the same.
 
 use quorate_model::admin::ErrorDetails;
 use quorate_model::view::Change;
@@ -40,7 +41,12 @@ impl Approval {
         changes: &[Change],
         names: &Names,
     ) -> Self {
-        let id = item.view.id.parse::<WorkItemId>().ok().filter(|_| item.view.kind == "approve");
+        let id = item
+            .view
+            .id
+            .parse::<WorkItemId>()
+            .ok()
+            .filter(|_| item.view.kind == "approve" || standing.offer.shows_calls);
         let Some(id) = id else { return Self::default() };
         let found = web.api.actions(&visitor.caller, ActionsOf { run: id.run, item: Some(id.number) }).await;
         let allowed = found.as_ref().map(|actions| Allowed::of(actions, &visitor.clock)).unwrap_or_default();
@@ -65,16 +71,17 @@ pub(super) async fn unseen(
     (run, item): (&Run, &Item),
     posted: &Posted,
 ) -> Result<Option<ErrorDetails>, PageError> {
-    if posted.one("decision") != Some("approved") {
+    let Some(decision @ ("approved" | "returned")) = posted.one("decision") else {
         return Ok(None);
-    }
+    };
     let stop =
         |message: &str| ErrorDetails { code: UNSEEN.to_owned(), message: message.to_owned(), issues: Vec::new() };
     if posted.one("allows") == Some("incomplete") {
         return Ok(Some(stop("Your page did not show what approving does. Nothing was decided.")));
     }
     let standing = Standing::read(web, visitor, run.id()?, item).await?;
-    if standing.comments == 0 && standing.stop_request.is_none() {
+    let releases_calls = decision == "approved" || standing.offer.shows_calls;
+    if !releases_calls || (standing.comments == 0 && standing.stop_request.is_none()) {
         return Ok(None);
     }
     let journal = web.api.last_changes(&visitor.caller, run.id()?, None).await?;

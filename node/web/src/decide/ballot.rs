@@ -1,7 +1,8 @@
 //! The choices of a work item, and what each leads to.
 
 use agentprocess::{StepKind, Target};
-use quorate_model::sentence::{after, leads_to};
+use quorate_model::sentence::{AWAITS_SECOND_PERSON, after, leads_to};
+use quorate_proto::question::{Answer, Offer, QuestionKind};
 
 use crate::form::Posted;
 use crate::item::run::{Item, Run};
@@ -12,7 +13,7 @@ use crate::lists::group_name;
 pub(super) struct Way {
     /// See [`super::send::decision`].
     pub(super) value: String,
-    /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `omit`, `third`, `no` or `end`.
+    /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `omit`, `hand`, `third`, `no` or `end`.
     pub(super) class: &'static str,
     pub(super) title: String,
     pub(super) key: String,
@@ -37,15 +38,21 @@ pub(super) struct Ballot {
     pub(super) is_note_free: bool,
     /// Whether the person chooses the next step here, and says why.
     pub(super) has_routes: bool,
+    /// The titles of the choices that others have, each with the reason why this person lacks it.
+    pub(super) refused: Vec<(String, String)>,
 }
 
 impl Ballot {
-    pub(super) fn new(run: &Run, item: &Item, posted: &Posted) -> Self {
+    pub(super) fn new(run: &Run, item: &Item, offer: &Offer, posted: &Posted) -> Self {
         let chosen = posted.one("decision");
         let step = run.step(item);
         let subject = run.name();
         let way = |value: &str, class, way_title: &str, key: &str, icon| {
-            let decision = if matches!(value, "accepted" | "corrected") { "completed" } else { value };
+            let decision = match value {
+                "accepted" | "corrected" => "completed",
+                "returned" if offer.needs_second_person(Answer::Return) => AWAITS_SECOND_PERSON,
+                other => other,
+            };
             let then = after(&run.version.process, &run.titles, item.step, decision);
             let (text, name) = then.map_or_else(
                 || ("Next:".to_owned(), "the route of the result".to_owned()),
@@ -65,6 +72,7 @@ impl Ballot {
         let end = Some(way("failed", "end", "End as failed", "x", "stop"));
         let end_button = ("end", "End the run as failed".to_owned());
         let give_back = |class| way("returned", class, "Give it back", "b", "return");
+        let mut refused = Vec::new();
         let (heading, ways, end, buttons, note) = if let StepKind::Approve { on_reject, .. } = &step.kind {
             let icon = if on_reject.is_some() { "return" } else { "stop" };
             let ways = vec![way("approved", "yes", "Approve", "a", "on"), way("rejected", "no", "Reject", "r", icon)];
@@ -79,19 +87,29 @@ impl Ballot {
             ("Is the result right?", ways, end, buttons, "on-no on-end")
         } else if item.view.is_escalated() {
             let fail = Way { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
-            let returned = if item.view.stopped_call().is_some() {
-                way("returned", "yes", "Make the call anyway", "b", "on")
-            } else {
-                give_back("yes")
-            };
-            let complete = ("third", "Complete with your result".to_owned());
-            let mut buttons = vec![("yes", returned.title.clone()), complete, ("no", end_button.1)];
-            let mut ways = vec![returned, way("completed", "third", "Do it yourself", "c", "on"), fail];
-            if item.view.offers_skip() {
-                ways.insert(1, way(SKIPPED, "omit", "Skip it", "s", "on"));
-                buttons.push(("omit", "Go on without this action".to_owned()));
-            }
-            ("What should happen?", ways, None, buttons, "on-yes on-omit on-no")
+            let returned =
+                returning(offer).map_or_else(|| give_back("yes"), |title| way("returned", "yes", title, "b", "on"));
+            let all = [
+                (Answer::Return, returned.title.clone(), returned),
+                (Answer::Skip, "Go on without this action".to_owned(), way(SKIPPED, "omit", "Skip it", "s", "on")),
+                (
+                    Answer::MadeByHand,
+                    "Record it as made".to_owned(),
+                    way(MADE_BY_HAND, "hand", "It is made by hand", "h", "on"),
+                ),
+                (
+                    Answer::Complete,
+                    "Complete with your result".to_owned(),
+                    way("completed", "third", "Do it yourself", "c", "on"),
+                ),
+                (Answer::Fail, end_button.1, fail),
+            ];
+            refused.extend(
+                all.iter().filter_map(|(answer, _, way)| Some((way.title.clone(), offer.refusal(*answer)?.to_owned()))),
+            );
+            let offered = all.into_iter().filter(|(answer, ..)| offer.has(*answer));
+            let (buttons, ways) = offered.map(|(_, button, way)| ((way.class, button), way)).unzip();
+            ("What should happen?", ways, None, buttons, "on-yes on-omit on-hand on-no")
         } else {
             let routes = routes(run, item, posted);
             let has_routes = !routes.is_empty();
@@ -104,14 +122,23 @@ impl Ballot {
             (heading, ways, end, vec![("yes", "Complete this task".to_owned()), end_button], "on-end")
         };
         let has_routes = ways.iter().any(|way| way.value.starts_with(ROUTE));
-        Self { heading: heading.to_owned(), ways, end, buttons, note, is_note_free: note.is_empty(), has_routes }
+        Self {
+            heading: heading.to_owned(),
+            ways,
+            end,
+            buttons,
+            note,
+            is_note_free: note.is_empty(),
+            has_routes,
+            refused,
+        }
     }
 }
 
 impl Ballot {
-    /// For an approval whose page cannot show what approving does.
+    /// For a page that cannot show the calls which an approval or a return allows.
     pub(super) fn remove_approval(&mut self) {
-        self.ways.retain(|way| way.value != "approved");
+        self.ways.retain(|way| way.class != "yes");
         self.buttons.retain(|(class, _)| *class != "yes");
     }
 
@@ -122,8 +149,20 @@ impl Ballot {
     }
 }
 
-/// The only choice that the tool `decide` lacks.
+/// What a return does, if it lets a call be made that the server has stopped.
+fn returning(offer: &Offer) -> Option<&'static str> {
+    if offer.needs_second_person(Answer::Return) {
+        Some("Allow the call")
+    } else if offer.has_stopped_call() {
+        Some("Make the call anyway")
+    } else {
+        offer.asks(QuestionKind::ExpiredApproval).then_some("Approve it again")
+    }
+}
+
+/// The choices that the tool `decide` lacks.
 pub(super) const SKIPPED: &str = "skipped";
+pub(super) const MADE_BY_HAND: &str = "made_by_hand";
 /// Comes before the id of the next step in the value of a choice.
 pub(super) const ROUTE: &str = "to.";
 

@@ -2,6 +2,7 @@
 //!
 //! An escalated work item shows this page first if a call holds up its step.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
@@ -87,7 +88,15 @@ impl Call {
 
     /// For templates.
     fn takes(&self, answer: &str) -> bool {
-        self.found.answers.iter().any(|possible| json!(possible) == answer)
+        self.found
+            .answers
+            .iter()
+            .any(|possible| json!(possible) == answer && !self.found.refused.contains_key(possible))
+    }
+
+    /// For templates: why the visitor lacks some answers.
+    fn refusals(&self) -> BTreeSet<&str> {
+        self.found.refused.values().map(String::as_str).collect()
     }
 }
 
@@ -130,7 +139,7 @@ impl CallsPage {
             others,
             omitted: found.omitted,
             actions: CallList::of_run(web, visitor, run.id()?, None).await?,
-            answerers: answerers(web, visitor, run).await?,
+            answerers: answerers(web, visitor, run, found).await?,
             items,
             request: Uuid::new_v4().to_string(),
         })
@@ -151,16 +160,13 @@ impl CallsPage {
     }
 }
 
-async fn answerers(web: &Web, visitor: &Visitor, run: &Run) -> Result<Option<String>, PageError> {
+async fn answerers(web: &Web, visitor: &Visitor, run: &Run, found: &RunCalls) -> Result<Option<String>, PageError> {
     let caller = &visitor.caller;
-    let rules = web.api.bindings(&caller.org, &run.view.run.process).await?.rules;
-    let why = if quorate_statemachine::rights::manage(caller, &rules.access).is_err() {
-        "Only an operator or an owner of the process can answer."
-    } else if rules.controls.protected && run.view.run.started_by == caller.id {
-        "You have started this run, and its process is protected. Another owner or operator must answer."
-    } else {
+    // Whoever may answer about a call at all may say that it happened.
+    let Some(why) = found.calls.iter().find_map(|call| call.refused.get(&CallAnswer::Happened)) else {
         return Ok(None);
     };
+    let rules = web.api.bindings(&caller.org, &run.view.run.process).await?.rules;
     let names = web.names(&caller.org).await;
     let owners = rules.access.owners.iter().filter_map(|owner| match owner {
         Principal::Group(who) | Principal::Person(who) | Principal::Identity(who) => Some(run.who(&names, who)),
@@ -168,9 +174,9 @@ async fn answerers(web: &Web, visitor: &Visitor, run: &Run) -> Result<Option<Str
     });
     let owners = owners.collect::<Vec<_>>().join(", ");
     Ok(Some(if owners.is_empty() {
-        format!("{why} It has no owners.")
+        format!("{why} The process has no owners.")
     } else {
-        format!("{why} Its owners: {owners}.")
+        format!("{why} The owners: {owners}.")
     }))
 }
 

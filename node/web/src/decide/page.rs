@@ -65,7 +65,7 @@ pub(super) struct Page {
     /// An approval has no form to fill in, so its choice comes right after its question.
     is_approval: bool,
     approval: Approval,
-    /// Those of the run, if its step is escalated.
+    /// Those of the run, if its step is escalated, and the question is not about all of them.
     actions: Option<CallList>,
     numbers: Vec<Number>,
     /// The person for whose answer the item waits.
@@ -157,6 +157,8 @@ impl Page {
         let changes: Vec<Change> = journal?.changes.iter().map(read_view).collect::<Result<_, _>>()?;
         let approval = Approval::read(web, visitor, item, &standing, &changes, &names).await;
         let actions = if item.view.is_escalated() { CallList::of_run(web, visitor, id, None).await? } else { None };
+        let shown = approval.allows.as_ref().map_or(0, |list| list.allowed.calls.len());
+        let actions = actions.filter(|all| all.allowed.too_large.is_some() || all.allowed.calls.len() > shown);
         let mut story = Story::new(&run.view, &changes, Wording { name: &|who| run.who(&names, who), time: clock });
         story.shorten();
         let mut cited = cited_files(&story);
@@ -214,7 +216,7 @@ impl Page {
             started_by: names.of(&run.view.run.started_by),
             started: Timestamp::parse(&run.view.run.started_at).map(|at| clock.moment(at)),
             work,
-            ballot: standing.can_decide.then(|| Ballot::new(run, item, &posted)),
+            ballot: standing.can_decide.then(|| Ballot::new(run, item, &standing.offer, &posted)),
             standing,
             deciders: named_deciders(&reader, run, item),
             due: item.view.due.as_deref().and_then(Timestamp::parse).map(|due| clock.moment(due)),
@@ -284,6 +286,10 @@ fn issue_lines(fields: &[Field], issues: &[String]) -> Vec<(String, String)> {
         }
         let (control, text) = match issue.split_once(':').map_or("", |(name, _)| name) {
             "note" => ("note", "Note: say why"),
+            "reference" if issue.ends_with("required") => {
+                ("note", "Reference: enter it, such as the id of the payment")
+            }
+            "reference" => ("note", issue.as_str()),
             "reason" => ("reason", "Reason: say why you chose this way"),
             "next" | "decision" => ("ballot", "Choose what should happen"),
             "evidence" if issue.contains("file") => ("file", "A file is needed"),

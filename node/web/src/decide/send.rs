@@ -9,14 +9,14 @@ use axum::extract::{DefaultBodyLimit, Form, FromRequest as _, Multipart, Request
 use axum::http::StatusCode;
 use quorate_http::http::body::{BodyReader, RequestBody};
 use quorate_http::http::upload::{Upload, encoded_file_name, is_multipart};
-use quorate_model::admin::{ErrorDetails, SkipActionRequest};
+use quorate_model::admin::{ErrorDetails, MadeByHandRequest, SkipActionRequest};
 use quorate_proto::{Caller, RunId};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
 use super::approval::has_shown_actions;
-use super::ballot::{ROUTE, SKIPPED};
+use super::ballot::{MADE_BY_HAND, ROUTE, SKIPPED};
 use crate::Web;
 use crate::actions::having_seen_actions;
 use crate::error::PageError;
@@ -136,17 +136,24 @@ pub(super) async fn decide(
     item: &Item,
     posted: &Posted,
 ) -> Result<(), PageError> {
+    let field = |name| posted.one(name).unwrap_or_default().replace("\r\n", "\n");
+    let (item_id, form) = (item.view.id.clone(), posted.one("request").unwrap_or_default());
     if decision(posted) == Some(SKIPPED) {
-        let field = |name| posted.one(name).unwrap_or_default().replace("\r\n", "\n");
-        let request = SkipActionRequest { snapshot: field("snapshot"), note: field("note") };
-        let human = visitor.human()?;
-        let item = item.view.id.clone();
-        let change =
-            visitor.form_change(posted.one("request").unwrap_or_default(), json!(["skip_action", item, request]));
-        return web
-            .change(change, async move |operations, id| operations.skip_action(&human, id, &item, request).await)
-            .await
-            .map(drop);
+        let (human, request) =
+            (visitor.human()?, SkipActionRequest { snapshot: field("snapshot"), note: field("note") });
+        let change = visitor.form_change(form, json!(["skip_action", item_id, request]));
+        let skip =
+            web.change(change, async move |operations, id| operations.skip_action(&human, id, &item_id, request).await);
+        return skip.await.map(drop);
+    }
+    if decision(posted) == Some(MADE_BY_HAND) {
+        let (human, request) =
+            (visitor.human()?, MadeByHandRequest { snapshot: field("snapshot"), reference: field("note") });
+        let change = visitor.form_change(form, json!(["record_made_by_hand", item_id, request]));
+        let record = web.change(change, async move |operations, id| {
+            operations.record_made_by_hand(&human, id, &item_id, request).await
+        });
+        return record.await.map(drop);
     }
     let informed = has_shown_actions(posted).then(|| having_seen_actions(&visitor.caller));
     let arguments = arguments(run, item, posted, &visitor.clock);

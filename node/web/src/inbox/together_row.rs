@@ -5,6 +5,7 @@ use quorate_model::view::allowed::{Allowed, Sums};
 use quorate_model::view::instruction::Values;
 use quorate_model::view::{Actions, Change, shown};
 use quorate_proto::WorkItemId;
+use quorate_proto::question::Answer;
 use quorate_service::api::Names;
 
 use super::together::Target;
@@ -70,6 +71,7 @@ impl Row {
         let has_long_cell = cells.iter().any(|(_, text)| text.chars().nth(CELL_MAX).is_some());
         let other = story
             .needs_own_page(&target.step)
+            .or(standing.offer.refusal(Answer::ApproveSeveral).map(str::to_owned))
             .or(standing.asked.is_some().then(|| "It waits for an answer.".to_owned()))
             .or(has_long_cell.then(|| "Its data are too long for this table.".to_owned()));
         Ok(Some(Self {

@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use quorate_model::sentence::after;
+use quorate_model::sentence::{AWAITS_SECOND_PERSON, after};
 use quorate_model::view::ClosedItem;
 use quorate_proto::{Caller, WorkItemId};
 use serde::Deserialize;
@@ -42,7 +42,11 @@ impl Closed {
 
     /// Whether this is the effect of the caller's `decision`. A check can hold completed work.
     pub(crate) fn is_by(&self, caller: &Caller, decision: Option<&str>) -> bool {
-        let what = if self.0.what == "submitted" { "completed" } else { self.0.what.as_str() };
+        let what = match self.0.what.as_str() {
+            "submitted" => "completed",
+            AWAITS_SECOND_PERSON => "returned",
+            other => other,
+        };
         self.0.by == caller.id && decision == Some(what)
     }
 
@@ -54,6 +58,8 @@ impl Closed {
             "rejected" => "rejected",
             "returned" => "gave back",
             "skipped" => "skipped an action of",
+            "made_by_hand" => "recorded an action by hand for",
+            AWAITS_SECOND_PERSON => "allowed a call of",
             "failed" => "ended",
             "cancelled" => "cancelled",
             _ => "completed",

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Form, Path, State};
 use axum::response::Redirect;
 use quorate_model::admin::{FoundRun, StopRequest};
+use quorate_proto::question::Offer;
 use quorate_proto::{FeatureLevels, Refusal, RunId};
 use quorate_service::operations::typed;
 use serde::Deserialize;
@@ -20,6 +21,7 @@ pub(crate) struct Standing {
     pub(crate) can_decide: bool,
     /// Why the visitor cannot decide, although the item is assigned to them.
     pub(crate) obstacle: Option<String>,
+    pub(crate) offer: Offer,
     /// Why a gate asks for this approval.
     pub(crate) needed_because: Vec<String>,
     /// The person for whose answer the item waits.
@@ -44,6 +46,7 @@ impl Standing {
         Ok(Self {
             can_decide,
             obstacle,
+            offer: item.view.offer(&run.offers),
             asked: run
                 .questions
                 .iter()

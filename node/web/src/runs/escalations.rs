@@ -106,7 +106,8 @@ async fn try_return(
     let group = group.ok_or_else(|| PageError::not_found("This group has no open escalation any more."))?;
     let (request, until) = (new_request()?, Some(group.last.clone()));
     let input = ReturnGroupRequest { note: String::new(), until, limit: Some(RUNS_SHOWN), dry_run: true };
-    let oldest = send(&web, &visitor, &request, id, input).await?.returned;
+    let ReturnedGroup { returned, failed, .. } = send(&web, &visitor, &request, id, input).await?;
+    let oldest: Vec<_> = returned.into_iter().chain(failed.into_iter().map(|step| step.run)).collect();
     let runs = join_all(oldest.into_iter().map(|run| with_name(&web, &owner, run))).await;
     let names = web.names(&visitor.caller.org).await;
     Ok(html(&GroupPage {

@@ -8,6 +8,8 @@ use axum::extract::{Form, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use quorate_model::admin::{ConfirmRuns, RestoredQuery, RestoredRun, WaitingStep};
+use quorate_model::view::allowed::Allowed;
+use quorate_proto::actions::ActionsOf;
 use quorate_service::api::Names;
 use serde::Deserialize;
 use serde_json::json;
@@ -18,6 +20,9 @@ use crate::error::PageError;
 use crate::form::Posted;
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
+
+/// Of one run. Larger actions are only counted.
+const ACTION_BYTES_MAX: u64 = 32 << 10;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/restored", get(show).post(confirm))
@@ -42,6 +47,10 @@ struct Row {
     requester: String,
     steps: Vec<Step>,
     backup: Vec<String>,
+    /// What the agents would do after a confirmation.
+    calls: String,
+    /// Why the visitor may not confirm it.
+    refused: Option<String>,
 }
 
 struct Step {
@@ -52,7 +61,7 @@ struct Step {
 }
 
 impl Row {
-    fn new(RestoredRun { run, key, steps, backup }: RestoredRun, names: &Names) -> Self {
+    fn new(RestoredRun { run, key, steps, backup, refused }: RestoredRun, calls: String, names: &Names) -> Self {
         let titles = names.titles(&run.process);
         let step = |WaitingStep { id, needs_check }| {
             let item = run.open.iter().find(|open| open.id == id).and_then(|open| open.work_item.clone());
@@ -65,6 +74,8 @@ impl Row {
             requester: names.of(&run.started_by),
             steps: steps.into_iter().map(step).collect(),
             backup,
+            calls,
+            refused,
             run: run.id,
         }
     }
@@ -87,9 +98,16 @@ async fn show(
     let query = RestoredQuery { cursor: asked.cursor.clone(), ..RestoredQuery::default() };
     let found = web.operations.restored_runs(&visitor.inspector().await?, &query).await?;
     let names = web.names(&visitor.caller.org).await;
+    let of_run = |item: &RestoredRun| Some(ActionsOf { run: item.run.id.parse().ok()?, item: None });
+    let wanted: Vec<_> = found.items.iter().filter_map(of_run).collect();
+    let actions = web.api.actions_of_several(&visitor.caller, &wanted, ACTION_BYTES_MAX).await?;
+    let row = |item: RestoredRun| {
+        let own = of_run(&item).and_then(|of| actions.get(&of));
+        Row::new(item, own.map(|own| Allowed::of_run(own, &visitor.clock).summary()).unwrap_or_default(), &names)
+    };
     Ok(html(&RestoredPage {
         frame: visitor.frame("Restored runs", Section::Runs),
-        rows: found.items.into_iter().map(|item| Row::new(item, &names)).collect(),
+        rows: found.items.into_iter().map(row).collect(),
         next: found.next,
         asked,
         request: new_request()?,

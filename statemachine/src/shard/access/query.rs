@@ -118,7 +118,7 @@ pub(crate) fn answer(
     let Some((org, rule)) = rule(query).filter(|(org, _)| **org == reader.org) else {
         return Err(Fatal("a query without a rule for its reader".to_owned()));
     };
-    let within = |sight: Option<Sight>| answer_within(store, definitions, at, query, sight.as_ref());
+    let within = |sight: Option<Sight>| answer_within(store, definitions, at, query, sight.as_ref(), Some(reader));
     if rights::reads_everything(reader) {
         return within(None);
     }
@@ -131,14 +131,21 @@ pub(crate) fn answer(
             for run in all {
                 runs.extend(may_read(store, reader, *run)?.then_some(*run));
             }
-            return answer_within(store, definitions, at, &narrowed(org.clone(), runs), None);
+            return answer_within(store, definitions, at, &narrowed(org.clone(), runs), None, None);
         }
         Rule::Actions(all, bytes_max) => {
             let mut of = Vec::new();
             for one in all {
                 of.extend(may_read(store, reader, one.run)?.then_some(*one));
             }
-            return answer_within(store, definitions, at, &Query::Actions { org: org.clone(), of, bytes_max }, None);
+            return answer_within(
+                store,
+                definitions,
+                at,
+                &Query::Actions { org: org.clone(), of, bytes_max },
+                None,
+                None,
+            );
         }
         Rule::Run(run, otherwise) => (may_read(store, reader, run)?, otherwise),
         Rule::Figures(FigureScope { process, .. }, otherwise) => {

@@ -180,7 +180,10 @@ fn add_named(events: &[Event], named: &mut Participants) {
             let by = started.by.clone();
             named.insert(if started.initiator.is_some() { Principal::Identity(by) } else { Principal::Agent(by) });
             named.extend(started.initiator.as_ref().map(principal));
-        } else if let Event::ItemOpened { assigned, .. } | Event::Reassigned { to: assigned, .. } = event {
+        } else if let Event::ItemOpened { assigned, .. }
+        | Event::Reassigned { to: assigned, .. }
+        | Event::Asked { to: assigned, .. } = event
+        {
             named.insert(principal(assigned));
         } else if let Event::Claimed { holder, .. } = event {
             named.insert(Principal::Agent(holder.clone()));

@@ -49,7 +49,7 @@ pub(crate) fn issues(
 fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> Result<Vec<String>, Fatal> {
     let mut issues = Vec::new();
     for made_in in draft.actions.iter().map(|(_, made_in)| *made_in).collect::<BTreeSet<_>>() {
-        let violations = judge::verdict(facts, rules, plan, made_in as StepIndex)?.violations;
+        let violations = judge::judgement(facts, rules, plan, made_in as StepIndex)?.violations;
         issues.extend(violations.into_iter().map(|violation| format!("{violation} Withdraw an action, or escalate.")));
     }
     // The agent may have withdrawn an action that a later one refers to.

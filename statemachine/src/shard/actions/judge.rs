@@ -21,7 +21,7 @@ use crate::shard::run::gates::Facts;
 use crate::store::Fatal;
 
 #[derive(Default)]
-pub(crate) struct Verdict {
+pub(crate) struct Judgement {
     /// Why no action of the queue may be made.
     pub(crate) violations: Vec<String>,
     pub(crate) reasons: Vec<Reason>,
@@ -43,17 +43,22 @@ struct Calls {
     earlier: Vec<Value>,
 }
 
-pub(crate) fn verdict(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, made_in: StepIndex) -> Result<Verdict, Fatal> {
+pub(crate) fn judgement(
+    facts: Facts<'_>,
+    rules: &ToolRules,
+    plan: &Plan,
+    made_in: StepIndex,
+) -> Result<Judgement, Fatal> {
     let id = &facts.process.steps[made_in].id;
     let queue: BTreeSet<_> = plan.queue(facts, made_in).into_iter().collect();
-    let mut verdict = Verdict::default();
+    let mut judgement = Judgement::default();
     let mut by_tool = BTreeMap::<String, Calls>::new();
     for number in (1..=plan.last).filter(|_| !queue.is_empty()) {
         if queue.contains(&number) {
             let Action { row, call, .. } = Action::of(facts, number)?;
             let proposer = &facts.process.steps[row.proposed_in as StepIndex].id;
             if rules.proposal(proposer, &call.tool).is_none_or(|bound| bound.made_in != id) {
-                verdict.violations.push(format!("The bindings no longer allow action {number}, of {}.", call.tool));
+                judgement.violations.push(format!("The bindings no longer allow action {number}, of {}.", call.tool));
             }
             by_tool.entry(call.tool).or_default().queued.push(call.arguments.into());
             continue;
@@ -68,18 +73,18 @@ pub(crate) fn verdict(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, made_in:
         let Some(calls) = by_tool.get(bound.tool).filter(|calls| !calls.queued.is_empty()) else { continue };
         let count = calls.queued.len() + calls.earlier.len();
         if let Some(max) = bound.rule.calls.filter(|max| count > *max as usize) {
-            verdict.violations.push(format!("The run has {count} actions of {}, and may have {max}.", bound.tool));
+            judgement.violations.push(format!("The run has {count} actions of {}, and may have {max}.", bound.tool));
         }
         // A proposal with that argument is refused, but the rule can get its `key_argument` later.
         let is_given = |pointer: &&String| calls.queued.iter().any(|arguments| at(arguments, pointer).is_some());
         if let Some(pointer) = bound.rule.effect.key_argument.as_ref().filter(is_given) {
             let tool = bound.tool;
-            verdict.violations.push(format!("The idempotency key would replace the argument {pointer} of {tool}."));
+            judgement.violations.push(format!("The idempotency key would replace the argument {pointer} of {tool}."));
         }
-        verdict.violations.extend(violations(facts, bound.tool, bound.action, calls)?);
-        verdict.reasons.extend(reasons(facts, bound.tool, bound.action, calls)?);
+        judgement.violations.extend(violations(facts, bound.tool, bound.action, calls)?);
+        judgement.reasons.extend(reasons(facts, bound.tool, bound.action, calls)?);
     }
-    Ok(verdict)
+    Ok(judgement)
 }
 
 /// What one call breaks by itself.
@@ -187,18 +192,18 @@ pub(crate) fn needs_approval(facts: Facts<'_>, made_in: StepIndex, approval: &st
     if let Some(progress) = progress.filter(|it| facts.submitted.is_none() && it.basis == basis(facts, &rules)) {
         return Ok(progress.needs.contains(approval));
     }
-    Ok(verdict(facts, &rules, &plan, made_in)?.reasons.iter().any(|reason| reason.approval == approval))
+    Ok(judgement(facts, &rules, &plan, made_in)?.reasons.iter().any(|reason| reason.approval == approval))
 }
 
 /// One sentence for each reason. `None` if the approval is not needed.
 pub(crate) fn explain(facts: Facts<'_>, made_in: StepIndex, approval: &str) -> Result<Option<Vec<String>>, Fatal> {
     let rules = rules::tools(facts.store(), &facts.head.org, &facts.head.process)?;
-    let reasons = verdict(facts, &rules, &Plan::of(facts)?, made_in)?.reasons.into_iter();
+    let reasons = judgement(facts, &rules, &Plan::of(facts)?, made_in)?.reasons.into_iter();
     let texts: Vec<_> = reasons.filter(|reason| reason.approval == approval).map(|reason| reason.text).collect();
     Ok(Some(texts).filter(|texts| !texts.is_empty()))
 }
 
-/// A digest of all that a verdict depends on. Lists, run data and approvals change only together with a completion.
+/// A digest of all that a judgement depends on. Lists, run data and approvals change only together with a completion.
 pub(super) fn basis(facts: Facts<'_>, rules: &ToolRules) -> [u8; 16] {
     let digest = Sha256::digest(codec::encode(&(rules, facts.head.completions)));
     std::array::from_fn(|index| digest[index])

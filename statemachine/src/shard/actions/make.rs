@@ -4,100 +4,122 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::Value;
+use quorate_proto::question::Question;
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
 
 use super::plan::{Action, ActionRow, Plan, Progress};
 use super::state::{self, State};
-use super::{judge, references, skip};
+use super::{expiry, judge, references, skip};
+use crate::shard::questions::ask::ask;
+use crate::shard::questions::waivers::{self, Waivers};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
-use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::{self, Facts};
+use crate::shard::tools::calls::holder;
 use crate::shard::tools::check::CALLS_MAX;
-use crate::shard::tools::{self, CallRow, Calls, event, receipts};
+use crate::shard::tools::{CallRow, Calls, NewCall, receipts};
 use crate::store::Fatal;
 
-pub(crate) enum Begun {
-    /// The number of the call.
-    Call(u32),
+pub(crate) enum Next {
+    /// Nothing in the run stops the call. If it begins, [`Progressed::store`] follows.
+    Call(Box<NewCall>, Progressed),
     /// People have the step now.
-    Escalated,
+    Asked,
     Finished,
     /// The holder has asked for the wrong action.
     Refused(String),
 }
 
-/// Why only a person can move the step on.
-enum Obstacle {
-    /// The call with this number must be settled.
-    Call(u32, Box<CallRow>),
-    /// A return of the step answers the question with this subject.
-    Question {
-        subject: String,
-        note: String,
-    },
-    /// The action needs a value that no result of an earlier action has.
-    Reference(String),
-    Other(String),
+/// What changes in the rows of the actions when a call begins.
+pub(crate) struct Progressed {
+    plan: Box<Plan>,
+    number: u32,
+    row: ActionRow,
+    has_receipt: bool,
+}
+
+impl Progressed {
+    pub(crate) fn store(self, change: &mut Change, call: u32) -> Result<(), Fatal> {
+        let step = self.row.made_in as StepIndex;
+        self.plan.store(change);
+        ActionRow { call: Some(call), ..self.row }.store(change, self.number);
+        if self.has_receipt { receipts::record(change, step) } else { Ok(()) }
+    }
 }
 
 /// `schema` is the hash of the tool's present input schema.
-pub(crate) fn begin(
+pub(crate) fn next(
     change: &mut Change,
     rules: &ToolRules,
     step: StepIndex,
     number: u32,
     schema: Option<&str>,
-) -> Result<Begun, Fatal> {
+) -> Result<Next, Fatal> {
     let facts = Facts::of(change);
     let mut plan = Plan::of(facts)?;
     let queue = plan.queue(facts, step);
     if facts.head.test {
-        return Ok(Begun::Refused("A test run makes no action. Submit the step.".to_owned()));
+        return Ok(Next::Refused("A test run makes no action. Submit the step.".to_owned()));
     }
     if !queue.contains(&number) {
-        return Ok(Begun::Refused(format!("The step has no action {number}.")));
+        return Ok(Next::Refused(format!("The step has no action {number}.")));
     }
     let action = Action::of(facts, number)?;
     let state = State::of(facts, &action.row)?;
     if state.is_finished() {
-        return Ok(Begun::Finished);
+        return Ok(Next::Finished);
     }
     let mut progress = match progress(change, rules, &plan, step, &queue)? {
         Ok(progress) => progress,
-        Err(why) => return stop(change, &mut plan, step, number, Obstacle::Other(why)),
+        Err(why) => return stop(change, step, Question::ImpossibleAction { action: number, why }),
     };
     while State::of_number(facts, queue[progress.finished])?.is_finished() {
         progress.finished += 1;
     }
     let next = queue[progress.finished];
     if next != number {
-        return Ok(Begun::Refused(format!("Action {next} comes before action {number}, and is not done.")));
+        return Ok(Next::Refused(format!("Action {next} comes before action {number}, and is not done.")));
     }
     plan.progress.insert(position(step)?, progress);
     let calls = Calls::in_change(change, step)?;
     if calls.rows.iter().any(|row| row.is_running(&facts.head.steps[step])) {
-        return Ok(Begun::Refused("A call of the step has no outcome. Record it with quorate_end_call.".to_owned()));
+        return Ok(Next::Refused("A call of the step has no outcome. Record it with quorate_end_call.".to_owned()));
     }
     let rule = rules.rule(&facts.process.steps[step].id, &action.call.tool);
     let rule = rule.ok_or_else(|| Fatal(format!("action {number} has passed without a rule")))?;
-    if let Some(obstacle) = open_call(rule, &calls, number, state).or_else(|| question(facts, &plan, &action, schema)) {
-        return stop(change, &mut plan, step, number, obstacle);
+    if let Some(question) = open_call(rule, &calls, number, state) {
+        return stop(change, step, question);
+    }
+    if let Some(question) = doubt(change, &plan, rule, &action, schema)? {
+        plan.store(change);
+        return stop(change, step, question);
     }
     let mut arguments = Value::from(action.call.arguments.clone());
-    let result_of = |earlier| {
-        let state = State::of_number(facts, earlier)?;
-        if state.is_done() { state.result(facts) } else { Ok(None) }
-    };
-    if let Some(why) = references::resolve(&mut arguments, &result_of)? {
-        return stop(change, &mut plan, step, number, Obstacle::Reference(why));
+    if let Some(why) = resolve(facts, &mut arguments)? {
+        let can_skip = skip::is_possible(change, step, number)?;
+        return stop(change, step, Question::MissingResult { action: number, why, can_skip });
     }
     let call = ToolCall { arguments: arguments.as_object().cloned().unwrap_or_default(), ..action.call.clone() };
-    plan.store(change);
-    record(change, rules, &plan, calls, &action, call)
+    let new = new_call(change, rules, &plan, step, &action, call, holder(change, step)?)?;
+    let has_threshold = rule.action().is_some_and(|rule| !rule.approval_if.0.is_empty());
+    debug_assert!(new.is_approved || has_threshold, "an action begins without its approval");
+    let has_receipt = rule.action().is_some_and(|rule| rule.receipt);
+    Ok(Next::Call(Box::new(new), Progressed { plan: Box::new(plan), number, row: action.row, has_receipt }))
 }
 
-/// Judges the whole queue, unless the plan has that verdict. Fails with the reason why none of it may be made.
+fn stop(change: &mut Change, step: StepIndex, question: Question) -> Result<Next, Fatal> {
+    ask(change, step, question).map(|()| Next::Asked)
+}
+
+/// Replaces the references to earlier results by their values. Returns why that is not possible.
+pub(crate) fn resolve(facts: Facts<'_>, arguments: &mut Value) -> Result<Option<String>, Fatal> {
+    references::resolve(arguments, &|earlier| {
+        let state = State::of_number(facts, earlier)?;
+        if state.is_done() { state.result(facts) } else { Ok(None) }
+    })
+}
+
+/// Judges the whole queue, unless the plan has that judgement. Fails with the reason why none of it may be made.
 fn progress(
     change: &Change,
     rules: &ToolRules,
@@ -114,11 +136,11 @@ fn progress(
     if let Some(known) = plan.progress.get(&position(step)?).filter(|known| known.basis == basis) {
         return Ok(Ok(known.clone()));
     }
-    let verdict = judge::verdict(facts, rules, plan, step)?;
-    if let Some(violation) = verdict.violations.into_iter().next() {
+    let judgement = judge::judgement(facts, rules, plan, step)?;
+    if let Some(violation) = judgement.violations.into_iter().next() {
         return Ok(Err(violation));
     }
-    let needs: BTreeSet<_> = verdict.reasons.into_iter().map(|reason| reason.approval).collect();
+    let needs: BTreeSet<_> = judgement.reasons.into_iter().map(|reason| reason.approval).collect();
     for approval in &needs {
         let approved: BTreeSet<_> = approved_actions(facts, plan, approval)?.into_iter().collect();
         for number in queue.iter().filter(|number| !approved.contains(number)) {
@@ -132,7 +154,7 @@ fn progress(
 }
 
 /// Empty unless the approval counts.
-fn approved_actions(facts: Facts<'_>, plan: &Plan, approval: &str) -> Result<Vec<u32>, Fatal> {
+pub(crate) fn approved_actions(facts: Facts<'_>, plan: &Plan, approval: &str) -> Result<Vec<u32>, Fatal> {
     let Some(step) = facts.process.step_index(approval) else { return Ok(Vec::new()) };
     match plan.items_of(step).next() {
         Some(item) if facts.counts(step)? => {
@@ -143,88 +165,76 @@ fn approved_actions(facts: Facts<'_>, plan: &Plan, approval: &str) -> Result<Vec
 }
 
 /// An earlier call that may have had an effect: one of this action, or one of unknown outcome that a rework has left behind.
-fn open_call(rule: &ToolRule, calls: &Calls, action: u32, state: State) -> Option<Obstacle> {
+fn open_call(rule: &ToolRule, calls: &Calls, action: u32, state: State) -> Option<Question> {
+    let about = |call, row: &CallRow| {
+        let tool = row.tool.clone();
+        if row.outcome() == CallOutcome::Failed {
+            Question::FailedAction { call, tool }
+        } else {
+            Question::UnknownCall { call, tool }
+        }
+    };
     if let State::Called(number, call) = state
         && !(call.is_repeatable && rule.repeatable)
     {
-        return Some(Obstacle::Call(number, call));
+        return Some(about(number, &call));
     }
     if calls.action() == Some(action) {
-        let reason = format!("It was tried {CALLS_MAX} times.");
-        return (calls.rows.len() >= CALLS_MAX).then_some(Obstacle::Other(reason));
+        let why = format!("It was tried {CALLS_MAX} times.");
+        return (calls.rows.len() >= CALLS_MAX).then_some(Question::ImpossibleAction { action, why });
     }
     let is_done = |row: &CallRow| row.counts() && row.outcome() == CallOutcome::Done;
     let is_repeated = |row: &CallRow| calls.rows.iter().any(|it| is_done(it) && it.key_parts() == row.key_parts());
     let is_unknown = |row: &CallRow| row.counts() && row.outcome() == CallOutcome::Unknown && !is_repeated(row);
     let (number, row) = calls.numbered().find(|(_, row)| row.details.is_unsettled || is_unknown(row))?;
-    Some(Obstacle::Call(number, Box::new(row.clone())))
+    Some(about(number, row))
 }
 
-/// The first doubt about an action that no person has settled.
-fn question(facts: Facts<'_>, plan: &Plan, action: &Action, schema: Option<&str>) -> Option<Obstacle> {
-    let (tool, making) = (&action.call.tool, &facts.head.steps[action.row.made_in as StepIndex]);
-    let mut questions = Vec::new();
-    if action.schema.is_some() && action.schema.as_deref() != schema {
-        questions.push((
-            format!("schema {tool} {}", schema.unwrap_or_default()),
-            format!(
-                "The tool {tool} has changed since action {} was proposed.\nIts arguments may mean something else now. If the action \
-                 is still right, give this step back to the agents.",
-                action.number
-            ),
-        ));
+/// The first doubt about an action for which people have granted no waiver.
+fn doubt(
+    change: &Change,
+    plan: &Plan,
+    rule: &ToolRule,
+    action: &Action,
+    schema: Option<&str>,
+) -> Result<Option<Question>, Fatal> {
+    let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
+    let is_changed = action.schema.is_some() && action.schema.as_deref() != schema;
+    let is_passed_over = state::was_passed_over(facts, &action.row);
+    let expiring = rule.action().and_then(|rule| Some((rule, rule.valid_for?)));
+    if !is_changed && !is_passed_over && expiring.is_none() {
+        return Ok(None);
     }
-    if state::was_passed_over(facts, &action.row) {
-        questions.push((
-            format!("completed {} {}", action.row.made_in, making.history.len()),
-            format!(
-                "This step was completed before without action {}, of {tool}.\nCheck that nobody has made it by hand. Then give this \
-                 step back to the agents.",
-                action.number
-            ),
-        ));
-    }
-    let returned = making.handoff.returned.map(|place| place.revision);
-    let is_answered = |subject: &String| plan.questions.get(subject).is_some_and(|asked| Some(*asked) < returned);
-    let (subject, note) = questions.into_iter().find(|(subject, _)| !is_answered(subject))?;
-    Some(Obstacle::Question { subject, note })
-}
-
-fn stop(change: &mut Change, plan: &mut Plan, step: StepIndex, action: u32, why: Obstacle) -> Result<Begun, Fatal> {
-    let not_possible = |why: &str| {
-        format!(
-            "Action {action} cannot be made.\n{why} The actions after it wait. Repair the cause and give this step back to the \
-             agents, or do the rest by hand and complete it."
-        )
+    let waivers = Waivers::of(facts, plan, step)?;
+    let is_waived = |question: &Question| {
+        let needed = waivers::asked_for(question, action.row.made_in, &facts.head.steps[step]);
+        needed.iter().all(|waiver| waivers.get(waiver).is_some())
     };
-    match why {
-        Obstacle::Call(number, row) if row.outcome() == CallOutcome::Failed => {
-            tools::escalate_failure(change, step, number, &row.tool)?;
-        }
-        Obstacle::Call(number, row) => tools::escalate(change, step, number, &row.tool)?,
-        Obstacle::Question { subject, note } => {
-            plan.store(change);
-            skip::escalate(change, step, Some(action), &note, None)?;
-            *plan = Plan::of(Facts::of(change))?;
-            plan.questions.insert(subject, change.head.revision);
-            plan.store(change);
-        }
-        Obstacle::Reference(why) => skip::escalate(change, step, Some(action), &not_possible(&why), None)?,
-        Obstacle::Other(why) => tools::give_to_people(change, step, not_possible(&why))?,
+    let (number, tool) = (action.number, || action.call.tool.clone());
+    let can_skip = skip::is_possible(change, step, number)?;
+    let schema = schema.unwrap_or_default().to_owned();
+    let changed = is_changed.then(|| Question::ChangedTool { action: number, tool: tool(), schema, can_skip });
+    let passed_over = is_passed_over.then(|| Question::PassedOverAction { action: number, tool: tool(), can_skip });
+    if let Some(question) = changed.into_iter().chain(passed_over).find(|question| !is_waived(question)) {
+        return Ok(Some(question));
     }
-    Ok(Begun::Escalated)
+    let Some((rule, valid_for)) = expiring else { return Ok(None) };
+    Ok(expiry::expired_since(facts, rule, &waivers, &action.row, change.at)?.map(|given_at| {
+        let approval = rule.approval.clone();
+        Question::ExpiredApproval { action: number, tool: tool(), approval, given_at, valid_for, can_skip }
+    }))
 }
 
-/// `call` is that of the action, with its references resolved.
-fn record(
-    change: &mut Change,
+/// `call` is that of the action, with its references resolved. `by` is the identity id of the agent or the person.
+pub(super) fn new_call(
+    change: &Change,
     rules: &ToolRules,
     plan: &Plan,
-    mut calls: Calls,
+    step: StepIndex,
     action: &Action,
     call: ToolCall,
-) -> Result<Begun, Fatal> {
-    let step = calls.position as StepIndex;
+    by: &str,
+) -> Result<NewCall, Fatal> {
     let rule = rules.rule(&change.process().steps[step].id, &call.tool).and_then(|it| Some((it, it.action()?)));
     let (rule, of_action) = rule.ok_or_else(|| Fatal("an action has passed without a rule".to_owned()))?;
     let mut recorded_rule = rule.to_json();
@@ -237,25 +247,11 @@ fn record(
     if is_approved {
         recorded_rule.set("approvedIn", of_action.approval.as_str());
     }
-    debug_assert!(is_approved || !of_action.approval_if.0.is_empty(), "an action begins without its approval");
     debug_assert!(!State::of(Facts::of(change), &action.row)?.is_finished(), "an action begins twice");
-
-    let mut row = CallRow::new(change, step, rules, &call, Some(Try { number: 1, is_program: false }))?;
+    let mut row = CallRow::new(change, step, rules, &call, Some(Try { number: 1, is_program: false }), by)?;
     row.effect = action.copy;
     row.details.action = Some(action.number);
-    if !calls.rows.is_empty() && calls.action() != Some(action.number) {
-        calls = calls.close(change);
-    }
-    let key = row.key();
-    calls.rows.push(row);
-    let number = calls.last_number();
-    change.emit(event(calls.position, ToolEvent::Begun { number, call, key, rule: Some(recorded_rule) }))?;
-    if of_action.receipt {
-        receipts::record(change, step)?;
-    }
-    calls.store(change);
-    ActionRow { call: Some(number), ..action.row.clone() }.store(change, action.number);
-    Ok(Begun::Call(number))
+    Ok(NewCall { calls: Calls::in_change(change, step)?, row, call, rule: Some(recorded_rule), is_approved })
 }
 
 pub(crate) fn is_done(change: &Change, number: u32) -> Result<bool, Fatal> {

@@ -5,20 +5,23 @@
 //! the approval, whose work item records that it shows action 1 ([`shown`]). The agent of `pay` then asks for action 1, and gets the
 //! stored arguments ([`make`]). From there on, it is a call like any other in the [journal](super::tools).
 
+pub(crate) mod by_hand;
 pub(crate) mod completion;
+mod expiry;
 pub(crate) mod judge;
 pub(crate) mod make;
 pub mod plan;
 pub(crate) mod propose;
 mod references;
 pub(crate) mod shown;
-pub mod skip;
+pub(crate) mod skip;
 pub(crate) mod state;
 pub mod view;
 
 use agentprocess::StepKind;
 
 use self::plan::Plan;
+use super::questions::ask;
 use super::run::change::Change;
 use super::run::gates::Facts;
 use super::run::head::StepState;
@@ -40,10 +43,11 @@ pub(crate) fn after_change(change: &mut Change) -> Result<(), Fatal> {
     let opened_before = change.before.as_ref().map_or(0, |before| before.items);
     for step in (0..change.head.steps.len()).filter(|_| change.head.items > opened_before).collect::<Vec<_>>() {
         let item = change.head.steps[step].item.as_ref().map(|item| item.number);
-        if let Some(item) = item.filter(|number| *number > opened_before)
-            && matches!(change.process().steps[step].kind, StepKind::Approve { .. })
-        {
+        let Some(item) = item.filter(|number| *number > opened_before) else { continue };
+        if matches!(change.process().steps[step].kind, StepKind::Approve { .. }) {
             has_changed |= shown::record(change, &mut plan, step, item)?;
+        } else if let Some(question) = ask::open(Facts::of(change), step)? {
+            has_changed |= shown::record_question(change, &mut plan, step, item, &question)?;
         }
     }
     let open_before = change.before.iter().flat_map(|before| before.steps.iter().enumerate());

@@ -22,6 +22,8 @@ use crate::store::Fatal;
 pub(crate) const BYTES_MAX: u64 = 4 << 20;
 /// What a work item allows follows these words in its text.
 pub const HEADING: &str = "\n\nApproving does this:";
+/// The same for a question about calls.
+pub const QUESTION_HEADING: &str = "\n\nThis is about these calls:";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
@@ -30,13 +32,12 @@ pub struct Plan {
     pub(crate) bytes: u64,
     /// By the position of the proposing step.
     pub(crate) lists: BTreeMap<u32, List>,
-    /// By the number of a work item: the position of its approval, and the place of its [`Shown`].
+    /// By the number of a work item: the position of its step, and the place of its [`Shown`].
     pub(crate) shown: BTreeMap<u32, (u32, Pointer)>,
     /// By the position of the making step.
     pub(crate) progress: BTreeMap<u32, Progress>,
-    /// The revision in which the server has asked people each question. A later return of the step answers it with yes.
+    /// Only [`subjects`](crate::shard::questions::released::subjects) uses this and the next field.
     pub(crate) questions: BTreeMap<String, u64>,
-    /// Who has answered each question about a limit or an announcement, by identity id.
     pub(crate) allowed_by: BTreeMap<String, String>,
 }
 
@@ -121,13 +122,6 @@ impl List {
 }
 
 impl Plan {
-    /// The subjects of the questions in the present escalation of a step.
-    pub(crate) fn open_questions(&self, step: &StepHead) -> Vec<String> {
-        let escalated = step.item.as_ref().and_then(|item| item.escalation).map(|place| place.revision);
-        let open = self.questions.iter().filter(|(_, asked)| Some(**asked) == escalated);
-        open.map(|(subject, _)| subject.clone()).collect()
-    }
-
     pub(crate) fn of(facts: Facts<'_>) -> Result<Self, Fatal> {
         Ok(facts.row(&Key::Plan { run: facts.head.run })?.unwrap_or_default())
     }
@@ -204,10 +198,14 @@ impl Plan {
 
 /// What the text of a work item gets at its end, for clients that know only the protocol.
 pub(crate) fn text_of_item(facts: Facts<'_>, step: StepIndex, item: u32) -> Result<String, Fatal> {
-    if !matches!(facts.process.steps[step].kind, StepKind::Approve { .. }) {
+    let heading = if matches!(facts.process.steps[step].kind, StepKind::Approve { .. }) {
+        HEADING
+    } else if facts.head.steps[step].item.as_ref().is_some_and(|item| item.escalation.is_some()) {
+        QUESTION_HEADING
+    } else {
         return Ok(String::new());
-    }
+    };
     let Some(shown) = Plan::of(facts)?.shown(facts.journal, item)? else { return Ok(String::new()) };
-    let too_long = || format!("{HEADING} more than fits here. Decide on the page of this work item.");
+    let too_long = || format!("{heading} more than fits here. Decide on the page of this work item.");
     Ok(shown.text.unwrap_or_else(too_long))
 }

@@ -1,5 +1,5 @@
 //! Fixes what an approval allows when its work item opens: the actions that wait behind it, and the rules of `tools` and `receipts`
-//! that depend on it. Pages show that record, and each call is checked against it.
+//! that depend on it. Pages show that record, and each call is checked against it. A question about calls gets such a record, too.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -8,10 +8,11 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{Process, StepIndex};
 use quorate_proto::FeatureLevels;
 use quorate_proto::controls::{Gates, Need};
+use quorate_proto::question::Question;
 use quorate_proto::tools::{Approved, ToolRule, ToolRules};
 
-use super::plan::{Action, HEADING, Plan};
-use super::state::State;
+use super::plan::{Action, HEADING, Plan, QUESTION_HEADING};
+use super::state::{self, State};
 use crate::gates::following;
 use crate::shard::rules;
 use crate::shard::run::advance::position;
@@ -19,7 +20,7 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::{Shown, ToolEvent};
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
-use crate::shard::tools::event;
+use crate::shard::tools::{Calls, event};
 use crate::store::Fatal;
 
 /// Of what the text of a work item gets.
@@ -34,8 +35,60 @@ pub(super) fn record(change: &mut Change, plan: &mut Plan, approval: StepIndex, 
     }
     let facts = Facts::of(change);
     let mut shown = at_present(facts, &rules, change.gates()?, plan, approval, item);
-    shown.text = text(facts, &shown, &unseen_tools(facts.process, &rules, approval))?;
+    shown.text = text(facts, HEADING, &shown, &unseen_tools(facts.process, &rules, approval))?;
     store(change, plan, approval, shown).map(|()| true)
+}
+
+/// The same for the work item of a question that the server asks.
+pub(super) fn record_question(
+    change: &mut Change,
+    plan: &mut Plan,
+    step: StepIndex,
+    item: u32,
+    question: &Question,
+) -> Result<bool, Fatal> {
+    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+        return Ok(false);
+    }
+    let (facts, rules) = (Facts::of(change), rules::tools(change.store, &change.head.org, &change.head.process)?);
+    let mut shown = of_question(facts, &rules, plan, step, item, question)?;
+    if shown.actions.is_empty() && shown.rules.is_empty() {
+        return Ok(false);
+    }
+    shown.text = text(facts, QUESTION_HEADING, &shown, &BTreeSet::new())?;
+    store(change, plan, step, shown).map(|()| true)
+}
+
+/// The calls that an answer can release, without the text.
+pub(super) fn of_question(
+    facts: Facts<'_>,
+    rules: &ToolRules,
+    plan: &Plan,
+    step: StepIndex,
+    item: u32,
+    question: &Question,
+) -> Result<Shown, Fatal> {
+    let actions = match question {
+        Question::UnknownCall { call, .. } | Question::FailedAction { call, .. } => {
+            Vec::from_iter(Calls::of_call(facts.store(), facts.head.run, position(step)?, *call)?.action())
+        }
+        Question::StoppedCall(_) | Question::MissingResult { .. } | Question::ImpossibleAction { .. } => {
+            Vec::from_iter(question.stopped_action())
+        }
+        Question::CallsBeforeBlock {}
+        | Question::ChangedTool { .. }
+        | Question::PassedOverAction { .. }
+        | Question::ExpiredApproval { .. }
+        | Question::Restored { .. } => state::unfinished(facts, &plan.queue(facts, step))?,
+    };
+    let id = &facts.process.steps[step].id;
+    let mut shown = ToolRules::default();
+    for (tool, rule) in rules.steps.get(id).into_iter().flatten().filter(|(tool, _)| rules.writes(tool) != Some(false))
+    {
+        shown.steps.entry(id.clone()).or_default().insert(tool.clone(), rule.clone());
+    }
+    shown.receipts.extend(rules.receipts.get(id).map(|receipt| (id.clone(), receipt.clone())));
+    Ok(Shown { item, actions, rules: shown, limits_tools: !rules.steps.is_empty(), text: None })
 }
 
 /// For an approval that has just been given, and whose work item had opened without a record. Its page has shown the present rules.
@@ -49,9 +102,9 @@ pub(super) fn record_late(change: &mut Change, plan: &mut Plan, approval: StepIn
     store(change, plan, approval, Shown { text: Some(String::new()), ..shown }).map(|()| true)
 }
 
-fn store(change: &mut Change, plan: &mut Plan, approval: StepIndex, shown: Shown) -> Result<(), Fatal> {
-    plan.shown.insert(shown.item, (position(approval)?, change.next_place()?));
-    change.emit(event(position(approval)?, ToolEvent::Shown(shown)))
+fn store(change: &mut Change, plan: &mut Plan, step: StepIndex, shown: Shown) -> Result<(), Fatal> {
+    plan.shown.insert(shown.item, (position(step)?, change.next_place()?));
+    change.emit(event(position(step)?, ToolEvent::Shown(shown)))
 }
 
 /// What the present rules would show, without the text.
@@ -143,7 +196,12 @@ pub(super) fn unseen_tools<'a>(process: &Process, rules: &'a ToolRules, approval
 }
 
 /// `None` if the actions do not fit. Bound values are run data, which each client shows.
-fn text(facts: Facts<'_>, shown: &Shown, unseen_tools: &BTreeSet<&str>) -> Result<Option<String>, Fatal> {
+fn text(
+    facts: Facts<'_>,
+    heading: &str,
+    shown: &Shown,
+    unseen_tools: &BTreeSet<&str>,
+) -> Result<Option<String>, Fatal> {
     let mut text = String::new();
     for number in &shown.actions {
         let Action { row, call, .. } = Action::of(facts, *number)?;
@@ -171,7 +229,7 @@ fn text(facts: Facts<'_>, shown: &Shown, unseen_tools: &BTreeSet<&str>) -> Resul
         }
         text.push_str(&line);
     }
-    Ok(Some(if text.is_empty() { text } else { format!("{HEADING}{}", escaped(&text)) }))
+    Ok(Some(if text.is_empty() { text } else { format!("{heading}{}", escaped(&text)) }))
 }
 
 /// Such as ` once with {"amount":48}. The agent chooses note.`

@@ -1,7 +1,8 @@
 //! What has become of an action. A call that counts decides that, so it cannot contradict the journal.
 
 use agentprocess::StepIndex;
-use quorate_proto::tools::{CallOutcome, CallResult};
+use quorate_proto::call_state::CallState;
+use quorate_proto::tools::CallResult;
 
 use super::plan::ActionRow;
 use crate::shard::run::gates::Facts;
@@ -21,19 +22,19 @@ impl State {
         let Some(last) = row.call else { return Ok(if row.is_skipped { Self::Skipped } else { Self::Open }) };
         let calls = Calls::of_call(facts.store(), facts.head.run, row.made_in, last)?;
         let counted = calls.numbered().filter(|(_, call)| call.counts());
-        Ok(match counted.max_by_key(|(number, call)| (call.outcome() == CallOutcome::Done, *number)) {
+        Ok(match counted.max_by_key(|(number, call)| (call.state().is_done(), *number)) {
             Some((number, call)) => Self::Called(number, Box::new(call.clone())),
             None if row.is_skipped => Self::Skipped,
             None => Self::Open,
         })
     }
 
-    pub(super) fn of_number(facts: Facts<'_>, number: u32) -> Result<Self, Fatal> {
+    pub(crate) fn of_number(facts: Facts<'_>, number: u32) -> Result<Self, Fatal> {
         Self::of(facts, &ActionRow::of(facts, number)?)
     }
 
     pub(super) fn is_done(&self) -> bool {
-        matches!(self, Self::Called(_, call) if call.outcome() == CallOutcome::Done)
+        matches!(self, Self::Called(_, call) if call.state().is_done())
     }
 
     /// Whether the next action may follow. That never changes back.
@@ -51,6 +52,7 @@ impl State {
             Self::Open => "open",
             Self::Skipped => "skipped",
             Self::Called(_, call) if call.is_running(&facts.head.steps[row.made_in as StepIndex]) => "running",
+            Self::Called(_, call) if call.state() == CallState::MadeByHand => "made_by_hand",
             Self::Called(_, call) => call.outcome().as_str(),
         }
     }

@@ -3,18 +3,22 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
 use agentprocess::{StepIndex, StepKind};
 use quorate_proto::actions::{ActionRule, ActionsOf};
 use quorate_proto::tools::{ToolRule, ToolRules};
 
-use super::judge;
 use super::plan::{Action, ActionRow, Plan};
 use super::shown::{self, BoundCall};
 use super::state::{self, State};
+use super::{expiry, judge};
+use crate::shard::questions::ask;
+use crate::shard::questions::waivers::Waivers;
 use crate::shard::rules;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::Shown;
 use crate::shard::run::gates::Facts;
+use crate::shard::run::head::StepState;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
@@ -54,6 +58,7 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
 pub fn of_runs(
     store: &dyn Read,
     definitions: &Definitions,
+    at: Timestamp,
     org: &str,
     wanted: &[ActionsOf],
     bytes_max: u64,
@@ -67,7 +72,7 @@ pub fn of_runs(
         let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, of.run));
         let facts = Facts::stored(&definition.process, &head, &journal);
         let rules = rules::tools(store, org, &head.process)?;
-        let mut view = View { facts, plan: Plan::of(facts)?, rules, bytes_left: Some(bytes_max) };
+        let mut view = View { facts, at, plan: Plan::of(facts)?, rules, bytes_left: Some(bytes_max) };
         let (count, content) = match of.item {
             Some(item) => view.of_item(item)?,
             None => view.of_run()?,
@@ -84,6 +89,7 @@ pub fn of_runs(
 
 struct View<'a> {
     facts: Facts<'a>,
+    at: Timestamp,
     plan: Plan,
     rules: ToolRules,
     /// `None` once the answer is too large.
@@ -107,7 +113,10 @@ impl View<'_> {
     fn of_item(&mut self, item: u32) -> Result<(usize, Object), Fatal> {
         let Facts { process, head, journal, .. } = self.facts;
         let open = head.open_item(item).map(|(step, _)| step);
-        let open = open.filter(|step| matches!(process.steps[*step].kind, StepKind::Approve { .. }));
+        let step = open.or(self.plan.shown.get(&item).map(|(position, _)| *position as StepIndex));
+        if let Some(step) = step.filter(|step| !matches!(process.steps[*step].kind, StepKind::Approve { .. })) {
+            return self.of_question(step, item, open.is_some());
+        }
         let mut fields = Object::new();
         let shown = match (self.plan.shown(journal, item)?, open) {
             (Some(shown), _) => shown,
@@ -118,8 +127,7 @@ impl View<'_> {
             }
             (None, None) => return Ok((0, fields)),
         };
-        let approval = self.plan.shown.get(&item).map(|(position, _)| *position as StepIndex).or(open);
-        let previous = approval.and_then(|step| self.plan.items_of(step).find(|earlier| *earlier < item));
+        let previous = step.and_then(|step| self.plan.items_of(step).find(|earlier| *earlier < item));
         let previous = previous.map(|item| self.plan.shown(journal, item)).transpose()?.flatten();
         let before: BTreeSet<_> = previous.iter().flat_map(|shown| &shown.actions).copied().collect();
         let present: BTreeSet<_> = shown.actions.iter().copied().collect();
@@ -135,6 +143,32 @@ impl View<'_> {
             fields.set("unseenTools", texts(shown::unseen_tools(process, &self.rules, step)));
         }
         Ok((shown.actions.len(), fields))
+    }
+
+    fn of_question(&mut self, step: StepIndex, item: u32, is_open: bool) -> Result<(usize, Object), Fatal> {
+        let mut fields = Object::new();
+        let shown = match (self.plan.shown(self.facts.journal, item)?, ask::open(self.facts, step)?) {
+            (Some(shown), _) => shown,
+            // It was asked below feature level 6.
+            (None, Some(question)) => shown::of_question(self.facts, &self.rules, &self.plan, step, item, &question)?,
+            (None, None) => return Ok((0, fields)),
+        };
+        fields.set("actions", self.actions(&shown.actions, Some(&shown), None)?).set("isQuestion", true);
+        if is_open {
+            fields.set("calls", self.calls(&shown)?);
+        }
+        Ok((shown.actions.len(), fields))
+    }
+
+    /// Whether the step would ask a person again before the call of this action.
+    fn is_expired(&self, row: &ActionRow, tool: &str) -> Result<bool, Fatal> {
+        let step = row.made_in as StepIndex;
+        let state = &self.facts.head.steps[step];
+        let rule = self.rules.rule(&self.facts.process.steps[step].id, tool).and_then(ToolRule::action);
+        let is_reached = state.is_open() && state.state != Some(StepState::Blocked);
+        let Some(rule) = rule.filter(|rule| is_reached && rule.valid_for.is_some()) else { return Ok(false) };
+        let waivers = Waivers::of(self.facts, &self.plan, step)?;
+        Ok(expiry::expired_since(self.facts, rule, &waivers, row, self.at)?.is_some())
     }
 
     fn begun_besides(&self, numbers: &[u32]) -> Result<Vec<u32>, Fatal> {
@@ -173,6 +207,7 @@ impl View<'_> {
                 State::Open if facts.head.ended.is_some() => "not_made",
                 State::Open if drafted.contains(number) && !fixed.contains(number) => "proposed",
                 State::Open if is_passed || !fixed.contains(number) => "not_made",
+                State::Open if self.is_expired(&row, &call.tool)? => "expired",
                 State::Open | State::Skipped | State::Called(..) => state.name(facts, &row),
             };
             let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(made_in, &call.tool);
@@ -234,7 +269,7 @@ impl View<'_> {
             lists.iter().flat_map(|(_, list)| &list.actions).map(|(_, made_in)| *made_in).collect();
         let mut all = Vec::new();
         for made_in in steps.into_iter().filter(|_| self.bytes_left.is_some()) {
-            for mut reason in judge::verdict(facts, &self.rules, &self.plan, made_in as StepIndex)?.reasons {
+            for mut reason in judge::judgement(facts, &self.rules, &self.plan, made_in as StepIndex)?.reasons {
                 if approval.is_none_or(|approval| approval == reason.approval) {
                     reason.details.set("approval", reason.approval).set("text", reason.text);
                     all.push(Value::from(reason.details));

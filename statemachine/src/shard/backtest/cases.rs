@@ -123,7 +123,7 @@ impl Walk<'_> {
                     Some(Try { revision, claim, calls: Vec::new(), proposals: BTreeMap::new(), fixed: Vec::new() });
             }
             // If a person completes the step now, that is no agent's result.
-            Event::Escalated { step, .. } if *step == own => self.claimed = None,
+            Event::Escalated { step, .. } | Event::Asked { step, .. } if *step == own => self.claimed = None,
             Event::CheckEscalated(escalation) if escalation.step == own => self.claimed = None,
             Event::Reached { step, .. } if *step == own => self.end_result(),
             Event::Rewound { steps } if steps.contains(&own) => self.end_result(),
@@ -190,6 +190,7 @@ impl Try {
             ToolEvent::Withdrawn { .. }
             | ToolEvent::Fixed { .. }
             | ToolEvent::Skipped { .. }
+            | ToolEvent::MadeByHand { .. }
             | ToolEvent::Shown(_)
             | ToolEvent::Refused { .. }
             | ToolEvent::Repeated { .. }

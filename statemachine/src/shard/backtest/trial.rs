@@ -7,6 +7,7 @@ use std::sync::Arc;
 use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_proto::call_state::CallNews;
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::Submission;
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
@@ -22,7 +23,7 @@ use crate::shard::storage::keys::Key;
 use crate::shard::storage::rows::Definition;
 use crate::shard::submission::accept::{Submitted, accept};
 use crate::shard::tools::check::{self, Permission};
-use crate::shard::tools::{CallRow, Calls, conceal};
+use crate::shard::tools::{Calls, conceal};
 use crate::shard::view;
 use crate::store::{Fatal, MemoryStore, Store as _};
 
@@ -161,8 +162,9 @@ impl<'a> Trial<'a> {
     /// If the call is made, it ends with `outcome`.
     pub fn begin_call(&mut self, call: &ToolCall, in_try: Try, outcome: CallOutcome) -> Result<Begun, Fatal> {
         match check::permission(&self.change, &self.draft.controls.tools, &self.calls, call, Some(in_try))? {
-            Permission::Make(row) => {
-                self.calls.rows.push(CallRow { ended: Some((outcome, 0)), ..*row });
+            Permission::Make(mut row) => {
+                row.learn(CallNews::Ended(outcome), 0);
+                self.calls.rows.push(*row);
                 self.change.rows.put(&self.calls.key(), self.calls.encode());
                 Ok(Begun::Made)
             }

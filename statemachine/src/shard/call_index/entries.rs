@@ -35,6 +35,7 @@ pub(super) struct NewEntry<'a> {
 pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
     match event {
         ToolEvent::Begun { number, .. }
+        | ToolEvent::MadeByHand { number, .. }
         | ToolEvent::Ended { number, .. }
         | ToolEvent::Settled { number, .. }
         | ToolEvent::Freed { number, .. } => Some(*number),
@@ -73,7 +74,7 @@ impl NewEntry<'_> {
         }
         self.add_details(change, &mut fields)?;
         writes.put(&Key::CallEntry { run: head.run, revision: self.revision }, codec::encode(&fields));
-        if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::Refused { .. }) {
+        if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. }) {
             let mut facets = vec![
                 CallFacet::Process(head.process.clone()),
                 CallFacet::Tool(tool.clone()),
@@ -89,7 +90,7 @@ impl NewEntry<'_> {
 
     fn add_details(&self, change: &Change, fields: &mut Object) -> Result<(), Fatal> {
         let Change { store, head, .. } = change;
-        if let ToolEvent::Begun { rule, .. } = self.event {
+        if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = self.event {
             if let Some(rule) = rule {
                 fields.set("rule", rule.clone());
             }
@@ -150,6 +151,8 @@ pub(crate) fn add_fields(
     }
     if let ToolEvent::Begun { call, .. } = event {
         view::add_call(fields, call);
+    } else if let ToolEvent::MadeByHand { call, reference, .. } = event {
+        view::add_call(fields, call).set("result", reference.as_str());
     } else if let ToolEvent::Refused { call, reason } = event {
         view::add_call(fields, call).set("reason", reason.as_str());
     } else if let ToolEvent::Ended { result, .. } = event {

@@ -45,12 +45,16 @@ pub(crate) fn update(change: &Change, by: &str, writes: &mut WriteBatch) -> Resu
     let Some((step, event)) = event else { return Ok(false) };
     let mut of_step = stored.iter().filter(|calls| calls.position == step);
     let call = entries::call_number(event).and_then(|number| of_step.find_map(|calls| calls.get(number)));
-    let is_by_person = matches!(event, ToolEvent::Settled { .. } | ToolEvent::Freed { .. });
+    let is_by_person =
+        matches!(event, ToolEvent::Settled { .. } | ToolEvent::Freed { .. } | ToolEvent::MadeByHand { .. });
     if call.is_some_and(|call| call.details.kind == CallKind::Read) && !is_by_person {
         return Ok(false);
     }
-    let approvers =
-        if let ToolEvent::Begun { rule, .. } = event { approvers(change, step, rule.as_ref())? } else { Vec::new() };
+    let approvers = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = event {
+        approvers(change, step, rule.as_ref())?
+    } else {
+        Vec::new()
+    };
     let new = entries::NewEntry { revision: *revision, at: row.at, by, step, event, call, approvers };
     Ok(new.store(change, writes)? && !is_by_person)
 }
@@ -112,6 +116,8 @@ fn approvers(change: &Change, step: u32, rule: Option<&Object>) -> Result<Vec<St
         }
     }
     found.extend(rule.and_then(|rule| rule.get("allowedBy")?.as_str()).map(str::to_owned));
+    let others = rule.and_then(|rule| rule.get("alsoAllowedBy")?.as_array()).unwrap_or_default();
+    found.extend(others.iter().filter_map(Value::as_str).map(str::to_owned));
     Ok(found.into_iter().collect())
 }
 

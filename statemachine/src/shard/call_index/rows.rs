@@ -3,7 +3,7 @@
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::call_list::{CallFacet, CallKey, ListedOutcome};
-use quorate_proto::tools::CallOutcome;
+use quorate_proto::call_state::CallState;
 use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
@@ -38,16 +38,16 @@ impl Standing {
     pub(super) const REFUSED: Self = Self { outcome: ListedOutcome::Refused, recorded: None, settled: None };
 
     pub(super) fn of(call: &CallRow, step: &StepHead) -> Self {
-        let denied = call.freed.filter(|_| call.is_freed() && call.outcome() != CallOutcome::Done);
-        let outcome = match call.outcome() {
-            _ if denied.is_some() => ListedOutcome::NotMade,
-            CallOutcome::Unknown if call.is_running(step) => ListedOutcome::Running,
-            CallOutcome::Unknown => ListedOutcome::Unknown,
-            CallOutcome::Done => ListedOutcome::Done,
-            CallOutcome::Failed => ListedOutcome::Failed,
-            CallOutcome::NotMade => ListedOutcome::NotMade,
+        let outcome = match call.state() {
+            CallState::Unknown if call.is_running(step) => ListedOutcome::Running,
+            CallState::Unknown => ListedOutcome::Unknown,
+            CallState::Done | CallState::Happened | CallState::WrittenOff | CallState::MadeByHand => {
+                ListedOutcome::Done
+            }
+            CallState::Failed => ListedOutcome::Failed,
+            CallState::NotMade | CallState::Denied => ListedOutcome::NotMade,
         };
-        Self { outcome, recorded: call.recorded(), settled: denied.or(call.details.confirmed) }
+        Self { outcome, recorded: call.recorded(), settled: call.settled_in() }
     }
 }
 

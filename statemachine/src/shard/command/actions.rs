@@ -5,13 +5,13 @@ use quorate_proto::shard::Token;
 use quorate_proto::tools::{ToolCall, Try};
 use quorate_proto::{Code, Refusal, Reply};
 
-use super::tool_calls::{REVISIONS_MAX, call_refused, check_none_runs, check_not_held, no_such_call, refuse_call};
+use super::tool_calls::{REVISIONS_MAX, call_refused, check_none_runs, check_not_held, refuse_call};
 use super::{Call, CommandResult};
-use crate::shard::actions::make::{self, Begun};
+use crate::shard::actions::make::{self, Next};
 use crate::shard::actions::propose;
+use crate::shard::catch_up::catch_up;
 use crate::shard::refuse;
 use crate::shard::run::change::Change;
-use crate::shard::settle::settle;
 use crate::shard::tools::Calls;
 
 pub(super) fn propose(
@@ -65,23 +65,20 @@ pub(super) fn begin(
         return super::paused::end_claim(call, change, step, &stop);
     }
     let rules = &call.rules(&change.head.process)?.controls.tools;
-    match make::begin(&mut change, rules, step, action, schema)? {
-        Begun::Call(number) => {
-            if let Some(gateway) = call.caller().gateway() {
-                let mut calls = Calls::in_change(&change, step)?;
-                calls.get_mut(number).ok_or_else(no_such_call)?.details.gateway = Some(gateway.to_owned());
-                calls.store(&mut change);
-            }
-            super::clearance::finish(call, change, token, clearance)
+    match make::next(&mut change, rules, step, action, schema)? {
+        Next::Call(new, progressed) => {
+            super::admission::begin(call, change, token, *new, clearance, |change, number| {
+                progressed.store(change, number)
+            })
         }
-        Begun::Escalated => {
-            settle(&mut change)?;
+        Next::Asked => {
+            catch_up(&mut change)?;
             call.finish(change, Reply::CallEnded { is_escalated: true })
         }
-        Begun::Finished => {
+        Next::Finished => {
             let message = format!("Do not make this call. Action {action} is done or skipped. Go on with the next.");
             Err(refuse::conflict("action_finished", &message).into())
         }
-        Begun::Refused(reason) => Err(call_refused(&reason).into()),
+        Next::Refused(reason) => Err(call_refused(&reason).into()),
     }
 }

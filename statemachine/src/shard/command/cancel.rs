@@ -26,5 +26,5 @@ pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
         return Err(refuse::forbidden(message).into());
     }
     end(&mut change, None, &caller.id, Some(reason.to_owned()))?;
-    call.settle_and_finish(change)
+    call.catch_up_and_finish(change)
 }

@@ -2,22 +2,26 @@
 
 use std::sync::Arc;
 
-use agentprocess::{StepIndex, StepKind, Work};
+use agentprocess::{EvidenceKind, Next, StepIndex, StepKind, Work};
+use quorate_proto::question::{Answer, Question};
 use quorate_proto::shard::{Decide, Decision, Submission};
-use quorate_proto::{Code, Grant, Refusal, WorkItemId};
+use quorate_proto::{Code, Refusal, WorkItemId};
 
-use super::{Call, CommandResult, take, work};
-use crate::shard::actions::plan::Plan;
-use crate::shard::actions::skip;
-use crate::shard::limits::verdict;
-use crate::shard::people::assignee::is_assignee;
+use super::return_step::{self, Calling};
+use super::{Call, CommandResult, work};
+use crate::shard::actions::{by_hand, skip};
+use crate::shard::limits::late;
 use crate::shard::people::four_eyes;
+use crate::shard::questions::ask::ask;
+use crate::shard::questions::pending::PendingQuestion;
+use crate::shard::questions::respondent::{Permit, Respondent};
+use crate::shard::questions::table::Ruling;
+use crate::shard::questions::waivers;
 use crate::shard::refuse;
 use crate::shard::refuse::CommandError;
 use crate::shard::run::advance::{complete, end, fail_step, follow, position};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Record, WorkRecord};
-use crate::shard::run::gates::Facts;
 use crate::shard::run::head::ItemHead;
 use crate::shard::run::{data, rework};
 use crate::shard::steps::item;
@@ -33,11 +37,10 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
         let message = "The run's data changed since you read it. Read it with get_run and decide again.";
         return Err(Refusal::new(Code::Stale, message).into());
     }
-    if !is_assignee(call.store, call.caller(), &change.head, step)? {
-        let message = "Only the people this work item is assigned to decide it, never an agent.";
-        return Err(refuse::forbidden(message).into());
-    }
-    take::check_assignee(call, &change, step)?;
+    let pending = PendingQuestion::of_item(&change, step)?;
+    let respondent = Respondent::new(&change, call.rules(&change.head.process)?, &pending, call.caller())?;
+    // Whoever may decide the item at all may end the run.
+    respondent.permit(Answer::Fail)?;
     call.check_evaluation(&change.head.steps[step])?;
     let definition = Arc::clone(&change.definition);
     let kind = &definition.process.steps[step].kind;
@@ -45,64 +48,94 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
     if !offered.contains(&decision_name(&decide.decision)) {
         return Err(refuse::invalid(vec![format!("decision: one of {}", offered.join(", "))]).into());
     }
-    if matches!(decide.decision, Decision::Approved { .. } | Decision::ApprovedAmong { .. })
-        && !call.caller().has(Grant::Actions)
-        && Plan::of(Facts::of(&change))?.shown(&change.journal, item.number)?.is_some_and(|shown| shown.text.is_none())
+    let answer = answer(&decide.decision);
+    if !pending.is_possible(&change, answer)? {
+        let verb = if answer == Answer::Skip { "skip" } else { "record as made by hand" };
+        let message = format!("This work item has no action that you can {verb}. Choose another decision.");
+        return Err(refuse::conflict("no_action", &message).into());
+    }
+    let permit = respondent.permit(answer)?;
+
+    let by = &call.caller().id;
+    let action = pending.question.as_ref().and_then(Question::stopped_action);
+    if let Some((action, reference)) = action.zip(reference(&decide.decision, kind))
+        && respondent.ruling(Answer::MadeByHand) == Ruling::Allowed
+        && pending.is_possible(&change, Answer::MadeByHand)?
     {
-        let message =
-            "This client cannot show all actions that you would approve. Decide on the page of the work item.";
-        return Err(refuse::forbidden(message).into());
+        by_hand::record(&mut change, step, action, by, reference)?;
+        late::count_by_hand(&mut change, step, action)?;
     }
     four_eyes::record_rule(&mut change, step, call.caller())?;
-    let by = &call.caller().id;
-    match (&decide.decision, kind) {
-        (Decision::Failed { note }, _) => fail_step(&mut change, step, by, note)?,
-        (Decision::Completed(submission), StepKind::Agent(work) | StepKind::Task { work, .. }) => {
+    permit.record(&mut change, note(&decide.decision))?;
+    match (&decide.decision, kind, action) {
+        (Decision::Failed { note }, ..) => fail_step(&mut change, step, by, note)?,
+        (Decision::Completed(submission), StepKind::Agent(work) | StepKind::Task { work, .. }, _) => {
             if item.escalation.is_none() {
                 return work::submit(call, change, step, work, submission);
             }
+            late::count_open_actions(&mut change, step)?;
             complete_escalated(call, &mut change, step, work, submission)?;
         }
-        (Decision::Returned { note }, StepKind::Agent(_) | StepKind::Task { .. }) => {
-            super::confirm::check_return(call, &change, step)?;
-            verdict::answer(&mut change, step, call.caller())?;
-            change.emit(Event::Returned { step: position(step)?, by: by.clone(), note: note.clone() })?;
+        (Decision::Returned { note }, StepKind::Agent(_) | StepKind::Task { .. }, _) => {
+            return_or_ask_again(call, &mut change, &pending, permit, note)?;
         }
-        (Decision::Skipped { note }, StepKind::Agent(_) | StepKind::Task { .. }) => {
-            super::confirm::check_return(call, &change, step)?;
-            verdict::check_approver(&change, step, call.caller(), "Skipping an action changes what was approved.")?;
-            four_eyes::check_protection(&change, call.caller(), "Ask another person to skip the action.")?;
-            skip::decide(&mut change, step, call.caller(), note)?;
+        (Decision::Skipped { note }, _, Some(action)) => {
+            skip::record(&mut change, step, action, note)?;
+            let note = format!("Action {action} is skipped. Continue after it.");
+            return_step::execute(&mut change, permit, step, by, note, Calling::Anew)?;
         }
-        (Decision::Approved { note }, StepKind::Approve { next, .. }) => {
+        (Decision::MadeByHand { .. }, _, Some(action)) => {
+            let note = format!("Action {action} was made by hand. Continue after it.");
+            return_step::execute(&mut change, permit, step, by, note, Calling::Anew)?;
+        }
+        (Decision::Approved { note }, StepKind::Approve { next, .. }, _) => {
             let note = note.clone().filter(|n| !n.trim().is_empty());
             complete(&mut change, step, by, Record::Approved { note })?;
             follow(&mut change, step, *next)?;
         }
-        (Decision::ApprovedAmong { count }, StepKind::Approve { next, .. }) => {
-            if call.rules(&change.head.process)?.controls.one_by_one.contains(&definition.process.steps[step].id) {
-                return Err(refuse::forbidden("The bindings want this approval to be given one by one.").into());
-            }
+        (Decision::ApprovedAmong { count }, StepKind::Approve { next, .. }, _) => {
             complete(&mut change, step, by, Record::Approved { note: None })?;
             change.emit(Event::OneOfSeveral { step: position(step)?, count: *count })?;
             follow(&mut change, step, *next)?;
         }
-        (Decision::Rejected { note }, StepKind::Approve { on_reject, .. }) => {
+        (Decision::Rejected { note }, StepKind::Approve { on_reject, .. }, _) => {
             reject(&mut change, step, *on_reject, by, note)?;
         }
-        (
-            Decision::Completed(_)
-            | Decision::Approved { .. }
-            | Decision::ApprovedAmong { .. }
-            | Decision::Rejected { .. }
-            | Decision::Returned { .. }
-            | Decision::Skipped { .. },
-            _,
-        ) => {
-            return Err(Fatal("a work item offers a decision that its step does not support".to_owned()).into());
-        }
+        _ => return Err(Fatal("a work item offers a decision that its step does not support".to_owned()).into()),
     }
-    call.settle_and_finish(change)
+    call.catch_up_and_finish(change)
+}
+
+/// The first of two people closes her work item, and the second one gets a new item with the same question.
+fn return_or_ask_again(
+    call: &Call,
+    change: &mut Change,
+    pending: &PendingQuestion,
+    permit: Permit<'_>,
+    note: &str,
+) -> Result<(), Fatal> {
+    let (caller, step) = (call.caller(), pending.step);
+    match pending.question.clone() {
+        Some(Question::StoppedCall(mut stopped)) if permit.needs_second_person => {
+            stopped.first_person = caller.own_names().map(str::to_owned).collect();
+            return ask(change, step, Question::StoppedCall(stopped));
+        }
+        Some(question) => waivers::grant(change, step, &question, &caller.id)?,
+        None => {}
+    }
+    return_step::execute(change, permit, step, &caller.id, note.to_owned(), Calling::Anew)
+}
+
+/// The reference of an action that the person has made by hand. A client of the protocol completes the step, and cites a document. Another
+/// route could mean that the action was not made.
+fn reference<'a>(decision: &'a Decision, step: &StepKind) -> Option<&'a str> {
+    if let Decision::MadeByHand { reference } = decision {
+        return Some(reference);
+    }
+    let (Decision::Completed(work), StepKind::Agent(Work { next: Next::One(_), .. })) = (decision, step) else {
+        return None;
+    };
+    work.evidence.iter().flatten().find(|item| item.kind == EvidenceKind::Link).map(|item| item.reference.as_str())
 }
 
 /// The open work item and the position of its step. Refuses an unknown item, then a decided one (ITEM-ID).
@@ -176,7 +209,32 @@ fn decision_name(decision: &Decision) -> &'static str {
         Decision::Completed(_) => "completed",
         Decision::Approved { .. } | Decision::ApprovedAmong { .. } => "approved",
         Decision::Rejected { .. } => "rejected",
-        Decision::Returned { .. } | Decision::Skipped { .. } => "returned",
+        Decision::Returned { .. } | Decision::Skipped { .. } | Decision::MadeByHand { .. } => "returned",
         Decision::Failed { .. } => "failed",
+    }
+}
+
+fn answer(decision: &Decision) -> Answer {
+    match decision {
+        Decision::Completed(_) => Answer::Complete,
+        Decision::Approved { .. } => Answer::Approve,
+        Decision::ApprovedAmong { .. } => Answer::ApproveSeveral,
+        Decision::Rejected { .. } => Answer::Reject,
+        Decision::Returned { .. } => Answer::Return,
+        Decision::Skipped { .. } => Answer::Skip,
+        Decision::MadeByHand { .. } => Answer::MadeByHand,
+        Decision::Failed { .. } => Answer::Fail,
+    }
+}
+
+fn note(decision: &Decision) -> &str {
+    match decision {
+        Decision::Rejected { note }
+        | Decision::Returned { note }
+        | Decision::Skipped { note }
+        | Decision::Failed { note }
+        | Decision::MadeByHand { reference: note } => note,
+        Decision::Approved { note } => note.as_deref().unwrap_or_default(),
+        Decision::Completed(_) | Decision::ApprovedAmong { .. } => "",
     }
 }

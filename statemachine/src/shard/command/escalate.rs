@@ -2,10 +2,14 @@
 
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
+use quorate_proto::question::Answer;
 use quorate_proto::shard::Token;
 use quorate_proto::{RunId, WorkItemId};
 
+use super::return_step::{self, Calling};
 use super::{Call, CommandResult};
+use crate::shard::questions::pending::PendingQuestion;
+use crate::shard::questions::respondent::Respondent;
 use crate::shard::refuse;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -46,21 +50,21 @@ pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note
     give_to_people(call, change, step, note, true)
 }
 
-/// Returns an escalated step like the decision `returned`. An operator needs no membership for it, since an operator could also reassign
-/// the item, and a return accepts no work.
+/// Returns one of many escalated steps. An operator needs no membership for it, since an operator could also reassign the item, and
+/// such a return accepts no work and releases no call.
 pub(super) fn return_for_operator(call: &Call, item: WorkItemId, note: &str) -> CommandResult {
     let mut change = call.open(item.run)?;
-    if !call.manages(&change.head)? {
-        return Err(refuse::forbidden("Only an operator returns the work item of others.").into());
-    }
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
     if open.escalation.is_none() {
         return Err(refuse::conflict("not_escalated", "Only an escalated step can be returned.").into());
     }
+    let pending = PendingQuestion::of_item(&change, step)?;
+    let respondent = Respondent::new(&change, call.rules(&change.head.process)?, &pending, call.caller())?;
+    let permit = respondent.permit(Answer::ReturnSeveral)?;
     call.check_evaluation(&change.head.steps[step])?;
-    crate::shard::limits::verdict::check_nothing_asked(&change, step)?;
-    change.emit(Event::Returned { step: position(step)?, by: call.caller().id.clone(), note: note.to_owned() })?;
-    call.settle_and_finish(change)
+    permit.record(&mut change, note)?;
+    return_step::execute(&mut change, permit, step, &call.caller().id, note.to_owned(), Calling::Anew)?;
+    call.catch_up_and_finish(change)
 }
 
 fn give_to_people(
@@ -77,7 +81,7 @@ fn give_to_people(
     if !may_have_members {
         notify_unattended(&mut change, step, version);
     }
-    call.settle_and_finish(change)
+    call.catch_up_and_finish(change)
 }
 
 /// Notifies the operators of a step whose escalation group has no known member, since nobody else would see it.

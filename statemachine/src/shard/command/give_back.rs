@@ -60,5 +60,5 @@ pub(super) fn execute_for_operator(
     let holder = claim.holder.clone();
     change.emit(Event::ClaimEnded { step: position(step)?, holder, reason: reason.to_owned() })?;
     tools::after_claim(&mut change, step)?;
-    call.settle_and_finish(change)
+    call.catch_up_and_finish(change)
 }

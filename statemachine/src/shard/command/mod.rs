@@ -1,9 +1,9 @@
 //! The writes of §4, one file each.
 
 mod actions;
+mod admission;
 mod cancel;
 mod claim;
-mod clearance;
 mod comment;
 mod confirm;
 mod decide;
@@ -15,6 +15,7 @@ mod reassign;
 mod remove_reader;
 mod renew;
 mod report;
+mod return_step;
 mod send_event;
 mod settle_call;
 mod start_run;
@@ -33,6 +34,7 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::shard::{Action, Token, Write, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Code, Refusal, Reply, RunId, RunsKey};
 
+use super::catch_up::catch_up;
 use super::finish::finish;
 use super::lists::search_index;
 use super::people::four_eyes;
@@ -40,7 +42,6 @@ use super::refuse::{self, CommandError};
 use super::run::change::{Change, WriteBatch};
 use super::run::event::{ToolEvent, WriteInfo};
 use super::run::head::{Head, StepHead};
-use super::settle::settle;
 use super::storage::definitions::Definitions;
 use super::storage::keys::Key;
 use super::storage::rows::FileRow;
@@ -188,8 +189,8 @@ impl<'a> Call<'a> {
     }
 
     /// Makes the run take all steps that need no call, and replies with its state.
-    fn settle_and_finish(&self, mut change: Change) -> CommandResult {
-        settle(&mut change)?;
+    fn catch_up_and_finish(&self, mut change: Change) -> CommandResult {
+        catch_up(&mut change)?;
         let reply = Reply::Run(change.run_revision());
         self.finish(change, reply)
     }

@@ -1,17 +1,18 @@
 //! Gives an open work item to another group or person (ITEM-REASSIGN).
 
 use agentprocess::json::Object;
-use quorate_proto::{Assigned, CallerKind, Reassign, share_name};
+use quorate_proto::question::Answer;
+use quorate_proto::{Assigned, Reassign, share_name};
 
-use super::{Call, CommandResult, take};
+use super::{Call, CommandResult};
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::people::four_eyes::{Excluded, Reason, is_approval};
 use crate::shard::people::{choosers, marks, reassign};
+use crate::shard::questions::pending::PendingQuestion;
+use crate::shard::questions::respondent::Respondent;
 use crate::shard::refuse;
 use crate::shard::run::notices::Receivers;
 
-/// Operators may reassign any item. Others only those that are assigned to them alone: a member of a group must not widen who decides
-/// for the group.
 pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Reassign) -> CommandResult {
     let mut change = call.open(item.run)?;
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
@@ -20,10 +21,9 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
         return Err(refuse::conflict("already_assigned", "This work item has this assignee already.").into());
     }
     let is_own = !matches!(from, Assigned::Group(_)) && is_assignee(call.store, caller, &change.head, step)?;
-    if caller.kind != CallerKind::Human || !(call.manages(&change.head)? || is_own) {
-        return Err(refuse::not_own_item().into());
-    }
-    if !call.manages(&change.head)? && take::check_assignee(call, &change, step)?.taken_from.is_some() {
+    let (pending, rules) = (PendingQuestion::of_item(&change, step)?, call.rules(&change.head.process)?);
+    Respondent::new(&change, rules, &pending, caller)?.permit(Answer::Reassign)?;
+    if !call.manages(&change.head)? && marks::get(call.store, &change.head, step)?.taken_from.is_some() {
         return Err(refuse::taken_item().into());
     }
     if !call.manages(&change.head)? && reassign::widens_readers(&change, to)? {
@@ -40,10 +40,8 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
         && !share_name(&choosers::get(call.store, &change.head, change.process(), step)?, caller.own_names())
         && Excluded::of(call.store, &change.head, change.process(), step)?.reason(caller.own_names()).is_none();
     let names: Vec<_> = caller.own_names().filter(|_| !gains_nothing).map(str::to_owned).collect();
-    if call.rules(&change.head.process)?.second_person
-        && is_approval(change.process(), step)
-        && share_name(&names, person)
-    {
+    let excludes_choosers = is_approval(change.process(), step) || pending.excludes_choosers(&change)?;
+    if rules.second_person && excludes_choosers && share_name(&names, person) {
         return Err(refuse::own_approval().into());
     }
     choosers::replace(&mut change, step, &names)?;
@@ -58,5 +56,5 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
             change.tell_with("work_reassigned", step, Receivers::of(to), details);
         }
     }
-    call.settle_and_finish(change)
+    call.catch_up_and_finish(change)
 }

@@ -6,11 +6,11 @@ use quorate_proto::{Reply, RunId};
 
 use super::{Call, CommandResult};
 use crate::rights;
+use crate::shard::catch_up::catch_up;
 use crate::shard::refuse;
 use crate::shard::request_ids::run_keys::no_open_run;
 use crate::shard::run::event::{Delivery, Event, Record};
 use crate::shard::run::{advance, data};
-use crate::shard::settle::settle;
 use crate::shard::submission::accept;
 
 /// Delivers an event to a step that waits for it (EVENT-MATCH), or holds it. Only the cap on run data limits the held
@@ -37,7 +37,7 @@ pub(super) fn execute(call: &Call, run: RunId, name: &str, data: Option<&Object>
     if let Some((step, target)) = waiting {
         advance::follow(&mut change, step, target)?;
     }
-    settle(&mut change)?;
+    catch_up(&mut change)?;
     let consumed_by = waiting.map(|(step, _)| change.process().steps[step].id.clone());
     call.finish(change, Reply::EventSent { consumed_by })
 }

@@ -8,12 +8,12 @@ use quorate_proto::{CallerKind, Code, FeatureLevels, Refusal, Reply, RunId};
 
 use super::{Call, CommandResult};
 use crate::shard::access::may_read;
+use crate::shard::catch_up::catch_up;
 use crate::shard::refuse::CommandError;
 use crate::shard::request_ids::run_keys;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Started;
 use crate::shard::run::{advance, data, gates, input_files};
-use crate::shard::settle::settle;
 use crate::shard::submission::accept;
 use crate::shard::{read, refuse};
 
@@ -85,7 +85,7 @@ pub(super) fn execute(
         check_key(call, &input.replace(KEY_SEPARATOR, " and "), id)?;
     }
     advance::reach(&mut change, 0)?;
-    settle(&mut change)?;
+    catch_up(&mut change)?;
     let revision = change.run_revision();
     let key = key.filter(|_| change.head.ended.is_none());
     let (mut writes, reply) = call.finish(change, Reply::Run(revision))?;

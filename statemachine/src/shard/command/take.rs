@@ -2,16 +2,15 @@
 //!
 //! Both are reassignments. The item remembers its group: the member cannot pass it on, and decides only while being a member.
 
-use agentprocess::StepIndex;
+use quorate_proto::question::Answer;
 use quorate_proto::{Assigned, Reply, TAKEN_REASON, WorkItemId};
 
 use super::{Call, CommandResult};
 use crate::shard::people::assignee::is_assignee;
-use crate::shard::people::four_eyes::Excluded;
 use crate::shard::people::marks::{self, Marks};
 use crate::shard::people::reassign;
-use crate::shard::refuse::{self, CommandError};
-use crate::shard::run::change::Change;
+use crate::shard::questions::respondent::obstacle;
+use crate::shard::refuse;
 use crate::shard::submission::submit_checks::can_decide;
 
 pub(super) fn take(call: &Call, item: WorkItemId) -> CommandResult {
@@ -25,7 +24,10 @@ pub(super) fn take(call: &Call, item: WorkItemId) -> CommandResult {
     if !can_decide(caller, &from) {
         return Err(refuse::forbidden("Only a member of its group can take this work item.").into());
     }
-    let marks = check_assignee(call, &change, step)?;
+    if let Some(denial) = obstacle(&change, step, caller)? {
+        return Err(denial.refusal(Answer::Reassign).into());
+    }
+    let marks = marks::get(call.store, &change.head, step)?;
     call.check_evaluation(&change.head.steps[step])?;
     let member = caller.person.clone().map_or_else(|| Assigned::Identity(caller.id.clone()), Assigned::Person);
     reassign::emit(&mut change, step, (&from, &member), TAKEN_REASON)?;
@@ -47,19 +49,5 @@ pub(super) fn release(call: &Call, item: WorkItemId) -> CommandResult {
         return Err(refuse::forbidden(message).into());
     }
     reassign::release(&mut change, step, &from, group)?;
-    call.settle_and_finish(change)
-}
-
-/// Refuses an assignee who is excluded (FOUR-EYES), or who has left the group of a taken item (GROUP-LIVE).
-pub(super) fn check_assignee(call: &Call, change: &Change, step: StepIndex) -> Result<Marks, CommandError> {
-    let marks = marks::get(call.store, &change.head, step)?;
-    if let Some(group) = marks.taken_from.as_ref().filter(|group| !call.caller().groups.contains(*group)) {
-        let message = format!("You took this work item from {group}, and are no longer a member. Release it.");
-        return Err(refuse::forbidden(&message).into());
-    }
-    let excluded = Excluded::with(call.store, &change.head, change.process(), step, marks.is_with_deputy)?;
-    match excluded.reason(call.caller().own_names()) {
-        Some(reason) => Err(refuse::forbidden(&format!("{reason} Somebody else has to decide it.")).into()),
-        None => Ok(marks),
-    }
+    call.catch_up_and_finish(change)
 }

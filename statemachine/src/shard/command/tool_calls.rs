@@ -1,17 +1,21 @@
 //! Records the calls of outside tools (TOOL-JOURNAL).
 
+use quorate_proto::call_state::CallNews;
 use quorate_proto::limits::Clearance;
+use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
 use quorate_proto::{CallerKind, Code, Grant, Refusal, Reply};
 
 use super::{Call, CommandResult};
+use crate::shard::limits::late;
+use crate::shard::questions::ask::ask;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates;
 use crate::shard::tools::check::{self, Permission};
-use crate::shard::tools::{self, CallRow, Calls, conceal, event, receipts, size};
+use crate::shard::tools::{self, CallRow, Calls, NewCall, conceal, event, receipts, size};
 use crate::store::Fatal;
 
 /// A run with this many changes records no more reads, refusals and repeats.
@@ -114,16 +118,16 @@ fn begin(
     schema: Option<String>,
     clearance: &Clearance,
 ) -> CommandResult {
-    let (mut change, step) = call.open_token(token)?;
+    let (change, step) = call.open_token(token)?;
     let run_rules = call.rules(&change.head.process)?;
     let rules = &run_rules.controls.tools;
-    let mut calls = Calls::in_change(&change, step)?;
+    let calls = Calls::in_change(&change, step)?;
     let permission = check::permission(&change, rules, &calls, &tool_call, in_try)?;
     // A proposal has no effect outside the cluster.
     if !matches!(permission, Permission::Propose) {
         check_not_held(call)?;
     }
-    let mut row = match permission {
+    let row = match permission {
         Permission::Make(row) => *row,
         Permission::Repeat(number) => return repeat(call, change, calls, number, in_try),
         Permission::Propose => return super::actions::propose(call, change, token, tool_call, in_try, schema),
@@ -136,18 +140,14 @@ fn begin(
     if let Some(stop) = super::paused::of_call(call, &change, &row.tool)?.filter(|_| !only_reads) {
         return super::paused::end_claim(call, change, step, &stop);
     }
-    row.details.gateway = call.caller().gateway().map(str::to_owned);
     debug_assert!(gates::lacking_at(&change, step)?.is_empty(), "a call begins although its gate is closed");
     debug_assert!(!row.is_secret || tool_call.arguments.is_empty(), "a secret argument gets into the journal");
-    let key = row.key();
     let tool = row.tool.clone();
-    calls.rows.push(row);
-    let number = calls.last_number();
-    let rule = rules.rule(&change.process().steps[step].id, &tool_call.tool).map(ToolRule::to_json);
-    change.emit(event(token.step, ToolEvent::Begun { number, call: tool_call, key, rule }))?;
-    receipts::record_if_due(&mut change, run_rules, step, Some(&tool))?;
-    calls.store(&mut change);
-    super::clearance::finish(call, change, token, clearance)
+    let rule = rules.rule(&change.process().steps[step].id, &tool).map(ToolRule::to_json);
+    let new = NewCall { calls, row, call: tool_call, rule, is_approved: false };
+    super::admission::begin(call, change, token, new, clearance, |change, _| {
+        receipts::record_if_due(change, run_rules, step, Some(&tool))
+    })
 }
 
 fn repeat(call: &Call, mut change: Change, mut calls: Calls, number: u32, in_try: Option<Try>) -> CommandResult {
@@ -195,13 +195,7 @@ fn end(call: &Call, token: &Token, number: u32, result: CallResult, status: Opti
     if row.ended.is_some_and(|(known, _)| known != CallOutcome::Unknown || outcome == CallOutcome::Unknown) {
         return Err(refuse::conflict("already_ended", "This call has its outcome already.").into());
     }
-    // The person who said that it did not happen has not asked for a second effect.
-    row.details.counts_again |= row.is_freed() && row.outcome() == CallOutcome::Unknown && outcome == CallOutcome::Done;
-    if row.ended.is_some() {
-        // Its program was told that the outcome is unknown. If it calls again, that is a retry.
-        row.details.seen_in = None;
-    }
-    row.ended = Some((outcome, change.head.revision + 1));
+    late::learn(&mut change, step, row, CallNews::Ended(outcome))?;
     row.details.status = status;
     let state = &change.head.steps[step];
     let stops_actions =
@@ -211,9 +205,13 @@ fn end(call: &Call, token: &Token, number: u32, result: CallResult, status: Opti
     change.emit(event(token.step, ToolEvent::Ended { number, tool: tool.clone(), result }))?;
     calls.store(&mut change);
     if is_escalated {
-        let escalate = if stops_actions { tools::escalate_failure } else { tools::escalate };
-        escalate(&mut change, step, number, &tool)?;
-        crate::shard::settle::settle(&mut change)?;
+        let question = if stops_actions {
+            Question::FailedAction { call: number, tool }
+        } else {
+            Question::UnknownCall { call: number, tool }
+        };
+        ask(&mut change, step, question)?;
+        crate::shard::catch_up::catch_up(&mut change)?;
     }
     let reply = if calls.has_details {
         Reply::OutcomeRecorded { outcome, is_escalated }

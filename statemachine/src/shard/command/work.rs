@@ -48,7 +48,7 @@ pub(super) fn submit(
         }
         (Some(_) | None, _) => {
             complete(&mut change, step, accepted)?;
-            call.settle_and_finish(change)
+            call.catch_up_and_finish(change)
         }
     }
 }
@@ -106,5 +106,5 @@ fn block(
     if !evaluation.may_have_members {
         notify_unattended(&mut change, step, version);
     }
-    call.settle_and_finish(change)
+    call.catch_up_and_finish(change)
 }

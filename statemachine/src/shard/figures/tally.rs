@@ -31,6 +31,7 @@ pub(crate) fn changes_counters(event: &Event) -> bool {
             | Event::Reached { .. }
             | Event::Blocked { .. }
             | Event::Escalated { .. }
+            | Event::Asked { .. }
             | Event::CheckEscalated(_)
             | Event::Completed { .. }
             | Event::SampleEnded { .. }
@@ -158,7 +159,7 @@ impl Walk<'_> {
                     self.add_usage(*step, [input, output, cost.unwrap_or(0), unpriced]);
                 }
             }
-            Event::Escalated { step, .. } => self.escalate(*step, at),
+            Event::Escalated { step, .. } | Event::Asked { step, .. } => self.escalate(*step, at),
             Event::CheckEscalated(escalation) => self.escalate(escalation.step, at),
             Event::Completed { step, record, .. } => self.complete(*step, record, at),
             Event::VerdictHidden { step } | Event::SampleEnded { step } => {

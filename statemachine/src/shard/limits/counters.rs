@@ -8,7 +8,10 @@ use std::collections::BTreeMap;
 use agentprocess::hex;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::amount::Amount;
-use quorate_proto::limits::{CounterCommand, CounterId, CounterPlace, Fate, Full, Hold, LimitUse, Reserve, UseId};
+use quorate_proto::codec::Named;
+use quorate_proto::limits::{
+    CounterCommand, CounterId, CounterPlace, Fate, Full, Hold, LateUse, LimitUse, Reserve, UseId,
+};
 use quorate_proto::{Code, Outcome, Refusal, Reply, RunId, codec};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha512};
@@ -73,7 +76,7 @@ pub(crate) fn apply(store: &mut dyn Store, at: Timestamp, command: &CounterComma
     }
     match command {
         CounterCommand::Reserve(wanted) => reserve(store, at, wanted, expired.len() < EXPIRED_MAX),
-        CounterCommand::Settle(fates) => {
+        CounterCommand::Resolve(fates) => {
             for (id, hold, fate) in fates {
                 let key = Key::CounterHold { id: id.clone() };
                 if read::row::<Hold>(store, &key)? != Some(*hold) {
@@ -87,15 +90,46 @@ pub(crate) fn apply(store: &mut dyn Store, at: Timestamp, command: &CounterComma
             }
             Ok(Ok(Reply::Done))
         }
+        CounterCommand::Count(Named(late)) => count(store, at, late),
+        CounterCommand::Counted(ids) => {
+            for id in ids {
+                store.delete(Key::LateUse { id: id.clone() }.encode());
+            }
+            Ok(Ok(Reply::Done))
+        }
     }
+}
+
+fn has_moved(store: &dyn Read, counter: &CounterId) -> Result<bool, Fatal> {
+    let CounterPlace { is_here, later_home, .. } = place(store, counter)?;
+    Ok(!is_here && later_home.is_some())
+}
+
+fn moved() -> Refusal {
+    Refusal::new(Code::Retry, "The counter has moved to another shard.")
+}
+
+/// The use is final. So this also ends its reservation, whose fate may be on its way.
+fn count(store: &mut dyn Store, now: Timestamp, late: &LateUse) -> Result<Outcome, Fatal> {
+    let LateUse { id, run, amount, at, per } = late;
+    if has_moved(store, &id.counter)? {
+        return Ok(Err(moved()));
+    }
+    let until = per.map(|per| at.plus(per));
+    if store.get(&Key::CounterUse { id: id.clone() }.encode())?.is_some() {
+        store.delete(Key::CounterHold { id: id.clone() }.encode());
+    } else if until.is_none_or(|until| now < until) {
+        put(store, id, UseRow { amount: *amount, run: *run, at: *at, until })?;
+    }
+    Ok(Ok(Reply::Done))
 }
 
 /// `is_exact`: no use is left whose period is over. The proposer has seen that no earlier home has the counter.
 fn reserve(store: &mut dyn Store, at: Timestamp, wanted: &Reserve, is_exact: bool) -> Result<Outcome, Fatal> {
     let Reserve { id, hold, amount, at_most, per } = wanted;
     let counter = read::row::<CounterRow>(store, &counter_key(&id.counter))?;
-    if counter.is_none() && place(store, &id.counter)?.later_home.is_some() {
-        return Ok(Err(Refusal::new(Code::Retry, "The counter has moved to another shard.")));
+    if counter.is_none() && has_moved(store, &id.counter)? {
+        return Ok(Err(moved()));
     }
     let used = counter.unwrap_or_default().used;
     let own = read::row::<UseRow>(store, &Key::CounterUse { id: id.clone() })?;
@@ -111,7 +145,7 @@ fn reserve(store: &mut dyn Store, at: Timestamp, wanted: &Reserve, is_exact: boo
         return Ok(Ok(Reply::CounterFull(Full { used: others, other: other.map(|row| (row.run, row.at)) })));
     }
     let hold_key = Key::CounterHold { id: id.clone() };
-    // A late copy must neither open a reservation that is settled, nor give it back to a claim that has ended.
+    // A late copy must neither open a reservation that is resolved, nor give it back to a claim that has ended.
     let is_latest = match read::row::<Hold>(store, &hold_key)? {
         Some(known) => known.claim < hold.claim,
         None => own.is_none(),

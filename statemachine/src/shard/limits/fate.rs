@@ -1,11 +1,11 @@
 //! Tells a counter what has become of a reservation.
 //!
 //! A reservation is good only for the claim that made it, and a claim that has ended never returns. So no clock and no fence is needed:
-//! once this says that the call was not made, that stays true.
+//! once this says that the call was not made, only a person or a late outcome changes that. It then counts as a [late use](super::late).
 
 use agentprocess::StepIndex;
+use quorate_proto::call_state::CallState;
 use quorate_proto::limits::{Fate, Hold};
-use quorate_proto::tools::CallOutcome;
 
 use crate::shard::actions::plan::ActionRow;
 use crate::shard::actions::state::State;
@@ -26,8 +26,13 @@ pub(super) fn of(store: &dyn Read, definitions: &Definitions, hold: Hold) -> Res
     let has_ended = head.ended.is_some();
     let state = State::of(Facts::stored(&definition.process, &head, &journal), &action)?;
     if let State::Called(_, call) = &state {
-        let is_final = call.outcome() == CallOutcome::Done || (call.outcome() == CallOutcome::Failed && has_ended);
-        return Ok(if is_final { Fate::Counts } else { Fate::Open });
+        return Ok(match call.state() {
+            CallState::Done | CallState::Happened | CallState::WrittenOff => Fate::Counts,
+            CallState::Failed if has_ended => Fate::Counts,
+            CallState::Failed | CallState::Unknown => Fate::Open,
+            // What a person has made by hand has a use of its own.
+            CallState::MadeByHand | CallState::NotMade | CallState::Denied => Fate::NotMade,
+        });
     }
     let present = head.steps[action.made_in as StepIndex].claim.as_ref();
     let can_begin = !has_ended && present.is_some_and(|present| present.number == claim);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use quorate_proto::{Page, RunCount, RunId, RunListItem, RunSearch, RunsKey, ShardedId, WorkItemId};
+use quorate_proto::{Caller, Page, RunCount, RunId, RunListItem, RunSearch, RunsKey, ShardedId, WorkItemId};
 
 use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
@@ -17,6 +17,7 @@ use crate::shard::access::Sight;
 use crate::shard::people::follow_up;
 use crate::shard::people::subject::subject;
 use crate::shard::people::{four_eyes, refused_calls, requester};
+use crate::shard::questions::offers;
 use crate::shard::run::head::{Head, StepState};
 use crate::shard::steps::item::{assigned_to, mode, overdue};
 use crate::shard::steps::unawaited;
@@ -138,6 +139,7 @@ pub fn run(
     definitions: &Definitions,
     org: &str,
     run: RunId,
+    reader: Option<&Caller>,
     at: Timestamp,
 ) -> Result<Page<RunsKey, RunListItem>, Fatal> {
     let found = read::head(store, org, run)?.map(|head| {
@@ -145,6 +147,9 @@ pub fn run(
         let mut row = item(store, definitions, &head, at)?;
         unawaited::add_held(store, &definitions.of(store, &head)?.process, &head, &mut row.item)?;
         four_eyes::add_to_view(store, &head, &definitions.of(store, &head)?.process, &mut row.item)?;
+        if let Some(reader) = reader {
+            offers::add_to_view(store, definitions, at, &head, reader, &mut row.item)?;
+        }
         Ok((place, row))
     });
     Ok(Page { rows: found.into_iter().collect::<Result<_, Fatal>>()?, more: None })

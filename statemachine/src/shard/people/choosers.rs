@@ -1,4 +1,5 @@
-//! Who has chosen the assignee of an approval. With `second_person` in the bindings, these people cannot decide it.
+//! Who has chosen the assignee of an approval or an escalation. With `second_person` in the bindings, these people cannot approve, or
+//! release a call.
 //!
 //! The rule is checked at the decision, so it does not matter how the approval has reached her: through a group, another address or a
 //! deputy. For example, Olga gives an approval to a group, and joins that group later. She can approve only after another person has
@@ -17,11 +18,11 @@ use crate::store::{Fatal, Read};
 
 /// Their identity ids and addresses. Until a reassignment, it is the person who entered the assignee in the run's data.
 pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Vec<String>, Fatal> {
-    let Some(key) = key(head, process, step) else { return Ok(Vec::new()) };
+    let Some(key) = key(store, head, process, step)? else { return Ok(Vec::new()) };
     if let Some(names) = read::row(store, &key)? {
         return Ok(names);
     }
-    match process.steps[step].person() {
+    match process.steps[step].person().filter(|_| is_approval(process, step)) {
         Some(Assignee::Path(DataPath::Input(_))) => requester(store, head),
         Some(Assignee::Path(DataPath::Output { step: source, .. })) => {
             let Some(completion) = head.steps[*source].current else { return Ok(Vec::new()) };
@@ -34,7 +35,7 @@ pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIn
 
 /// For a reassignment. Its author is the second person for the earlier choosers.
 pub(crate) fn replace(change: &mut Change, step: StepIndex, names: &[String]) -> Result<(), Fatal> {
-    if let Some(key) = key(&change.head, change.process(), step)
+    if let Some(key) = key(change.store, &change.head, change.process(), step)?
         && read::feature_level(change.store)? >= FeatureLevels::CHOOSERS
     {
         change.rows.put(&key, codec::encode(&names));
@@ -53,7 +54,9 @@ pub(crate) fn add(change: &mut Change, step: StepIndex, names: &[String]) -> Res
     replace(change, step, &all)
 }
 
-fn key(head: &Head, process: &Process, step: StepIndex) -> Option<Key> {
-    let item = head.steps[step].item.as_ref().filter(|_| is_approval(process, step))?;
-    Some(Key::Choosers { run: head.run, item: item.number })
+fn key(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Option<Key>, Fatal> {
+    let Some(item) = &head.steps[step].item else { return Ok(None) };
+    let has_choosers = is_approval(process, step)
+        || (item.escalation.is_some() && read::feature_level(store)? >= FeatureLevels::QUESTIONS);
+    Ok(has_choosers.then_some(Key::Choosers { run: head.run, item: item.number }))
 }

@@ -2,6 +2,7 @@
 
 use agentprocess::json::Object;
 use quorate_proto::WorkItemId;
+use quorate_proto::question::Answer;
 
 use crate::shard::audit::{act, step_id};
 use crate::shard::run::data::set_if_some;
@@ -39,12 +40,11 @@ pub fn closed_item(
             if let (Some(step), None) = (step, open) {
                 let mut fields = Object::new();
                 fields.set("at", row.at.to_string()).set("by", row.by.as_str());
-                let skip_note = row.events.iter().find_map(skip_note);
-                let what = act(event).map_or("withdrawn", |(what, _)| what);
-                fields.set("what", if skip_note.is_some() { "skipped" } else { what });
+                let (answer, said) = row.events.iter().find_map(special_answer).unzip();
+                fields.set("what", answer.unwrap_or_else(|| act(event).map_or("withdrawn", |(what, _)| what)));
                 let step = u32::try_from(step).ok().and_then(|step| step_id(&definition.process, step));
                 set_if_some(&mut fields, "step", step);
-                set_if_some(&mut fields, "note", skip_note.or_else(|| note(event)));
+                set_if_some(&mut fields, "note", said.or_else(|| note(event)));
                 return Ok(Some(fields));
             }
             step = open;
@@ -53,9 +53,15 @@ pub fn closed_item(
     Ok(None)
 }
 
-fn skip_note(event: &Event) -> Option<&str> {
+/// The name and the note of an answer that the event which closes the item does not tell.
+fn special_answer(event: &Event) -> Option<(&'static str, &str)> {
+    if let Event::Answered { answer, .. } = event {
+        let given = &answer.0;
+        let name = if given.needs_second_person { "answered" } else { given.answer.as_str() };
+        return (given.needs_second_person || given.answer == Answer::MadeByHand).then_some((name, &given.note));
+    }
     let Event::Tool { event, .. } = event else { return None };
-    if let ToolEvent::Skipped { note, .. } = &**event { Some(note) } else { None }
+    if let ToolEvent::Skipped { note, .. } = &**event { Some(("skipped", note)) } else { None }
 }
 
 fn note(event: &Event) -> Option<&str> {

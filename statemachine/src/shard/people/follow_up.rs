@@ -16,7 +16,7 @@ use crate::shard::event::{Event, Record, ToolEvent};
 use crate::shard::head::{Head, Pointer};
 use crate::shard::journal::Journal;
 use crate::shard::keys::Key;
-use crate::shard::limits::verdict::stops_action;
+use crate::shard::questions::released::notes::stops_action;
 use crate::shard::run::notices::Receivers;
 use crate::shard::storage::read;
 use crate::shard::tools::calls::CallKind;
@@ -67,14 +67,17 @@ impl FollowUp {
 
     /// `before` is the run before the change that has this event.
     fn add_event(&mut self, store: &dyn Read, before: &Head, event: &Event) -> Result<(), Fatal> {
-        if matches!(event, Event::Escalated { by, note, .. } if by == SERVER && stops_action(note)) {
+        if matches!(event, Event::Asked { question, .. } if question.0.stopped_action().is_some())
+            || matches!(event, Event::Escalated { by, note, .. } if by == SERVER && stops_action(note))
+        {
             return Ok(());
         }
         let has_progress =
             |step: &u32| before.steps[*step as usize].claim.as_ref().is_some_and(|it| it.progress.is_some());
         if let Event::LeaseEnded { step } | Event::ClaimEnded { step, .. } = event {
             self.interrupted.insert(*step);
-        } else if let Event::GivenBack { step, .. } | Event::Escalated { step, .. } = event {
+        } else if let Event::GivenBack { step, .. } | Event::Escalated { step, .. } | Event::Asked { step, .. } = event
+        {
             self.interrupted.extend(has_progress(step).then_some(*step));
         } else if let Event::Completed { step, record, .. } = event
             && self.interrupted.remove(step)

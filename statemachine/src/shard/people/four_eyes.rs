@@ -14,7 +14,6 @@ use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId, share_name};
 
 use super::{choosers, marks};
 use crate::key_bytes::range;
-use crate::shard::refuse::{self, CommandError};
 use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -118,7 +117,7 @@ impl Excluded {
             }
         }
         // Last, so that a reason which outlasts a reassignment is found first.
-        if second_person {
+        if second_person && is_approval(process, step) {
             let names = choosers::get(store, head, process, step)?;
             people.extend((!names.is_empty()).then_some((names, Reason::Chooser)));
         }
@@ -130,6 +129,12 @@ impl Excluded {
         let Some(head) = read::any_head(store, item.run)? else { return Ok(Self::default()) };
         let Some((step, _)) = head.open_item(item.number) else { return Ok(Self::default()) };
         Self::of(store, &head, &definitions.of(store, &head)?.process, step)
+    }
+
+    #[must_use]
+    pub(crate) fn without_approvers(mut self) -> Self {
+        self.0.retain(|(_, reason)| !matches!(reason, Reason::Approver(_)));
+        self
     }
 
     pub fn is_empty(&self) -> bool {
@@ -158,20 +163,6 @@ pub(crate) fn requester(store: &dyn Read, head: &Head) -> Result<Vec<String>, Fa
         names.push(person.to_owned());
     }
     Ok(names)
-}
-
-fn is_requester(store: &dyn Read, head: &Head, caller: &Caller) -> Result<bool, Fatal> {
-    Ok(share_name(&requester(store, head)?, caller.own_names()))
-}
-
-/// In a protected process, the requester cannot settle, repeat or skip a call of her run. `advice` ends the refusal.
-pub(crate) fn check_protection(change: &Change, caller: &Caller, advice: &str) -> Result<(), CommandError> {
-    let Change { store, head, .. } = change;
-    if rules::get(*store, &head.org, &head.process)?.controls.protected && is_requester(*store, head, caller)? {
-        let message = format!("You have started this run, and its process is protected. {advice}");
-        return Err(refuse::forbidden(&message).into());
-    }
-    Ok(())
 }
 
 /// Who has approved or done a step. Nobody has after a rejection.

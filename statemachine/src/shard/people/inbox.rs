@@ -13,6 +13,7 @@ use quorate_proto::{CallerKind, Inbox, InboxEscalation, InboxItem, InboxQuery, W
 use super::decidable;
 use super::subject::{shorten, subject};
 use crate::shard::lists::search_terms::{fold, folded_inputs};
+use crate::shard::questions::note;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Assigned, Head, Pointer};
@@ -119,6 +120,9 @@ fn escalation(journal: &Journal, place: Pointer) -> Result<InboxEscalation, Fata
     let (note, by_check) = journal.find(place, |event, _| {
         if let Event::Escalated { note, .. } = event {
             return Some((note.clone(), false));
+        }
+        if let Event::Asked { question, .. } = event {
+            return Some((note::of(&question.0), false));
         }
         if let Event::CheckEscalated(check) = event { Some((check.issues.join("; "), true)) } else { None }
     })?;

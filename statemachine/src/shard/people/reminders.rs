@@ -38,7 +38,7 @@ pub struct Reminder {
 }
 
 /// The reminders of an item that nobody decides, in their order. People are also told when an item becomes overdue, but not by a
-/// reminder ([`crate::shard::settle`]).
+/// reminder ([`crate::shard::catch_up`]).
 pub fn schedule(opened: Timestamp, due: Option<Timestamp>) -> Vec<Reminder> {
     let reminder =
         |from: Timestamp, days: u64, to_operators| Reminder { at: from.plus(Span(days * DAY.0)), to_operators };

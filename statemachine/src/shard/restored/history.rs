@@ -115,6 +115,12 @@ impl History {
             self.acts.push(format!("{id}: {called}"));
             self.doubt(id, &called);
         }
+        if let ToolEvent::MadeByHand { call: ToolCall { tool, .. }, .. } = event {
+            let text = format!("an action of {tool} was made by hand by {by}");
+            self.items.push((UndoneKind::Decision, *at, format!("{id}: {text}")));
+            self.acts.push(format!("{id}: {text} at {at}"));
+            self.doubt(id, &format!("{text} at {at}"));
+        }
         if let ToolEvent::Settled { number, settlement, .. } = event {
             let text = format!("{id}: call {number}: {}, by {by}", settlement.answer.as_str());
             self.acts.push(format!("{text} at {at}"));

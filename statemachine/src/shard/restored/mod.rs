@@ -15,14 +15,16 @@ pub(crate) mod table;
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::StepIndex;
+use quorate_proto::question::{Answer, QuestionKind};
 use quorate_proto::{FeatureLevels, Refusal, RunId, codec};
 use serde::{Deserialize, Serialize};
 
 pub use self::doubt::Doubt;
-pub(crate) use self::doubt::awaits_confirmation;
+use super::questions::ask::ask;
+use super::questions::released::subjects;
 use super::refuse;
 use super::run::advance::position;
-use super::run::change::{Change, SERVER};
+use super::run::change::Change;
 use super::run::event::Event;
 use super::run::head::{StepHead, StepState};
 use super::storage::keys::Key;
@@ -68,8 +70,19 @@ fn has_confirmations(store: &dyn Read) -> Result<bool, Fatal> {
     Ok(read::feature_level(store)? >= FeatureLevels::CONFIRMATIONS)
 }
 
+fn has_questions(store: &dyn Read) -> Result<bool, Fatal> {
+    Ok(read::feature_level(store)? >= FeatureLevels::QUESTIONS)
+}
+
 fn is_with_agents(step: &StepHead) -> bool {
     matches!(step.state, Some(StepState::Ready | StepState::Claimed))
+}
+
+/// The steps that a confirmation lets write. A run without any has its first step here, so that the caller's rights are still checked.
+pub(super) fn confirmed_steps(change: &Change, doubts: &Doubts) -> Vec<StepIndex> {
+    let confirmable = doubts.steps.iter().filter(|(_, doubt)| !doubt.needs_check());
+    let steps: Vec<_> = confirmable.filter_map(|(id, _)| change.process().step_index(id)).collect();
+    if steps.is_empty() { vec![0] } else { steps }
 }
 
 /// Whether a return of this step would let it write, which only an owner may allow.
@@ -106,8 +119,11 @@ pub(super) fn escalate_doubts(change: &mut Change, is_new: bool) -> Result<(), F
             continue;
         }
         if is_with_agents(&change.head.steps[index]) {
-            let group = change.version()?.escalations;
-            change.emit(Event::Escalated { step, by: SERVER.to_owned(), note: doubt.note.clone(), group })?;
+            if has_questions(change.store)? {
+                ask(change, index, doubt.question())?;
+            } else {
+                subjects::escalate(change, index, doubt.note.clone())?;
+            }
             doubt.is_shown = true;
         }
         doubts.steps.insert(id, doubt);
@@ -125,8 +141,22 @@ pub(super) fn escalate_doubts(change: &mut Change, is_new: bool) -> Result<(), F
 
 fn is_answered(change: &Change, step: u32, doubt: &Doubt) -> Result<bool, Fatal> {
     let events = || change.journal.pending.iter().flat_map(|(_, row)| &row.events);
-    let is_returned = events().any(|event| matches!(event, Event::Returned { step: of, .. } if *of == step));
-    let is_completed = events().any(|event| matches!(event, Event::Completed { step: of, .. } if *of == step));
+    let has_answer = |wanted: Answer| {
+        events().any(|event| {
+            let Event::Answered { step: of, answer, .. } = event else { return false };
+            let is_about_restore =
+                matches!(answer.0.question[..], [QuestionKind::RestoredRun | QuestionKind::RestoredStep]);
+            *of == step && is_about_restore && answer.0.answer == wanted
+        })
+    };
+    let (is_returned, is_completed) = if has_questions(change.store)? {
+        (has_answer(Answer::Return), has_answer(Answer::Complete))
+    } else {
+        (
+            events().any(|event| matches!(event, Event::Returned { step: of, .. } if *of == step)),
+            events().any(|event| matches!(event, Event::Completed { step: of, .. } if *of == step)),
+        )
+    };
     if doubt.needs_check() || !has_confirmations(change.store)? {
         return Ok(doubt.is_shown && (is_returned || is_completed));
     }

@@ -2,12 +2,17 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use quorate_proto::{Page, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
+use quorate_proto::question::Answer;
+use quorate_proto::{Caller, Page, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
 
-use super::{Doubts, lost};
+use super::{Doubts, confirmed_steps, lost};
 use crate::digest::key_after;
 use crate::shard::access::Sight;
 use crate::shard::lists::search;
+use crate::shard::questions::pending::PendingQuestion;
+use crate::shard::questions::respondent::Respondent;
+use crate::shard::rules;
+use crate::shard::run::change::Change;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
@@ -25,6 +30,7 @@ pub(crate) fn page(
     definitions: &Definitions,
     (org, sight): (&str, Option<&Sight>),
     filter: &RestoredFilter,
+    reader: Option<&Caller>,
     (after, limit): (Option<&WorkKey>, usize),
     at: Timestamp,
 ) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
@@ -56,7 +62,7 @@ pub(crate) fn page(
             }
             rows.push((
                 WorkKey { since: Timestamp(0), run, position: 0 },
-                item(store, definitions, &head, &doubts, at)?,
+                item(store, definitions, &head, &doubts, reader, at)?,
             ));
         }
     }
@@ -67,6 +73,7 @@ fn item(
     definitions: &Definitions,
     head: &Head,
     doubts: &Doubts,
+    reader: Option<&Caller>,
     at: Timestamp,
 ) -> Result<WorkListItem, Fatal> {
     let steps = doubts.steps.iter().map(|(id, doubt)| {
@@ -79,6 +86,21 @@ fn item(
     fields.set("key", lost::business_key(store, head, &Journal::new(store, head.run))?);
     fields.set("steps", steps.collect::<Vec<_>>());
     fields.set("backup", doubts.facts().into_iter().map(Value::from).collect::<Vec<_>>());
+    if let Some(reader) = reader {
+        fields.set("refused", refusal(&Change::open(store, definitions, head.clone(), at)?, doubts, reader)?);
+    }
     let item = Value::from(fields);
     Ok(WorkListItem { bytes: data::value_bytes(&item), item })
+}
+
+/// Why the reader may not confirm the run.
+fn refusal(change: &Change, doubts: &Doubts, reader: &Caller) -> Result<Option<String>, Fatal> {
+    let rules = rules::get(change.store, &change.head.org, &change.head.process)?;
+    for step in confirmed_steps(change, doubts) {
+        let pending = PendingQuestion::of_restored_step(step);
+        if let Err(refusal) = Respondent::new(change, &rules, &pending, reader)?.permit(Answer::Confirm) {
+            return Ok(Some(refusal.message));
+        }
+    }
+    Ok(None)
 }

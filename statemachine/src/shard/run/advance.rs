@@ -140,7 +140,7 @@ fn start_person(
 }
 
 /// Who may decide a person step's work item. `None` if the run's data names nobody.
-fn assignee(change: &Change, person: &Assignee) -> Result<Option<Assigned>, Fatal> {
+pub(crate) fn assignee(change: &Change, person: &Assignee) -> Result<Option<Assigned>, Fatal> {
     match person {
         Assignee::Role(role) => match change.version()?.roles.get(role) {
             Some(group) => Ok(Some(Assigned::Group(group.clone()))),

@@ -4,7 +4,9 @@ use agentprocess::EvidenceKind;
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::Principal;
+use quorate_proto::codec::Named;
 use quorate_proto::comment::Comment;
+use quorate_proto::question::{GivenAnswer, Question};
 use quorate_proto::tools::{CallResult, Settlement, ToolCall, ToolRules};
 use quorate_proto::{Attempt, ClientInfo, Report};
 use serde::{Deserialize, Serialize};
@@ -61,7 +63,7 @@ pub enum Event {
     LeaseEnded { step: u32 },
     /// Submitted work was not accepted. Only its issues are kept (HANDOFF-UNCHANGED).
     Refused { step: u32, issues: Vec<String> },
-    /// The holder or an operator escalated the step to a group of people.
+    /// The holder or an operator escalated the step to a group of people. Below feature level 6, the server does so with its questions.
     Escalated { step: u32, by: String, note: String, group: String },
     /// Submitted work waits for its evaluation (CHK-LEASE). `call` is the fingerprint of the call.
     EvaluationStarted { step: u32, call: [u8; 32], until: Timestamp },
@@ -143,6 +145,10 @@ pub enum Event {
     Restored { summary: String, undone: Vec<String> },
     /// An owner has confirmed the run after a restore.
     Confirmed { note: String },
+    /// The server gave the step to people. It replaces a work item that the step has. Since feature level 6, like the next one.
+    Asked { step: u32, to: Assigned, question: Box<Named<Question>> },
+    /// A person answered a question about calls. The events around it are the effect. `rules` is for auditors.
+    Answered { step: u32, answer: Box<Named<GivenAnswer>>, rules: Object },
 }
 
 /// These change no head and no run data.
@@ -216,13 +222,21 @@ pub enum ToolEvent {
     Fixed {
         actions: Vec<u32>,
     },
-    /// The work item of an approval has opened.
+    /// The work item of an approval has opened, or that of a question which can release calls.
     Shown(Shown),
     /// A person has skipped an action that the server had stopped before its call.
     Skipped {
         action: u32,
         tool: String,
         note: String,
+    },
+    /// `Begun` for an action that a person has made outside of Quorate. `reference` is its result. Since feature level 6.
+    MadeByHand {
+        number: u32,
+        call: ToolCall,
+        key: String,
+        rule: Option<Object>,
+        reference: String,
     },
 }
 

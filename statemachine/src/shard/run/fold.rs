@@ -61,9 +61,10 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             Some(at)
         }
         Event::Escalated { step, group, .. } => {
-            escalate(head, *step, (pointer, at), group)?;
+            escalate(head, *step, (pointer, at), Assigned::Group(group.clone()))?;
             Some(at)
         }
+        Event::Asked { step, to, .. } => escalate(head, *step, (pointer, at), to.clone()).map(|()| Some(at))?,
         Event::Returned { step, .. } => {
             return_step(head, *step, pointer, at)?;
             Some(at)
@@ -109,6 +110,7 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
         | Event::SampleEnded { .. }
         | Event::Restored { .. }
         | Event::Confirmed { .. }
+        | Event::Answered { .. }
         | Event::ReaderRemoved { .. } => None,
         Event::Blocked { step, .. } => block(head, *step, at).map(|()| Some(at))?,
         Event::GivenBack { step, note } => give_back(head, *step, note.as_ref().map(|_| pointer)).map(|()| Some(at))?,
@@ -257,16 +259,16 @@ fn refuse_work(step: &mut StepHead, issues: Pointer, check: Option<Pointer>) {
     *places.1 = check.or(*places.1);
 }
 
-/// Gives a step to a group of people. An operator can escalate a step that nobody has claimed.
-fn escalate(head: &mut Head, step: u32, (pointer, at): (Pointer, Timestamp), group: &str) -> Result<(), Fatal> {
+/// Gives a step to people. An operator can escalate a step that nobody has claimed, and the server can ask a second person.
+fn escalate(head: &mut Head, step: u32, (pointer, at): (Pointer, Timestamp), to: Assigned) -> Result<(), Fatal> {
     let escalated = step_mut(head, step)?;
     if escalated.state == Some(StepState::Ready) {
         escalated.state = Some(StepState::Waiting);
         escalated.fires = None;
-    } else {
+    } else if escalated.item.is_none() {
         end_claim(head, step, StepState::Waiting)?;
     }
-    open_item(head, step, at, (Assigned::Group(group.to_owned()), Some(pointer), None))
+    open_item(head, step, at, (to, Some(pointer), None))
 }
 
 /// Gives a step to the people who decide about unsure work.

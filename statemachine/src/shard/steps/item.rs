@@ -5,6 +5,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{EvidenceKind, Next, Process, StepKind, Work};
 
 use crate::shard::actions::plan;
+use crate::shard::questions::note;
 use crate::shard::run::change::SERVER;
 use crate::shard::run::data;
 use crate::shard::run::event::{Event, Record};
@@ -174,6 +175,9 @@ pub(crate) fn escalation(place: Pointer, journal: &Journal) -> Result<Value, Fat
     let escalation = |event: &Event, at| {
         if let Event::Escalated { note, by, .. } = event {
             return Some((signed_note(note, by, at), None));
+        }
+        if let Event::Asked { question, .. } = event {
+            return Some((signed_note(&note::of(&question.0), SERVER, at), None));
         }
         let Event::CheckEscalated(check) = event else { return None };
         Some((signed_note(&check_note(&check.issues), SERVER, at), Some((check.clone(), at))))

@@ -47,6 +47,7 @@ fn last_of_claim(journal: &Journal, position: u32, end: Pointer) -> Result<Optio
                 Event::Claimed { step, .. }
                 | Event::Reached { step, .. }
                 | Event::Escalated { step, .. }
+                | Event::Asked { step, .. }
                 | Event::LeaseEnded { step }
                 | Event::GivenBack { step, .. }
                 | Event::ClaimEnded { step, .. }

@@ -19,6 +19,8 @@ use crate::rights;
 use crate::shard::access::{Sight, processes_in, readers};
 use crate::shard::lists::list::listed_head;
 use crate::shard::lists::search;
+use crate::shard::questions::offers;
+use crate::shard::run::change::Change;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
@@ -350,6 +352,9 @@ fn item(
     fields.set("handoff", handoff(&state.handoff, &journal)?);
     let escalated = state.item.as_ref().and_then(|item| item.escalation);
     fields.set("escalation", escalated.map(|place| escalation(place, &journal)).transpose()?);
+    if escalated.is_some() {
+        offers::add_to_row(&Change::open(store, definitions, head.clone(), at)?, position, &mut fields)?;
+    }
     let item = Value::from(fields);
     Ok(WorkListItem { bytes: data::value_bytes(&item), item })
 }

@@ -175,7 +175,9 @@ rows! {
     0x4b Plain ActionNumber { run: RunId, digest: [u8; 16] },
     /// The calls of an earlier action, like `ToolCalls`. Their numbers follow `offset`; since feature level 5.
     0x4c Plain PastCalls { run: RunId, position: u32, offset: u32 },
-    /// The names of those who chose the assignee of an approval (`Vec<String>`); since feature level 5.
+    /// What people have allowed by their answers (`Named<Vec<Granted>>`); since feature level 6.
+    0x4d Rare Waivers { run: RunId },
+    /// The names of those who chose the assignee of a work item (`Vec<String>`); since feature level 5.
     0x4f Rare Choosers { run: RunId, item: u32 },
     /// Nothing.
     0x50 Queue Timer { at: Timestamp, run: RunId, position: u32, kind: TimerKind },
@@ -245,6 +247,8 @@ rows! {
     0xc2 Queue CounterHold { id: UseId },
     /// Nothing; when a use stops counting.
     0xc3 Queue CounterExpiry { until: Timestamp, id: UseId },
+    /// `Named<LateUse>`, in the shard of its run, until its counter has it; since feature level 6.
+    0xc4 Rare LateUse { id: UseId },
     /// The fields of an audit entry about a call that outlast an erasure (JSON object); since feature level 5.
     0xd0 Plain CallEntry { run: RunId, revision: u64 },
     /// `ListedCall`, by the revision in which the call began or was refused; since feature level 5.

@@ -8,6 +8,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::shard::Write;
 use quorate_proto::{RunId, codec};
 
+use crate::shard::catch_up::catch_up;
 use crate::shard::command::run_of;
 use crate::shard::finish::finish;
 use crate::shard::run::advance::position;
@@ -16,7 +17,6 @@ use crate::shard::run::event::{Event, JournalRow};
 use crate::shard::run::fold::fold;
 use crate::shard::run::head::{Head, Pointer, StepHead};
 use crate::shard::run::journal::Journal;
-use crate::shard::settle::settle;
 use crate::shard::steps::stuck;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
@@ -65,7 +65,7 @@ pub(crate) fn record_event(
     let head = read::any_head(store, run)?.ok_or_else(|| Fatal(format!("run {run} is gone")))?;
     let mut change = Change::open(store, definitions, head, at)?;
     change.emit(event)?;
-    settle(&mut change)?;
+    catch_up(&mut change)?;
     finish(change, by)?.apply(store);
     Ok(())
 }

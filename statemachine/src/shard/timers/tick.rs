@@ -3,11 +3,11 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::RunId;
 
+use crate::shard::catch_up::catch_up;
 use crate::shard::finish::finish;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::gates;
 use crate::shard::run::timer::first_due;
-use crate::shard::settle::settle;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::ranges::timer_range;
@@ -33,7 +33,7 @@ pub(crate) fn fire_timers_of(
     }
     let mut change = Change::open(store, definitions, head, at)?;
     // A gate that has closed can take the timer away.
-    let fired = settle(&mut change)?.max(gates::weight(&change, TIMERS_PER_ENTRY_MAX)?);
+    let fired = catch_up(&mut change)?.max(gates::weight(&change, TIMERS_PER_ENTRY_MAX)?);
     finish(change, SERVER)?.apply(store);
     Ok(fired)
 }

@@ -30,12 +30,13 @@ pub struct CallRow {
     pub(crate) identity: String,
     /// Tells the idempotency keys of such calls apart.
     pub(crate) effect: u32,
-    /// Identity id of the agent.
+    /// Identity id of the agent, or of the person who has made it by hand.
     pub(crate) by: String,
     pub(crate) begun: u64,
+    /// Read this and the next field through [`Self::state`].
     pub(crate) ended: Option<(CallOutcome, u64)>,
     /// When a person first let it no longer count.
-    pub(crate) freed: Option<u64>,
+    pub(super) freed: Option<u64>,
     pub(crate) round: Round,
     /// False once its claim has ended and the round goes on.
     pub(crate) is_of_claim: bool,
@@ -60,10 +61,10 @@ pub(crate) struct CallDetails {
     pub(crate) seen_in: Option<u32>,
     /// The exit status of its program.
     pub(crate) status: Option<u8>,
-    /// When a person said that it happened.
-    pub(crate) confirmed: Option<u64>,
+    /// When a person said that it happened, or made it by hand.
+    pub(super) confirmed: Option<u64>,
     /// A person has freed it, and then its agent has reported that it is done.
-    pub(crate) counts_again: bool,
+    pub(super) counts_again: bool,
     /// The names of the first of two people who want a second effect.
     pub(crate) asked_by: Vec<String>,
     /// Whether it has a row [`Key::UnsettledCall`].
@@ -99,17 +100,33 @@ impl Round {
     }
 }
 
+/// The identity id of the agent that has claimed the step.
+pub(crate) fn holder<'a>(change: &'a Change, step: StepIndex) -> Result<&'a str, Fatal> {
+    let claim = change.head.steps[step].claim.as_ref();
+    Ok(&claim.ok_or_else(|| Fatal("a tool call without a claim".to_owned()))?.holder)
+}
+
 impl CallRow {
     /// The row of a call that the holder of the step asks for, with the key of a first effect.
-    pub(crate) fn new(
+    pub(crate) fn of_holder(
         change: &Change,
         step: StepIndex,
         rules: &ToolRules,
         call: &ToolCall,
         in_try: Option<Try>,
     ) -> Result<Self, Fatal> {
+        Self::new(change, step, rules, call, in_try, holder(change, step)?)
+    }
+
+    pub(crate) fn new(
+        change: &Change,
+        step: StepIndex,
+        rules: &ToolRules,
+        call: &ToolCall,
+        in_try: Option<Try>,
+        by: &str,
+    ) -> Result<Self, Fatal> {
         let state = &change.head.steps[step];
-        let claim = state.claim.as_ref().ok_or_else(|| Fatal("a tool call without a claim".to_owned()))?;
         let rule = rules.rule(&change.process().steps[step].id, &call.tool);
         let place = (change.head.run, position(step)?);
         let kind = match rule {
@@ -121,7 +138,7 @@ impl CallRow {
             tool: call.tool.clone(),
             identity: conceal::identity(place, call, rule),
             effect: 1,
-            by: claim.holder.clone(),
+            by: by.to_owned(),
             begun: change.head.revision + 1,
             ended: None,
             freed: None,
@@ -148,31 +165,6 @@ impl CallRow {
     /// Compares like [`key`](Self::key).
     pub(crate) fn key_parts(&self) -> (&str, u32) {
         (&self.identity, self.effect)
-    }
-
-    /// What is known, from its agent or from a person.
-    pub(crate) fn outcome(&self) -> CallOutcome {
-        match self.details.confirmed {
-            Some(_) => CallOutcome::Done,
-            None => self.ended.map_or(CallOutcome::Unknown, |(outcome, _)| outcome),
-        }
-    }
-
-    /// The revision that has its result. What the tool has answered is worth more than a person's reference.
-    pub(crate) fn recorded(&self) -> Option<u64> {
-        match self.ended {
-            Some((CallOutcome::Done, revision)) => Some(revision),
-            other => self.details.confirmed.or(other.map(|(_, revision)| revision)),
-        }
-    }
-
-    pub(crate) fn is_freed(&self) -> bool {
-        self.freed.is_some() && !self.details.counts_again
-    }
-
-    /// Whether it may have had an effect that nobody has written off.
-    pub(crate) fn counts(&self) -> bool {
-        !self.is_freed() && self.outcome() != CallOutcome::NotMade
     }
 
     pub(crate) fn is_of_present_claim(&self, step: &StepHead) -> bool {
@@ -347,7 +339,8 @@ impl Calls {
         assert!(self.rows.is_sorted_by(|one, next| one.begun < next.begun), "calls are out of order");
         for row in &self.rows {
             assert!(row.begun <= revision, "a call has no event: {row:?}");
-            let events = [row.ended.map(|(_, ended)| ended), row.freed, row.details.confirmed];
+            let events =
+                [row.ended.map(|(_, ended)| ended), row.freed, row.details.confirmed.filter(|at| *at != row.begun)];
             for later in events.into_iter().flatten() {
                 assert!(row.begun < later && later <= revision, "the events of a call are out of order: {row:?}");
             }

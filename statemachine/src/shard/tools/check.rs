@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{StepIndex, truncate_for_issue};
+use quorate_proto::FeatureLevels;
 use quorate_proto::condition::{at, split_path};
 use quorate_proto::controls::Gates;
 use quorate_proto::tools::{Approved, CallOutcome, CallResult, ToolCall, ToolRule, ToolRules, Try};
@@ -14,7 +15,9 @@ use super::repeats::{self, Plan};
 use super::{CallRow, Calls, view};
 use crate::shard::actions::{judge, plan, shown};
 use crate::shard::run::change::Change;
+use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// In all attempts of a step, also those that no longer count.
@@ -54,12 +57,18 @@ pub(crate) fn permission(
         Ok(values) => values,
         Err(why) => return Ok(Permission::Refused(format!("{why} Escalate the step."))),
     };
-    let row = CallRow::new(change, step, rules, call, in_try)?;
-    let plan = if calls.has_details {
-        repeats::plan(calls, &row, in_try, rule.calls == Some(1))
+    let row = CallRow::of_holder(change, step, rules, call, in_try)?;
+    let is_single = rule.calls == Some(1);
+    let mut plan = if calls.has_details {
+        repeats::plan(calls, &row, in_try, is_single, &BTreeSet::new())
     } else {
         repeats::plan_at_level_4(calls, &row, &change.head.steps[step])
     };
+    let has_way_out =
+        matches!(plan, Plan::Ambiguous(_)) && read::feature_level(change.store)? >= FeatureLevels::QUESTIONS;
+    if has_way_out && in_try.is_none() {
+        plan = repeats::plan(calls, &row, in_try, is_single, &refused_in_claim(change, calls)?);
+    }
     let reason = match plan {
         Plan::Make { identity, effect } => {
             let row = CallRow { identity, effect, ..row };
@@ -74,6 +83,13 @@ pub(crate) fn permission(
             format!("An earlier try has made this call, and {}", what_became(change, calls, number)?)
         }
         Plan::Unsettled(number) => format!("It repeats call {number}, and {}", what_became(change, calls, number)?),
+        // Asking for it again would change nothing.
+        Plan::Ambiguous(number) if has_way_out && calls.get(number).is_some_and(|old| !old.state().is_done()) => {
+            format!(
+                "It differs from call {number} only in free arguments, so it may be a repeat. An owner must say whether call {number} \
+             happened. Escalate the step."
+            )
+        }
         Plan::Ambiguous(number) => format!(
             "It differs from call {number} only in free arguments, so it may be a repeat. If you mean a further call, ask for call \
              {number} again first, with the same arguments. That call was made, and {}",
@@ -81,6 +97,25 @@ pub(crate) fn permission(
         ),
     };
     Ok(Permission::Refused(reason))
+}
+
+/// The digests of the calls that the present claim was refused. An agent without tries gets the result of a repeat in such a refusal.
+fn refused_in_claim(change: &Change, calls: &Calls) -> Result<BTreeSet<String>, Fatal> {
+    let mut digests = BTreeSet::new();
+    for revision in (1..=change.head.revision).rev() {
+        for event in change.journal.row(revision)?.events {
+            if matches!(event, Event::Claimed { step, .. } if step == calls.position) {
+                return Ok(digests);
+            }
+            if let Event::Tool { step, event } = event
+                && let ToolEvent::Refused { call, .. } = *event
+                && step == calls.position
+            {
+                digests.insert(conceal::identity((calls.run, step), &call, None));
+            }
+        }
+    }
+    Ok(digests)
 }
 
 /// `None` if the section `actions` leaves the call to the section `tools`.
@@ -107,7 +142,7 @@ fn of_action_tool(
     if !judge::only_reads(facts, bound.action, call)? {
         return Ok(proposal.map(|_| Permission::Propose));
     }
-    let mut row = CallRow { is_repeatable: true, ..CallRow::new(change, step, rules, call, in_try)? };
+    let mut row = CallRow { is_repeatable: true, ..CallRow::of_holder(change, step, rules, call, in_try)? };
     row.details.kind = CallKind::Read;
     row.effect = calls.last_number() + 1;
     let reason = too_many(calls, &ToolRule::default(), &row);

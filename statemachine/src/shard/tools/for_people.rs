@@ -5,12 +5,17 @@ use std::cmp::Reverse;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{StepIndex, StepKind};
-use quorate_proto::tools::{CallAnswer, CallOutcome, ToolRules};
-use quorate_proto::{RunId, WorkKey};
+use quorate_proto::bindings::RunRules;
+use quorate_proto::call_state::CallState;
+use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::{Caller, RunId, WorkKey};
 
 use super::calls::{CallKind, CallRow, Calls};
 use super::{conceal, unsettled, view};
 use crate::shard::actions::plan::ActionRow;
+use crate::shard::questions::pending::PendingQuestion;
+use crate::shard::questions::respondent::Respondent;
+use crate::shard::rules;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::Head;
@@ -28,6 +33,7 @@ pub(crate) fn of_run(
     definitions: &Definitions,
     (org, run): (&str, RunId),
     only: Option<&(String, u32)>,
+    reader: Option<&Caller>,
     at: Timestamp,
 ) -> Result<Option<Object>, Fatal> {
     let Some(head) = read::head(store, org, run)? else { return Ok(None) };
@@ -49,12 +55,13 @@ pub(crate) fn of_run(
         let id = &definition.process.steps[calls.position as StepIndex].id;
         for (number, row) in calls.numbered() {
             if only.map_or(row.details.kind != CallKind::Read, |(step, call)| step == id && *call == number) {
-                found.push((calls.position, row));
+                found.push((calls.position, number, row));
             }
         }
     }
-    found.sort_by_key(|(_, row)| Reverse((row.details.is_unsettled, row.begun)));
-    let shown = found.iter().take(CALLS_MAX).map(|(position, row)| context.show(*position, row));
+    found.sort_by_key(|(.., row)| Reverse((row.details.is_unsettled, row.begun)));
+    let shown =
+        found.iter().take(CALLS_MAX).map(|(position, number, row)| context.show(*position, *number, row, reader));
     let mut fields = Object::new();
     fields.set("process", head.process.as_str()).set("calls", shown.collect::<Result<Vec<_>, _>>()?);
     let omitted = if only.is_some() { 0 } else { found.len().saturating_sub(CALLS_MAX) + unread };
@@ -72,21 +79,21 @@ pub(crate) fn at_place(
 ) -> Result<Vec<Value>, Fatal> {
     let context = Context::new(store, definitions, head.clone(), at)?;
     let calls = Calls::of_step(store, place.run, place.position)?;
-    let rows = calls.rows.iter().filter(|row| row.details.is_unsettled && row.details.at == place.since);
-    rows.take(CALLS_MAX).map(|row| context.show(place.position, row)).collect()
+    let rows = calls.numbered().filter(|(_, row)| row.details.is_unsettled && row.details.at == place.since);
+    rows.take(CALLS_MAX).map(|(number, row)| context.show(place.position, number, row, None)).collect()
 }
 
 struct Context<'a> {
     /// It is only read.
     change: Change<'a>,
-    rules: ToolRules,
+    rules: RunRules,
     /// The id of each open approval, with the steps that its rejection would rewind.
     reworks: Vec<(String, Vec<u32>)>,
 }
 
 impl<'a> Context<'a> {
     fn new(store: &'a dyn Read, definitions: &Definitions, head: Head, at: Timestamp) -> Result<Self, Fatal> {
-        let rules = super::rules(store, &head.org, &head.process)?;
+        let rules = rules::get(store, &head.org, &head.process)?;
         let change = Change::open(store, definitions, head, at)?;
         let mut reworks = Vec::new();
         for (index, step) in change.process().steps.iter().enumerate() {
@@ -99,18 +106,21 @@ impl<'a> Context<'a> {
         Ok(Self { change, rules, reworks })
     }
 
-    fn show(&self, position: u32, row: &CallRow) -> Result<Value, Fatal> {
+    fn show(&self, position: u32, number: u32, row: &CallRow, reader: Option<&Caller>) -> Result<Value, Fatal> {
         let Change { head, journal, definition, .. } = &self.change;
         let step = definition.process.steps[position as StepIndex].id.as_str();
         let is_running = !row.is_freed() && row.is_running(&head.steps[position as StepIndex]);
         let mut fields = Object::new();
         view::add_details(&mut fields, &view::event_at(journal, row.begun)?);
         let success = fields.get("rule").and_then(Value::as_object).and_then(|rule| rule.get("success"));
-        let outcome = match row.outcome().as_str() {
+        let outcome = match row.outcome() {
             _ if is_running => "running",
-            "done" if row.details.confirmed.is_some() => "happened",
-            "done" if success.is_none() => "answered",
-            other => other,
+            _ if row.state() == CallState::MadeByHand => "made_by_hand",
+            CallOutcome::Done if row.settled_in().is_some() => "happened",
+            CallOutcome::Done if success.is_none() => "answered",
+            other @ (CallOutcome::Done | CallOutcome::Failed | CallOutcome::Unknown | CallOutcome::NotMade) => {
+                other.as_str()
+            }
         };
         fields.remove("rule");
         fields.set("run", head.run.to_string()).set("process", head.process.as_str()).set("step", step);
@@ -121,8 +131,12 @@ impl<'a> Context<'a> {
         fields.set("unsettled", row.details.is_unsettled).set("freed", row.is_freed());
         let is_possible = |answer: &CallAnswer| !is_running && unsettled::check_answer(head, row, *answer).is_ok();
         let answers = [CallAnswer::Happened, CallAnswer::NotHappened, CallAnswer::Again, CallAnswer::Skip];
-        let answers = answers.into_iter().filter(is_possible);
-        fields.set("answers", answers.map(|answer| answer.as_str().into()).collect::<Vec<Value>>());
+        let answers: Vec<_> = answers.into_iter().filter(is_possible).collect();
+        fields.set("answers", answers.iter().map(|answer| answer.as_str().into()).collect::<Vec<Value>>());
+        if let Some(reader) = reader.filter(|_| !answers.is_empty()) {
+            let pending = PendingQuestion::of_call(position as StepIndex, number, row);
+            fields.set("refused", self.refused(&pending, &answers, reader)?);
+        }
         fields.set("againAskedBy", row.details.asked_by.first().filter(|_| !row.is_freed()).map(String::as_str));
         let action = row.details.action.map(|number| ActionRow::of(Facts::of(&self.change), number)).transpose()?;
         let is_skipped = !row.counts() && action.is_some_and(|action| action.is_skipped);
@@ -132,11 +146,24 @@ impl<'a> Context<'a> {
         Ok(fields.into())
     }
 
+    /// Those of the answers that the reader may not give, each with the reason.
+    fn refused(&self, pending: &PendingQuestion, answers: &[CallAnswer], reader: &Caller) -> Result<Object, Fatal> {
+        let respondent = Respondent::new(&self.change, &self.rules, pending, reader)?;
+        let mut refused = Object::new();
+        for answer in answers {
+            if let Err(refusal) = respondent.permit((*answer).into()) {
+                refused.set(answer.as_str(), refusal.message);
+            }
+        }
+        Ok(refused)
+    }
+
     /// What becomes of the same call after a return or a rework.
     fn on_repeat(&self, step: &str, row: &CallRow) -> &'static str {
-        let rule = self.rules.rule(step, &row.tool);
+        let rules = &self.rules.controls.tools;
+        let rule = rules.rule(step, &row.tool);
         let has_rule = rule.is_some() || row.details.kind == CallKind::WithRule;
-        let is_safe = row.is_repeatable && self.rules.is_repeatable(rule, &row.tool);
+        let is_safe = row.is_repeatable && rules.is_repeatable(rule, &row.tool);
         match row.outcome() {
             _ if !row.counts() || !has_rule => "made",
             CallOutcome::Failed | CallOutcome::Unknown if is_safe => "made",

@@ -11,10 +11,12 @@ pub(crate) mod calls;
 pub(crate) mod check;
 pub mod conceal;
 pub(crate) mod for_people;
+mod new_call;
 pub mod receipts;
 mod repeats;
 pub(crate) mod required;
 pub(crate) mod size;
+mod state;
 pub mod success;
 pub(crate) mod twice;
 pub mod unsettled;
@@ -24,30 +26,23 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use quorate_proto::bindings::RunRules;
+use quorate_proto::question::Question;
 use quorate_proto::tools::ToolRules;
 use quorate_proto::{Caller, FeatureLevels, Grant, RunId, codec};
 
 pub use self::calls::CallRow;
 pub(crate) use self::calls::{Calls, Round};
+pub(crate) use self::new_call::NewCall;
+use super::questions::ask::ask;
 use super::refuse::{self, CommandError};
 pub(crate) use super::rules::tools as rules;
-use super::run::advance::position;
-use super::run::change::{Change, SERVER};
+use super::run::change::Change;
 use super::run::event::{Event, ToolEvent};
 use super::run::head::{Head, StepState};
 use super::storage::keys::{Key, Tag};
 use super::storage::read;
 use crate::key_bytes::range;
 use crate::store::{Fatal, Read, Store};
-
-/// The start of the note with which the server escalates a step because of a call.
-const UNKNOWN_NOTE: &str = "The outcome of a call of ";
-const FAILED_NOTE: &str = "A call has failed: ";
-
-/// Whether the server has escalated a step with this note only so that a person settles a call.
-pub(crate) fn is_about_a_call(note: &str) -> bool {
-    note.starts_with(UNKNOWN_NOTE) || note.starts_with(FAILED_NOTE)
-}
 
 pub(crate) fn event(step: u32, event: ToolEvent) -> Event {
     Event::Tool { step, event: Box::new(event) }
@@ -104,8 +99,8 @@ pub(crate) fn after_claim(change: &mut Change, step: StepIndex) -> Result<bool, 
         row.is_of_claim = false;
     }
     calls.store(change);
-    let Some((number, tool)) = unknown else { return Ok(false) };
-    escalate(change, step, number, &tool).map(|()| true)
+    let Some((call, tool)) = unknown else { return Ok(false) };
+    ask(change, step, Question::UnknownCall { call, tool }).map(|()| true)
 }
 
 /// For a step whose gate has opened again. The block has dropped its escalation and its [`Round`], so agents would repeat the calls that
@@ -119,41 +114,7 @@ pub(crate) fn after_block(change: &mut Change, step: StepIndex) -> Result<(), Fa
     if calls.rows.iter().all(|row| row.round.completions != completions) {
         return Ok(());
     }
-    let note = "This step had called tools before a gate blocked it.\nCheck in those systems whether its calls took effect. If they \
-                did, complete this step. If not, give it back to the agents.";
-    give_to_people(change, step, note.to_owned())
-}
-
-pub(crate) fn escalate(change: &mut Change, step: StepIndex, number: u32, tool: &str) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? >= FeatureLevels::OUTCOMES {
-        let note = format!(
-            "{UNKNOWN_NOTE}{tool} is unknown.\nCheck in that system whether call {number} took effect. An owner of the process or an \
-             operator then answers “It happened” or “It did not happen”, and the step goes on."
-        );
-        return give_to_people(change, step, note);
-    }
-    let note = format!(
-        "{UNKNOWN_NOTE}{tool} is unknown.\nCheck in that system whether call {number} took effect. If it did, complete \
-         this step. If not, give it back to the agents. Where the bindings limit the calls, an owner must free this one first: \
-         `quorate runs free-call {} {} {number} --reason TEXT`",
-        change.head.run,
-        change.process().steps[step].id
-    );
-    give_to_people(change, step, note)
-}
-
-/// The later actions of the step wait with it.
-pub(crate) fn escalate_failure(change: &mut Change, step: StepIndex, number: u32, tool: &str) -> Result<(), Fatal> {
-    let note = format!(
-        "{FAILED_NOTE}{tool}.\nThe actions after call {number} wait. An owner of the process or an operator answers “It happened”, \
-         “It did not happen” or “Skip it”. The step then goes on, unless it has one route and all its actions are skipped."
-    );
-    give_to_people(change, step, note)
-}
-
-pub(crate) fn give_to_people(change: &mut Change, step: StepIndex, note: String) -> Result<(), Fatal> {
-    let group = change.version()?.escalations;
-    change.emit(Event::Escalated { step: position(step)?, by: SERVER.to_owned(), note, group })
+    ask(change, step, Question::CallsBeforeBlock {})
 }
 
 /// Refuses submitted work while a call has no outcome.
@@ -218,9 +179,10 @@ pub(crate) fn forget_run(store: &mut dyn Store, run: RunId) -> Result<(), Fatal>
             store.delete(key);
         }
     }
-    let size = Key::CallBytes { run }.encode();
-    if store.get(&size)?.is_some() {
-        store.delete(size);
+    for key in [Key::CallBytes { run }, Key::Waivers { run }].map(|key| key.encode()) {
+        if store.get(&key)?.is_some() {
+            store.delete(key);
+        }
     }
     Ok(())
 }

@@ -30,8 +30,14 @@ impl Plan {
     }
 }
 
-/// `is_single`: the rule allows only one effect.
-pub(super) fn plan(calls: &Calls, new: &CallRow, in_try: Option<Try>, is_single: bool) -> Plan {
+/// `is_single`: the rule allows only one effect. `asked_again` has the digests of the calls that the agent has asked for in vain.
+pub(super) fn plan(
+    calls: &Calls,
+    new: &CallRow,
+    in_try: Option<Try>,
+    is_single: bool,
+    asked_again: &BTreeSet<String>,
+) -> Plan {
     if new.details.kind == CallKind::Read {
         return with_new_key(calls, new);
     }
@@ -60,7 +66,8 @@ pub(super) fn plan(calls: &Calls, new: &CallRow, in_try: Option<Try>, is_single:
         if is_single && is_safe(old) && !is_done {
             return Plan::with_key_of(old);
         }
-        let is_another_call = is_seen(old) && (is_done || is_program);
+        let knows_result = is_done && asked_again.contains(&old.details.digest);
+        let is_another_call = knows_result || (is_seen(old) && (is_done || is_program));
         if !is_another_call {
             return Plan::Ambiguous(number);
         }

@@ -19,7 +19,7 @@ pub(crate) fn is_ruled_out(calls: &Calls) -> bool {
 
 /// Whether a person has written off this call, it was made again, and the first one has then turned out to be done.
 pub(crate) fn was_repeated_in_error(calls: &Calls, number: u32) -> bool {
-    calls.get(number).filter(|row| row.details.counts_again && !row.is_repeatable).is_some_and(|row| {
+    calls.get(number).filter(|row| row.was_freed_in_error() && !row.is_repeatable).is_some_and(|row| {
         calls.rows.iter().any(|other| other.begun > row.begun && other.key_parts() == row.key_parts() && other.counts())
     })
 }

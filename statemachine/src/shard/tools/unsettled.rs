@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
+use quorate_proto::call_state::CallState;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::{Refusal, WorkKey};
 
@@ -27,13 +28,15 @@ pub(crate) fn numbers(calls: &Calls, step: &StepHead) -> BTreeSet<u32> {
         calls.rows.iter().filter(|row| row.outcome() == CallOutcome::Done).map(CallRow::key_parts).collect();
     let is_with_agents = matches!(step.state, Some(StepState::Ready | StepState::Claimed));
     let waits = |row: &CallRow| {
-        if row.is_freed() || row.details.confirmed.is_some() || row.details.kind == CallKind::Read {
-            return false;
-        }
-        if row.outcome() != CallOutcome::Unknown {
-            let stops_actions = row.details.action.is_some() && row.counts() && !done.contains(&row.key_parts());
-            // If it was unsettled, the outcome came late. The step is still with people, and one answer moves it on.
-            return (row.details.is_unsettled || stops_actions) && step.item.is_some();
+        match row.state() {
+            _ if row.details.kind == CallKind::Read => return false,
+            CallState::Happened | CallState::Denied | CallState::WrittenOff | CallState::MadeByHand => return false,
+            CallState::Done | CallState::Failed | CallState::NotMade => {
+                let stops_actions = row.details.action.is_some() && row.counts() && !done.contains(&row.key_parts());
+                // If it was unsettled, the outcome came late. The step is still with people, and one answer moves it on.
+                return (row.details.is_unsettled || stops_actions) && step.item.is_some();
+            }
+            CallState::Unknown => {}
         }
         if row.details.was_decided {
             // With a rule it still counts, and so brings its step back to people.
@@ -130,9 +133,11 @@ pub fn index_rows(store: &dyn Read, head: &Head) -> Result<BTreeSet<Vec<u8>>, Fa
 
 /// The outcome can have arrived, or another owner can have answered, while her page was open.
 pub(crate) fn check_answer(head: &Head, row: &CallRow, answer: CallAnswer) -> Result<(), Refusal> {
-    let is_done = row.outcome() == CallOutcome::Done;
+    let is_done = row.state().is_done();
     let is_settled = match answer {
-        CallAnswer::Happened => row.details.confirmed.is_some() || (is_done && row.is_freed()),
+        CallAnswer::Happened => {
+            matches!(row.state(), CallState::Happened | CallState::MadeByHand | CallState::WrittenOff)
+        }
         CallAnswer::NotHappened | CallAnswer::Again | CallAnswer::Skip => row.is_freed(),
     };
     match answer {

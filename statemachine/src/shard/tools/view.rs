@@ -6,7 +6,7 @@ use agentprocess::Process;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallOutcome, CallResult, ToolCall, ToolRule, ToolRules};
+use quorate_proto::tools::{CallOutcome, CallResult, Settlement, ToolCall, ToolRule, ToolRules};
 use quorate_proto::{Caller, Claim, EventName, Refusal, RunId};
 
 use super::{CallRow, Calls, conceal, receipts};
@@ -42,18 +42,22 @@ pub(crate) fn name(event: &ToolEvent) -> EventName {
         ToolEvent::Fixed { .. } => EventName::ActionsFixed,
         ToolEvent::Shown(_) => EventName::CallsShown,
         ToolEvent::Skipped { .. } => EventName::ActionSkipped,
+        ToolEvent::MadeByHand { .. } => EventName::CallMadeByHand,
     }
 }
 
 pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
     match event {
-        ToolEvent::Begun { number, call, key, rule } => {
+        ToolEvent::Begun { number, call, key, rule } | ToolEvent::MadeByHand { number, call, key, rule, .. } => {
             add_call(fields.set("call", u64::from(*number)), call).set("key", key.as_str());
             if let Some(rule) = rule {
                 fields.set("rule", rule.clone());
             }
             if let Some(action) = rule.as_ref().and_then(|rule| rule.get("action")) {
                 fields.set("action", action.clone());
+            }
+            if let ToolEvent::MadeByHand { reference, .. } = event {
+                fields.set("result", reference.as_str());
             }
         }
         ToolEvent::Ended { number, tool, result } => {
@@ -126,8 +130,10 @@ pub(crate) fn result(journal: &Journal, revision: u64) -> Result<CallResult, Fat
 }
 
 fn result_of(event: ToolEvent) -> Result<CallResult, Fatal> {
-    if let ToolEvent::Settled { settlement, .. } = event {
-        return Ok(CallResult { outcome: CallOutcome::Done, text: settlement.note, is_cut: false });
+    if let ToolEvent::Settled { settlement: Settlement { note: text, .. }, .. }
+    | ToolEvent::MadeByHand { reference: text, .. } = event
+    {
+        return Ok(CallResult { outcome: CallOutcome::Done, text, is_cut: false });
     }
     let ToolEvent::Ended { result, .. } = event else { return Err(Fatal("a call has lost its result".to_owned())) };
     Ok(result)

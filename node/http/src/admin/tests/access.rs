@@ -32,6 +32,7 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "POST /runs/{run}/request-stop",
             "GET /work",
             "POST /work/reassign",
+            "POST /work/{item}/made-by-hand",
             "POST /work/{item}/release",
             "POST /work/{item}/skip-action",
             "POST /work/{item}/take",

@@ -7,7 +7,7 @@ use agentprocess::time::Span;
 use quorate_proto::actions::{ActionRule, Show};
 use quorate_proto::amount::Amount;
 use quorate_proto::condition::Relation;
-use quorate_proto::limits::{Limit, LimitUse};
+use quorate_proto::limits::{AllowedBy, Limit, LimitUse};
 use quorate_proto::tools::ToolRules;
 
 use super::checks::check_pointer;
@@ -27,8 +27,19 @@ const NAME_BYTES_MAX: usize = 64;
 /// Shorter pointers, such as `/id` and `/in`, often differ in one letter.
 const TYPO_BYTES_MIN: usize = 5;
 const PERIOD_MAX: Span = Span(366 * 86_400_000);
-const FIELDS: [&str; 9] =
-    ["once_for", "sum", "from_text", "currency", "at_most", "per", "for_each", "unless_approved", "when_full"];
+const ALLOWED_BY: &str = "nobody, or group:NAME without a space after the colon";
+const FIELDS: [&str; 10] = [
+    "once_for",
+    "sum",
+    "from_text",
+    "currency",
+    "at_most",
+    "per",
+    "for_each",
+    "unless_approved",
+    "when_full",
+    "allowed_by",
+];
 
 fn is_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
@@ -57,17 +68,18 @@ impl Reader<'_> {
                 self.issue(&entry, "each limit needs a name; write limits: { daily: { at_most: 20, per: 1d } }");
             } else if !self.has_split_number(&entry) && self.has_only(&entry, &FIELDS) {
                 let limit = if entry.has("once_for") { self.once(&entry) } else { self.limit_in_period(&entry, show) };
-                all.insert(name.to_owned(), limit);
+                all.insert(name.to_owned(), Limit { allowed_by: self.allowed_by(&entry.get("allowed_by")), ..limit });
             }
         }
         all
     }
 
     fn once(&mut self, node: &Node<'_>) -> Limit {
-        for field in FIELDS.into_iter().filter(|field| *field != "once_for" && node.has(field)) {
+        for field in FIELDS.into_iter().filter(|field| !matches!(*field, "once_for" | "allowed_by") && node.has(field))
+        {
             self.issue(
                 &node.get(field),
-                "once_for takes no other field; remove this, or use for_each with at_most and per",
+                "once_for takes no other field than allowed_by; remove this, or use for_each with at_most and per",
             );
         }
         Limit::once_for(self.counted_values(&node.get("once_for")))
@@ -75,10 +87,7 @@ impl Reader<'_> {
 
     fn limit_in_period(&mut self, node: &Node<'_>, show: &BTreeMap<String, Show>) -> Limit {
         let place = self.required(node, "per", "a period, such as 1d, or write once_for");
-        let period = |value: &Value| Span::parse(value.as_str()?).filter(|per| per.0 > 0 && per.0 <= PERIOD_MAX.0);
-        if place.value.and_then(Value::as_str).is_some_and(|text| ["1m", "3m", "6m", "12m"].contains(&text)) {
-            self.warn(&place, "m stands for minutes; a month is 30d".to_owned());
-        }
+        let per = self.period(&place);
         let place_of_sum = node.get("sum");
         let sum =
             self.text(&place_of_sum).filter(|pointer| self.accept(&place_of_sum, check_pointer(pointer)).is_some());
@@ -96,12 +105,33 @@ impl Reader<'_> {
             from_text: self.flag(&node.get("from_text")).unwrap_or_default(),
             currency: self.single_pointer(&node.get("currency")),
             at_most: self.highest_amounts(node),
-            per: self.typed(&place, "a period from 1m to 366d, in minutes, hours or days; a month is 30d", period),
+            per,
             for_each: self.counted_values(&node.get("for_each")),
             unless_approved: self.flag(&node.get("unless_approved")).unwrap_or_default(),
             waits: self.choice(&node.get("when_full"), &[("ask", false), ("wait", true)]).unwrap_or_default(),
             sum,
+            allowed_by: None,
         }
+    }
+
+    pub(super) fn period(&mut self, node: &Node<'_>) -> Option<Span> {
+        if node.value.and_then(Value::as_str).is_some_and(|text| ["1m", "3m", "6m", "12m"].contains(&text)) {
+            self.warn(node, "m stands for minutes; a month is 30d".to_owned());
+        }
+        let period = |value: &Value| Span::parse(value.as_str()?).filter(|per| per.0 > 0 && per.0 <= PERIOD_MAX.0);
+        self.typed(node, "a period from 1m to 366d, in minutes, hours or days; a month is 30d", period)
+    }
+
+    fn allowed_by(&mut self, node: &Node<'_>) -> Option<AllowedBy> {
+        self.typed(node, ALLOWED_BY, Value::as_str)?;
+        let text = self.name(node)?;
+        if text == "nobody" {
+            return Some(AllowedBy::Nobody);
+        }
+        let group = text.strip_prefix("group:").filter(|group| !group.is_empty() && group.trim() == *group);
+        let group = self.accept(node, group.ok_or_else(|| format!("must be {ALLOWED_BY}")))?;
+        self.accept(node, (self.context.check_group)(group))?;
+        Some(AllowedBy::Group(group.to_owned()))
     }
 
     fn highest_amounts(&mut self, limit: &Node<'_>) -> BTreeMap<String, Amount> {
@@ -191,6 +221,7 @@ pub(super) fn conflict(rules: &ToolRules, new: &ActionRule) -> Option<String> {
             || one.for_each.len() != other.for_each.len()
             || one.at_most != other.at_most
             || one.per != other.per
+            || one.allowed_by != other.allowed_by
     };
     let (name, ..) =
         rules.limits().find(|(name, old, _)| new.limits.get(*name).is_some_and(|new| differs(new, old)))?;
@@ -217,6 +248,9 @@ pub(super) fn common(own: &Limits, other: &Limits) -> Option<Limits> {
         }
         both.per = both.per.max(limit.per);
         both.unless_approved &= limit.unless_approved;
+        if both.allowed_by != limit.allowed_by {
+            both.allowed_by = Some(AllowedBy::Nobody);
+        }
     }
     Some(all).filter(|all| all.len() <= LIMITS_MAX)
 }
@@ -235,17 +269,22 @@ pub(super) fn sentence(rule: &ActionRule, limit: &Limit, format: AnyFormat<'_>) 
         shown.unwrap_or_else(|| place.rsplit(['/', '.']).next().unwrap_or_default().to_owned())
     };
     let values = list(&limit.for_each.iter().map(title).collect::<Vec<_>>());
+    let (person, exception) = match &limit.allowed_by {
+        None => ("a person".to_owned(), ""),
+        Some(AllowedBy::Group(group)) => (format!("a member of {group}"), ""),
+        Some(AllowedBy::Nobody) => ("a person".to_owned(), " Nobody may allow that call."),
+    };
     let Some(per) = limit.per else {
-        return format!("A second call with the same {values} goes to a person, in whichever run.");
+        return format!("A second call with the same {values} goes to {person}, in whichever run.{exception}");
     };
     let amounts: Vec<_> = limit.at_most.iter().map(|(code, max)| amount(rule, limit, code, *max, format)).collect();
     format!(
-        "All runs together have at most {} in {}{}{}. Above that, {}.",
+        "All runs together have at most {} in {}{}{}. Above that, {}.{exception}",
         list(&amounts),
         exactly(per),
         if limit.for_each.is_empty() { String::new() } else { format!(" for each {values}") },
         if limit.unless_approved { " without approval" } else { "" },
-        if limit.waits { "a call waits" } else { "a person decides" },
+        if limit.waits { "a call waits".to_owned() } else { format!("{person} decides") },
     )
 }
 

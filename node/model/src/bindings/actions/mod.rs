@@ -22,7 +22,7 @@ use super::reader::{Node, Reader};
 use super::tools::{ENTRIES_MAX, TOOL_NAME, is_tool};
 use super::write::section;
 
-const FIELDS: [&str; 15] = [
+const FIELDS: [&str; 16] = [
     "proposed_in",
     "approval",
     "made_in",
@@ -31,6 +31,7 @@ const FIELDS: [&str; 15] = [
     "reads_if",
     "show",
     "limits",
+    "valid_for",
     "calls",
     "required",
     "receipt",
@@ -104,6 +105,7 @@ impl Reader<'_> {
             limits: self.limits(&node.get("limits"), &show),
             show,
             receipt: self.flag(&node.get("receipt")).unwrap_or_default(),
+            valid_for: self.period(&node.get("valid_for")),
             proposed_in,
         };
         self.warn_of_misspelt_values(&node.get("limits"), &action);

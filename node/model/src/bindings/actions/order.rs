@@ -4,15 +4,18 @@ use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::{Check, Checks};
 use quorate_proto::condition::{Condition, Relation};
 use quorate_proto::controls::{Controls, Gates, Need};
+use quorate_proto::limits::{AllowedBy, Limit};
 use quorate_proto::tools::{BoundAction, ToolRule, ToolRules};
 
 use super::checks::with_constant;
+use super::limits::Limits;
 use crate::bindings::condition::PATHS_MAX;
 use crate::bindings::order::Weaker;
 
 /// What both rules allow. `None` if no rule says that. `show` stays as it is.
 pub fn common(own: &ActionRule, limit: &ActionRule) -> Option<ActionRule> {
-    let ActionRule { proposed_in, approval, approval_if, require, reads_if, show: _, receipt, limits } = limit;
+    let ActionRule { proposed_in, approval, approval_if, require, reads_if, show: _, receipt, limits, valid_for } =
+        limit;
     // Without `approval_if` or `reads_if`, no call saves the approval.
     let unless_empty = |own: &Checks, limit: &Checks, covers| {
         let has_both = !own.0.is_empty() && !limit.0.is_empty();
@@ -27,6 +30,7 @@ pub fn common(own: &ActionRule, limit: &ActionRule) -> Option<ActionRule> {
         show: own.show.clone(),
         receipt: own.receipt && *receipt,
         limits: super::limits::common(&own.limits, limits)?,
+        valid_for: own.valid_for.into_iter().chain(*valid_for).min(),
     };
     (own.approval == *approval && !both.proposed_in.is_empty()).then_some(both)
 }
@@ -89,10 +93,15 @@ pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut
         weaker.report(old.effect.announce && !rule.effect.announce, &line("a restore can repeat its calls"));
         let Some(old) = old.action() else { continue };
         let limits = super::limits::common(&action.limits, &old.limits);
-        weaker.report(
-            limits.as_ref() != Some(&action.limits),
-            &line("a limit is removed, higher, or counts other values"),
-        );
+        let is_higher = limits.as_ref().map(without_people) != Some(without_people(&action.limits));
+        weaker.report(is_higher, &line("a limit is removed, higher, or counts other values"));
+        let has_other_people = action.limits.iter().any(|(name, new)| {
+            new.allowed_by != Some(AllowedBy::Nobody)
+                && old.limits.get(name).is_some_and(|old| old.allowed_by != new.allowed_by)
+        });
+        weaker.report(has_other_people, &line("other people may let a call go past a limit"));
+        let is_longer = old.valid_for.is_some_and(|old| action.valid_for.is_none_or(|new| new > old));
+        weaker.report(is_longer, &line("an approval is valid for longer"));
         let has_other_steps = action.proposed_in != old.proposed_in || action.approval != old.approval;
         weaker.report(has_other_steps, &line("other steps propose or approve its calls"));
         weaker.report(action.show != old.show, &line("approvers read other titles or amounts"));
@@ -105,6 +114,10 @@ pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut
             weaker.report(both.reads_if != action.reads_if, &line("more calls count as reading, and need no approval"));
         }
     }
+}
+
+fn without_people(limits: &Limits) -> Limits {
+    limits.iter().map(|(name, limit)| (name.clone(), Limit { allowed_by: None, ..limit.clone() })).collect()
 }
 
 /// A rule that both sides do not share is dropped. Its step then gets a gate, so that no run reaches it without the approval.

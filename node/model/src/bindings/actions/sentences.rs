@@ -10,7 +10,7 @@ use quorate_proto::tools::{BoundAction, ToolRules};
 
 use crate::bindings::condition::typed_value;
 use crate::bindings::tools::option_sentences;
-use crate::sentence::list;
+use crate::sentence::{exactly, list};
 use crate::view::money;
 use crate::view::shown::{self, AnyFormat};
 
@@ -132,7 +132,8 @@ pub fn sentences(rules: &ToolRules, format: AnyFormat<'_>) -> Vec<String> {
 }
 
 fn paragraph(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: AnyFormat<'_>) -> String {
-    let ActionRule { proposed_in, approval, approval_if, require, reads_if, show: _, receipt, limits } = action;
+    let ActionRule { proposed_in, approval, approval_if, require, reads_if, show: _, receipt, limits, valid_for } =
+        action;
     let titles = format.titles();
     let proposers: Vec<_> = proposed_in.iter().map(|step| titles.step(step)).collect();
     let verb = if proposers.len() == 1 { "proposes" } else { "propose" };
@@ -149,6 +150,8 @@ fn paragraph(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, forma
         (!demands.is_empty()).then(|| format!("A call is refused unless {}.", list(&demands))),
         (!reads.is_empty()).then(|| format!("A call only reads if {}.", list(&reads))),
         (!rule.effect.required).then(|| "A run can go on without a call.".to_owned()),
+        valid_for
+            .map(|span| format!("If a call has not begun after {}, the approvers are asked again.", exactly(span))),
         receipt.then(|| "The tool gets a receipt.".to_owned()),
     ];
     let limits = limits.values().map(|limit| super::limits::sentence(action, limit, format));

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
-use quorate_statemachine::shard::limits::verdict::stops_action;
 
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
 use super::calls::StepCalls;
@@ -196,7 +195,11 @@ impl Builder<'_> {
                     entry.said("Reason", Some(reason)).line("Holder", holder.clone());
                 });
             }
-            EventKind::Escalated { note, group } => self.escalate(change, event, note, group),
+            EventKind::Escalated { note, group, stops_action } => {
+                self.escalate(change, event, note, group, *stops_action);
+            }
+            EventKind::Answered { note, awaits_second_person: true } => said(self, Act::AllowedFirst, "Note", note),
+            EventKind::CallMadeByHand(call) => self.add_made_by_hand(change, event, call),
             EventKind::CheckEscalated { work, check, group } => {
                 self.conclude(change, event, Act::Submitted, &work.by, |entry| {
                     entry
@@ -222,7 +225,10 @@ impl Builder<'_> {
                 said(self, Act::Cancelled, "Reason", note.as_deref().unwrap_or_default());
                 self.add_not_made();
             }
-            EventKind::Returned { note } => said(self, Act::Returned, "Note", note),
+            EventKind::Returned { note } => {
+                self.actions.shown.remove(step);
+                said(self, Act::Returned, "Note", note);
+            }
             EventKind::HoldSet { reason } => said(self, Act::HoldSet, "Reason", reason),
             EventKind::HoldReleased { reason } => said(self, Act::HoldReleased, "Reason", reason),
             EventKind::StopRequested { reason } => said(self, Act::StopRequested, "Reason", reason),
@@ -253,7 +259,14 @@ impl Builder<'_> {
             }
             EventKind::ActionsFixed { actions } => self.fix_actions(step, actions),
             EventKind::CallsShown { actions } => {
-                self.add_consequence("Shown for approval", actions::numbers(actions));
+                let is_question = change
+                    .events
+                    .iter()
+                    .any(|other| other.step == event.step && matches!(other.kind, EventKind::Escalated { .. }));
+                self.add_consequence(
+                    if is_question { "About" } else { "Shown for approval" },
+                    actions::numbers(actions),
+                );
                 self.actions.shown.insert(step.to_owned(), actions.clone());
             }
             EventKind::Commented(comment) => self.add_comment(change, event, comment),
@@ -262,6 +275,7 @@ impl Builder<'_> {
             EventKind::Other(name) => _ = self.push(change, event, Act::Unknown(name.clone()), &change.by),
             // The events around these tell all about them.
             EventKind::Passed
+            | EventKind::Answered { awaits_second_person: false, .. }
             | EventKind::Joined
             | EventKind::CheckStarted
             | EventKind::CheckEnded
@@ -368,10 +382,10 @@ impl Builder<'_> {
         }
     }
 
-    fn escalate(&mut self, change: &Change, event: &Event, note: &str, group: &str) {
+    fn escalate(&mut self, change: &Change, event: &Event, note: &str, group: &str, stops_action: bool) {
         let group = (self.wording.name)(group);
         let open = self.tries.get_mut(event.step.as_deref().unwrap_or_default());
-        if let Some(open) = open.filter(|_| stops_action(note)) {
+        if let Some(open) = open.filter(|_| stops_action) {
             // Only its recorded calls count as effects.
             open.progress = None;
         }

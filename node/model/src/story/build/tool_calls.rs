@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::Value;
+use quorate_proto::call_state::{CallNews, CallState};
 use quorate_proto::tools::CallOutcome;
 
 use super::{Builder, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL, Try};
@@ -49,16 +50,25 @@ impl Builder<'_> {
     }
 
     pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
-        self.calls_of(step).begin(call);
-        let allowed_by = call.rule.get("allowedBy").and_then(Value::as_str).map(self.wording.name);
+        self.calls_of(step).begin(call, CallState::Unknown);
+        let others = call.rule.get("alsoAllowedBy").and_then(Value::as_array).unwrap_or_default();
+        let allowed_by = others.iter().chain(call.rule.get("allowedBy")).filter_map(Value::as_str);
+        let allowed_by: Vec<_> = allowed_by.map(self.wording.name).collect();
         let open = self.open_try(change, step);
         open.calls.push(call.call);
         open.has_called_tools = true;
         open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.call, actions::call_text(call)));
-        if let Some(person) = allowed_by {
+        if !allowed_by.is_empty() {
+            let people = allowed_by.join(" and ");
             open.entry
-                .line("Made anyway", format!("The server had stopped call {}, and {person} allowed it.", call.call));
+                .line("Made anyway", format!("The server had stopped call {}, and {people} allowed it.", call.call));
         }
+    }
+
+    pub(super) fn add_made_by_hand(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::MadeByHand);
+        let text = format!("{}. {}", call.call, actions::call_text(call));
+        self.push(change, event, Act::MadeByHand, &change.by).line(CALL, text).said("Reference", Some(&call.result));
     }
 
     pub(super) fn skip_action(&mut self, change: &Change, event: &Event, call: &ToolCall) {
@@ -75,15 +85,12 @@ impl Builder<'_> {
             let text = format!("{}. {} → {outcome}", call.call, call.tool);
             self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
         }
-        self.learn_outcome(
-            step,
-            call.call,
-            call.outcome.as_deref().and_then(CallOutcome::parse).unwrap_or(CallOutcome::Unknown),
-        );
+        let outcome = call.outcome.as_deref().and_then(CallOutcome::parse).unwrap_or(CallOutcome::Unknown);
+        self.learn(step, call.call, CallNews::Ended(outcome));
     }
 
-    fn learn_outcome(&mut self, step: &str, number: u32, outcome: CallOutcome) {
-        if self.calls_of(step).end(number, outcome)
+    fn learn(&mut self, step: &str, number: u32, news: CallNews) {
+        if self.calls_of(step).learn(number, news)
             && let Some(entry) = self.entries.last_mut()
         {
             let text = format!("Call {number} was made again after a person had said that it did not happen.");
@@ -92,7 +99,7 @@ impl Builder<'_> {
     }
 
     pub(super) fn free_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        self.calls_of(event.step.as_deref().unwrap_or_default()).free(call.call);
+        self.learn(event.step.as_deref().unwrap_or_default(), call.call, CallNews::Freed);
         let text = format!("{}, of {}", call.call, call.tool);
         self.push(change, event, Act::CallFreed, &change.by)
             .line("Freed call", text)
@@ -120,9 +127,9 @@ impl Builder<'_> {
         let text = format!("call {}, of {}{}", call.call, call.tool, action.unwrap_or_default());
         self.push(change, event, act, &change.by).line(answer, text).said(note, Some(&call.note));
         if call.answer == "happened" {
-            self.learn_outcome(step, call.call, CallOutcome::Done);
+            self.learn(step, call.call, CallNews::Happened);
         } else if !call.needs_second_person {
-            self.calls_of(step).free(call.call);
+            self.learn(step, call.call, CallNews::Freed);
         }
     }
 

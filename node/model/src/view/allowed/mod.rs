@@ -40,7 +40,15 @@ pub struct Allowed {
     pub too_large: Option<u64>,
     /// Each reason as the server has written it, and as people read it.
     reasons: Vec<(String, String)>,
-    is_of_run: bool,
+    subject: Subject,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Subject {
+    #[default]
+    Approval,
+    Question,
+    Run,
 }
 
 /// An action, or a call that a rule of `tools` or `receipts` allows.
@@ -75,16 +83,20 @@ struct Builder<'a> {
 }
 
 impl Allowed {
-    /// What an open approval allows. `format` has the titles of the process.
+    /// What an open approval allows, or what a question is about. `format` has the titles of the process.
     pub fn of(actions: &Actions, format: AnyFormat<'_>) -> Self {
         let mut builder = Builder { format, room: ROOM };
-        let mut allowed = Self { too_large: actions.too_large, sums: Sums::new(format.locale()), ..Self::default() };
+        let subject = if actions.is_question { Subject::Question } else { Subject::Approval };
+        let mut allowed =
+            Self { too_large: actions.too_large, sums: Sums::new(format.locale()), subject, ..Self::default() };
         let mut replaced: Vec<_> = actions.replaced.iter().collect();
         for action in &actions.actions {
             let mut call = builder.action(action);
             if call.is_finished() {
-                call.tag = Some(if action.state == "done" { "Made already" } else { "Skipped" });
-                call.notes.push("Approving does not make it again.".to_owned());
+                call.tag = Some(if action.state == "skipped" { "Skipped" } else { "Made already" });
+                let note =
+                    if actions.is_question { "It is not made again." } else { "Approving does not make it again." };
+                call.notes.push(note.to_owned());
             } else {
                 allowed.sums.add(&call.sums);
             }
@@ -120,7 +132,7 @@ impl Allowed {
     pub fn of_run(actions: &Actions, format: AnyFormat<'_>) -> Self {
         let mut builder = Builder { format, room: ROOM };
         let sums = Sums::new(format.locale());
-        let mut allowed = Self { too_large: actions.too_large, sums, is_of_run: true, ..Self::default() };
+        let mut allowed = Self { too_large: actions.too_large, sums, subject: Subject::Run, ..Self::default() };
         for action in &actions.actions {
             let call = Call { tag: Some(state_text(&action.state)), ..builder.action(action) };
             if !matches!(action.state.as_str(), "skipped" | "not_made") {
@@ -141,6 +153,15 @@ impl Allowed {
         }
         if self.too_large.is_some() {
             self.notes.push("The calls are too large to show here.".to_owned());
+        }
+    }
+
+    /// What stands above the calls.
+    pub fn heading(&self) -> &'static str {
+        match self.subject {
+            Subject::Approval => "Approving does this",
+            Subject::Question => "This is about these calls",
+            Subject::Run => "Actions",
         }
     }
 
@@ -165,7 +186,7 @@ impl Allowed {
 impl Call {
     /// Whether it is never made again.
     fn is_finished(&self) -> bool {
-        matches!(self.state.as_str(), "done" | "skipped")
+        matches!(self.state.as_str(), "done" | "made_by_hand" | "skipped")
     }
 }
 
@@ -227,6 +248,8 @@ fn state_text(state: &str) -> &'static str {
         "failed" => "Failed",
         "skipped" => "Skipped",
         "not_made" => "Not made",
+        "made_by_hand" => "Made by hand",
+        "expired" => "Approval expired",
         _ => "Outcome unknown",
     }
 }

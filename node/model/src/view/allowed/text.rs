@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::sums::Sum;
-use super::{Allowed, Argument, Call, Sums};
+use super::{Allowed, Argument, Call, Subject, Sums};
 use crate::sentence::quantity;
 
 /// Pages fold a longer value.
@@ -26,7 +26,8 @@ impl Allowed {
         if let Some(count) = self.too_large {
             return if count == 0 { "Calls with large values".to_owned() } else { quantity(count, "action") };
         }
-        let calls: Vec<_> = self.calls.iter().filter(|call| self.is_of_run || !call.is_finished()).collect();
+        let calls: Vec<_> =
+            self.calls.iter().filter(|call| self.subject == Subject::Run || !call.is_finished()).collect();
         match calls[..] {
             [] if self.is_empty() => String::new(),
             [] if self.calls.is_empty() => "No action is proposed".to_owned(),
@@ -64,7 +65,7 @@ impl Allowed {
         if self.is_empty() {
             return String::new();
         }
-        let mut text = if self.is_of_run { "Actions:" } else { "Approving does this:" }.to_owned();
+        let mut text = format!("{}:", self.heading());
         for note in &self.notes {
             _ = write!(text, "\n{note}");
         }

@@ -17,6 +17,7 @@ use super::call::Call;
 use super::route::group_of;
 use crate::api::Api;
 use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
+use crate::api::runs::late_uses::can_count_late;
 use crate::api::signing::keys::KeyUse;
 use crate::api::signing::token;
 use crate::api::tool::{shorten_history, with_history};
@@ -62,6 +63,7 @@ impl Api {
         // An upload has looked for the home already.
         let is_upload = matches!(write.action, Action::Upload { .. });
         let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };
+        let can_count_late = can_count_late(&write.action);
         let mut coordinator = Coordinator::new(write, home, target, self.attempts.last(home));
         // Held until the write has an outcome, so that a repeated call waits for this one.
         let mut evaluating = None;
@@ -86,6 +88,9 @@ impl Api {
                 NextAction::RetryInShard(shard) => return Err(ToolError::RetryInShard(shard)),
                 NextAction::Done(outcome) => {
                     self.attempts.update(coordinator.home(), coordinator.last_attempt());
+                    if can_count_late && outcome.is_ok() {
+                        Box::pin(self.count_own_late_uses(target)).await;
+                    }
                     return Ok(outcome?);
                 }
             }

@@ -10,6 +10,7 @@ use quorate_model::sentence::subject_name;
 use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::pauses::PauseScope;
+use quorate_proto::question::Offer;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::{GroupState, Groups};
@@ -140,7 +141,8 @@ impl Api {
         let (org, run) = (&caller.org, &view.run);
         let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
         let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        let OpenRun { stop_request, held_events, more_held_events, item_rules } = self.open_run(caller, run).await?;
+        let OpenRun { stop_request, held_events, more_held_events, item_rules, offers } =
+            self.open_run(caller, run).await?;
         let names = Names::read(&*self.groups, org).await;
         let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
@@ -173,6 +175,7 @@ impl Api {
             reports,
             choices,
             input_files,
+            offers,
         };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
@@ -203,6 +206,7 @@ impl Api {
 #[serde(default, rename_all = "camelCase")]
 struct OpenRun {
     item_rules: BTreeMap<String, quorate_model::admin::ItemRules>,
+    offers: BTreeMap<String, Offer>,
     stop_request: Option<StopRequest>,
     held_events: Vec<HeldEvent>,
     more_held_events: bool,

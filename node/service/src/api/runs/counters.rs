@@ -13,8 +13,8 @@ use quorate_proto::{Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog;
 use quorate_statemachine::shard::apply::needs;
+use quorate_statemachine::shard::limits::admission::rules_of_run;
 use quorate_statemachine::shard::limits::counters::anchor;
-use quorate_statemachine::shard::limits::verdict::rules_of_run;
 use tokio::time::{Instant, timeout};
 
 use crate::api::Api;
@@ -100,7 +100,7 @@ impl Api {
     }
 
     /// The shard that has the counter, or else its home. It is found like [a business key](Self::locate_key).
-    async fn locate_counter(&self, counter: &CounterId) -> Result<u16, Refusal> {
+    pub(super) async fn locate_counter(&self, counter: &CounterId) -> Result<u16, Refusal> {
         let mut shard = self.home_of(&counter.org, &anchor(counter));
         loop {
             let CounterPlace { is_here, earlier_home, later_home } = self.counter_place(shard, counter).await?;
@@ -120,7 +120,7 @@ impl Api {
     async fn counter_place(&self, shard: u16, counter: &CounterId) -> Result<CounterPlace, Refusal> {
         match self.ask_counters(shard, CounterQuery::Place(counter.clone())).await? {
             CounterAnswer::Place(place) => Ok(place),
-            CounterAnswer::Fates(_) | CounterAnswer::Usage(_) => Err(retry(UNEXPECTED)),
+            CounterAnswer::Fates(_) | CounterAnswer::Usage(_) | CounterAnswer::Late(_) => Err(retry(UNEXPECTED)),
         }
     }
 

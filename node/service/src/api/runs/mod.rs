@@ -13,6 +13,7 @@ pub(crate) mod deletion;
 pub(crate) mod escalation;
 pub(crate) mod figures;
 pub(crate) mod hold;
+pub(crate) mod late_uses;
 pub(crate) mod repair;
 mod restored;
 mod scheduled;

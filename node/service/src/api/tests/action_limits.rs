@@ -18,7 +18,7 @@ use super::outcomes::settle;
 use super::retention::{clean, keep_for, on_node, rows};
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use super::tool_calls::{Refund, refusal};
-use crate::jobs::limits::SettleReservations;
+use crate::jobs::limits::ResolveReservations;
 use crate::runner::Job as _;
 
 const PROCESS: &str = "---
@@ -107,7 +107,7 @@ pub(super) fn assert_has(text: &str, part: &str) {
 fn settle_all<G: TestGroups>(server: &TestServer<G>) -> usize {
     wait(crate::jobs::timers::fire_due_timers(&*server.groups)).unwrap();
     let left = server.groups.shards().groups().map(|shard| {
-        wait(SettleReservations { api: &server.api, shard, after: None }.round()).unwrap();
+        wait(ResolveReservations { api: &server.api, shard, after: None }.round()).unwrap();
         counters::pending(&wait(server.groups.state(shard)).unwrap(), None, 100).unwrap().len()
     });
     left.sum()

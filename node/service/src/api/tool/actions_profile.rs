@@ -48,8 +48,8 @@ impl Api {
     pub(crate) async fn actions_of_claim(&self, call: &Call) -> ToolResult {
         let (token, state) = self.current_claim(call).await?;
         let of = [ActionsOf { run: token.run, item: None }];
-        let found =
-            of_runs(&state, &self.definitions, &call.caller.org, &of, u64::MAX).map_err(|e| storage_error(&e))?;
+        let found = of_runs(&state, &self.definitions, state.at, &call.caller.org, &of, u64::MAX)
+            .map_err(|e| storage_error(&e))?;
         Ok(found.into_iter().next().ok_or_else(run_not_found)?.1.into())
     }
 }

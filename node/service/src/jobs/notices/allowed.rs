@@ -1,4 +1,4 @@
-//! What approving does, in a message (ACTIONS). A message has all arguments or none, since a part could mislead.
+//! What approving does, or what a question is about, in a message (ACTIONS). A message has all arguments or none, since a part could mislead.
 
 use quorate_env::delivery::{Allows, Item};
 use quorate_model::view::allowed::Allowed;
@@ -25,7 +25,9 @@ pub(super) fn add_to(
     format: AnyFormat<'_>,
 ) -> Result<Item, Fatal> {
     let of = ActionsOf { run: id.run, item: Some(id.number) };
-    let Some((_, stored)) = of_runs(state, definitions, org, &[of], READ_BYTES_MAX)?.pop() else { return Ok(item) };
+    let Some((_, stored)) = of_runs(state, definitions, state.at, org, &[of], READ_BYTES_MAX)?.pop() else {
+        return Ok(item);
+    };
     let unreadable = |error| Fatal(format!("run {}: cannot read the actions for a notice: {error}", id.run));
     let actions: Actions = view::read(&stored).map_err(unreadable)?;
     let allowed = Allowed::of(&actions, format);
@@ -33,10 +35,11 @@ pub(super) fn add_to(
         return Ok(item);
     }
     let is_secret = actions.calls.iter().any(|call| call.secret);
+    let subject = if actions.is_question { "This is about" } else { "Approving allows" };
     let start = match allowed.summary() {
-        _ if is_secret => "Approving allows a call with secret arguments.".to_owned(),
-        summary if summary.chars().count() > SUMMARY_CHARS_MAX => "Approving allows several calls.".to_owned(),
-        summary => format!("Approving does this: {summary}."),
+        _ if is_secret => format!("{subject} a call with secret arguments."),
+        summary if summary.chars().count() > SUMMARY_CHARS_MAX => format!("{subject} several calls."),
+        summary => format!("{}: {summary}.", allowed.heading()),
     };
     let summary = format!("{start} The page has each argument.");
     let text = allowed.to_text();

@@ -16,12 +16,14 @@ use quorate_model::view::shown::{self, AnyFormat, one_line as cut};
 use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem};
 use quorate_proto::shard::Notification;
 use quorate_proto::titles::Titles;
+use quorate_proto::{Caller, WorkItemId};
 use quorate_raft::groups::GroupState;
+use quorate_statemachine::shard::questions::offers;
 use quorate_statemachine::shard::submission::blind;
 use quorate_statemachine::shard::{Definitions, read, reminders, repeated_leases};
 use quorate_statemachine::store::Fatal;
 
-use super::allowed;
+use super::{allowed, answers};
 use crate::api::Names;
 
 /// Further items of a message are only counted.
@@ -56,6 +58,7 @@ pub(super) fn write_letter(
     state: &GroupState,
     definitions: &Definitions,
     notices: &[Notification],
+    reader: &Caller,
     (public_url, zone, names): (&str, Option<&str>, &Names),
 ) -> Result<Option<Letter>, Fatal> {
     let zone = zone.and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC);
@@ -74,7 +77,9 @@ pub(super) fn write_letter(
         if !seen.insert((notice.run, details.item.as_ref().unwrap_or(&notice.step).clone())) {
             continue;
         }
-        let Some(item) = item(state, definitions, notice, &details, (public_url, &zone, names))? else { continue };
+        let Some(item) = item(state, definitions, notice, &details, reader, (public_url, &zone, names))? else {
+            continue;
+        };
         let item = if is_reassigned { reassigned(item) } else { item };
         if !is_reassigned {
             asked += 1;
@@ -125,6 +130,7 @@ fn item(
     definitions: &Definitions,
     notice: &Notification,
     details: &NoticeDetails,
+    reader: &Caller,
     (public_url, zone, names): (&str, &TimeZone, &Names),
 ) -> Result<Option<Item>, Fatal> {
     let Notification { org, run, process, step, .. } = notice;
@@ -155,7 +161,13 @@ fn item(
     let verb = verb(asked, item.is_some(), is_escalated);
     let data = shown::with_choices(&definition.process, view.data.json.clone());
     let text = Values { data: &data, time: &time }.plain(asked.text().unwrap_or(&asked.id));
-    let approval = item.filter(|item| item.kind == "approve").and_then(|item| item.id.parse().ok());
+    let id: Option<WorkItemId> = item.and_then(|item| item.id.parse().ok());
+    let offer = id.filter(|_| is_escalated).map(|id| offers::of_item(state, definitions, state.at, id, reader));
+    let then = match offer.transpose()?.flatten() {
+        _ if is_failing => repair(notice),
+        Some(offer) => answers::sentences(&offer),
+        None => consequences(&definition.process, &titles, step),
+    };
     let written = Item {
         title: format!("{verb}: {}", case(&definition.process, &titles, &view, names)),
         ask: cut(&format!("{verb}: {text}"), TEXT_MAX),
@@ -167,11 +179,13 @@ fn item(
         is_overdue: due.is_some_and(|due| due <= state.at),
         facts: facts(&definition.process, &view.data.inputs, &time),
         notes: notes(&view.data, item, details.by.as_deref(), names, &titles),
-        then: if is_failing { repair(notice) } else { consequences(&definition.process, &titles, step, is_escalated) },
+        then,
         allows: None,
     };
-    let Some(approval) = approval else { return Ok(Some(written)) };
-    allowed::add_to(written, state, definitions, (org, approval), &time).map(Some)
+    let Some(id) = id.filter(|_| is_escalated || matches!(asked.kind, StepKind::Approve { .. })) else {
+        return Ok(Some(written));
+    };
+    allowed::add_to(written, state, definitions, (org, id), &time).map(Some)
 }
 
 fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
@@ -237,10 +251,7 @@ fn notes(
         .collect()
 }
 
-fn consequences(process: &Process, titles: &Titles, step: StepIndex, is_escalated: bool) -> Vec<String> {
-    if is_escalated {
-        return vec!["You can return the step with a note, complete it yourself, or let the run fail.".to_owned()];
-    }
+fn consequences(process: &Process, titles: &Titles, step: StepIndex) -> Vec<String> {
     let line = |case: &str, decision: &str| match after(process, titles, step, decision) {
         Some(then) => format!("{}{case}: {}", then.text.trim_end_matches(':'), cut(&then.name, TEXT_MAX)),
         None => "Next: one of several steps, as chosen with the result".to_owned(),

@@ -6,6 +6,7 @@
 //! nobody is asked for a decision that was taken.
 
 mod allowed;
+mod answers;
 mod directory;
 mod letter;
 mod metrics;

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use quorate_env::delivery::{Item, Letter, is_channel};
+use quorate_proto::Caller;
 use quorate_proto::bindings::Principal;
 use quorate_proto::shard::Notification;
 use quorate_raft::groups::GroupState;
@@ -22,6 +23,7 @@ use crate::api::Names;
 /// The message about these notices for an address, and for the identity id that is known to have it.
 pub(super) fn letter_for(
     (address, id): (&str, Option<&str>),
+    reader: &Caller,
     state: &GroupState,
     definitions: &Definitions,
     notices: Vec<Notification>,
@@ -29,7 +31,7 @@ pub(super) fn letter_for(
 ) -> Result<Option<Letter>, Fatal> {
     let write = |notices: Vec<Notification>, hints: Vec<Item>| {
         let (news, work): (Vec<_>, Vec<_>) = notices.into_iter().partition(updates::is_update);
-        let letter = write_letter(state, definitions, &work, (public_url, zone, names))?;
+        let letter = write_letter(state, definitions, &work, reader, (public_url, zone, names))?;
         updates::add_to(letter, state, definitions, (&news, hints), (public_url, names))
     };
     let mut own = BTreeSet::new();

@@ -8,6 +8,7 @@ use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX, channel_name, i
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::GroupId;
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
+use quorate_proto::{Caller, CallerKind, ClientInfo};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::people::four_eyes::Excluded;
@@ -106,8 +107,20 @@ impl Notices<'_> {
         };
         // Nobody is asked for an approval that excludes them.
         notices.retain(|notice| updates::is_update(notice) || !updates::work_item(notice).is_some_and(excludes));
-        let reader = (receiver.address.as_str(), person.map(|(id, _)| id.as_str()));
-        let letter = letter_for(reader, state, self.definitions, notices, (&public_url, zone, &names));
+        let groups = person.map(|(_, person)| person.groups.clone()).unwrap_or_default();
+        // As at her last sign-in.
+        let reader = Caller {
+            org: receiver.org.clone(),
+            kind: CallerKind::Human,
+            id: identity.clone().unwrap_or_else(|| receiver.address.clone()),
+            person: Some(receiver.address.clone()),
+            operator: groups.contains(&self.context.operators),
+            groups,
+            processes: None,
+            client: ClientInfo::default(),
+        };
+        let known_as = (receiver.address.as_str(), person.map(|(id, _)| id.as_str()));
+        let letter = letter_for(known_as, &reader, state, self.definitions, notices, (&public_url, zone, &names));
         let id = message_id(self.shard, &receiver, message);
         self.in_flight.insert(receiver.clone());
         let attempt = tokio::spawn(async move {

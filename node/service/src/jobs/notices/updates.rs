@@ -119,7 +119,7 @@ fn item(
     if is_about_process(notice) {
         return Ok(Some(about_process(notice, &titles.process(&notice.process), public_url)));
     }
-    let Some((_, row)) = search::run(state, definitions, &notice.org, notice.run, state.at)?.rows.pop() else {
+    let Some((_, row)) = search::run(state, definitions, &notice.org, notice.run, None, state.at)?.rows.pop() else {
         return Ok(None);
     };
     let unreadable = |error| Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run));

@@ -16,7 +16,7 @@ use crate::store::Fatal;
 ///
 /// A held event comes before a timeout (TIMEOUT-RACE). Timers fire in the order of their times, and what they cause
 /// happens at the current time (TIMER-LATE).
-pub fn settle(change: &mut Change) -> Result<usize, Fatal> {
+pub fn catch_up(change: &mut Change) -> Result<usize, Fatal> {
     let mut fired = 0;
     while change.head.ended.is_none() {
         if blocking::enforce(change)? || deliver_held_event(change)? {

@@ -1,0 +1,71 @@
+//! What has become of a call that may write. The limits, the lists, the pages and the story of a run all follow from it.
+
+use crate::tools::CallOutcome;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CallState {
+    /// It has begun, and nobody knows more. It may still be running.
+    Unknown,
+    Done,
+    /// The tool has answered with an error. It may have had an effect before.
+    Failed,
+    /// It has not reached the tool.
+    NotMade,
+    /// A person has said that it happened.
+    Happened,
+    /// A person has said that it did not happen.
+    Denied,
+    /// It is done, and people have allowed a second effect.
+    WrittenOff,
+    /// A person has made an action outside of Quorate.
+    MadeByHand,
+}
+
+/// What somebody learns or decides about a call after its beginning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CallNews {
+    /// From its agent.
+    Ended(CallOutcome),
+    Happened,
+    /// A person lets it no longer count: it did not happen, or she wants a second effect.
+    Freed,
+}
+
+impl CallState {
+    /// For example, a call that a person has denied is done once its agent reports that.
+    #[must_use]
+    pub fn after(self, news: CallNews) -> Self {
+        match news {
+            CallNews::Freed if self.is_done() => Self::WrittenOff,
+            CallNews::Freed => Self::Denied,
+            CallNews::Happened => Self::Happened,
+            CallNews::Ended(_) if self.is_done() => self,
+            CallNews::Ended(CallOutcome::Done) => Self::Done,
+            CallNews::Ended(_) if self == Self::Denied => self,
+            CallNews::Ended(CallOutcome::Failed) => Self::Failed,
+            CallNews::Ended(CallOutcome::NotMade) => Self::NotMade,
+            CallNews::Ended(CallOutcome::Unknown) => Self::Unknown,
+        }
+    }
+
+    /// Whether it is known to have had its effect.
+    pub fn is_done(self) -> bool {
+        match self {
+            Self::Done | Self::Happened | Self::WrittenOff | Self::MadeByHand => true,
+            Self::Unknown | Self::Failed | Self::NotMade | Self::Denied => false,
+        }
+    }
+
+    /// Whether it may have had an effect that nobody has written off.
+    pub fn counts(self) -> bool {
+        match self {
+            Self::Unknown | Self::Done | Self::Failed | Self::Happened | Self::MadeByHand => true,
+            Self::NotMade | Self::Denied | Self::WrittenOff => false,
+        }
+    }
+
+    /// Whether a person has let it no longer count.
+    pub fn is_freed(self) -> bool {
+        matches!(self, Self::Denied | Self::WrittenOff)
+    }
+}

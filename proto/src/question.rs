@@ -1,0 +1,324 @@
+//! What the server asks people, and what they answer (`docs/contributors/adr/questions.md`). Since feature level 6.
+//!
+//! These types are stored as [`Named`](crate::codec::Named) values, so each struct and variant can gain optional fields.
+
+use std::collections::BTreeMap;
+
+use agentprocess::time::{Span, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::actions::Show;
+use crate::amount::Amount;
+use crate::id::RunId;
+use crate::limits::AllowedBy;
+use crate::tools::CallAnswer;
+
+/// Why the server has given a step to people. `can_skip`: the step can go on without the action.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Question {
+    UnknownCall {
+        call: u32,
+        tool: String,
+    },
+    FailedAction {
+        call: u32,
+        tool: String,
+    },
+    /// A gate has blocked the step after it had called tools, and is open again.
+    CallsBeforeBlock {},
+    StoppedCall(StoppedCall),
+    /// `schema` is the hash of the tool's present input schema.
+    ChangedTool {
+        action: u32,
+        tool: String,
+        schema: String,
+        can_skip: bool,
+    },
+    /// A person has completed the step without this action, and a rework has led there again.
+    PassedOverAction {
+        action: u32,
+        tool: String,
+        can_skip: bool,
+    },
+    /// The action needs a value that no result of an earlier action has.
+    MissingResult {
+        action: u32,
+        why: String,
+        can_skip: bool,
+    },
+    /// The present rules or approvals do not allow the action.
+    ImpossibleAction {
+        action: u32,
+        why: String,
+    },
+    ExpiredApproval {
+        action: u32,
+        tool: String,
+        approval: String,
+        given_at: Timestamp,
+        valid_for: Span,
+        can_skip: bool,
+    },
+    /// `facts` are what the backup knows. `needs_check`: it knows that the step has acted.
+    Restored {
+        needs_check: bool,
+        facts: Vec<String>,
+    },
+}
+
+/// A call that limits or announcements have stopped before it began.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoppedCall {
+    pub tool: String,
+    pub action: Option<u32>,
+    /// The idempotency key.
+    pub key: String,
+    pub causes: Vec<StopCause>,
+    pub has_later_actions: bool,
+    pub can_skip: bool,
+    /// The names of the first of two people who must allow it. Empty until she has.
+    pub first_person: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StopCause {
+    /// `allowed_by` is the rule at the time of the question. An answer is judged by the present one.
+    Limit { name: String, breach: Breach, allowed_by: Option<AllowedBy> },
+    /// Another cluster has created this object. `once_for` names the limit whose value the object stands for.
+    Announcement { name: String, number: u32, at: Option<Timestamp>, once_for: Option<String> },
+}
+
+/// Why a limit stops a call. Those who get the step of a restricted run learn nothing of other runs, so `run` and `used` are `None` then.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Breach {
+    CannotJudge {
+        why: String,
+    },
+    Repeated {
+        values: Vec<String>,
+        first_at: Option<Timestamp>,
+        run: Option<RunId>,
+    },
+    Full {
+        at_most: Amount,
+        used: Option<Amount>,
+        added: Amount,
+        unit: LimitUnit,
+        per: Span,
+        for_each: Vec<String>,
+    },
+    Restored {
+        at: Timestamp,
+        process: String,
+    },
+    /// Below feature level 6, only the note has the details.
+    NotStored {},
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LimitUnit {
+    Actions {},
+    /// `currency` is that of the counter, and empty if it adds all currencies.
+    Amount {
+        currency: String,
+        show: Option<Show>,
+    },
+}
+
+impl Question {
+    /// A call that both a limit and an announcement stop has two.
+    pub fn kinds(&self) -> Vec<QuestionKind> {
+        let kind = match self {
+            Self::StoppedCall(stopped) => {
+                let mut kinds: Vec<_> = stopped.causes.iter().map(StopCause::kind).collect();
+                kinds.sort();
+                kinds.dedup();
+                return kinds;
+            }
+            Self::UnknownCall { .. } => QuestionKind::UnknownCall,
+            Self::FailedAction { .. } => QuestionKind::FailedCall,
+            Self::CallsBeforeBlock {} => QuestionKind::CallsBeforeBlock,
+            Self::ChangedTool { .. } => QuestionKind::ChangedTool,
+            Self::PassedOverAction { .. } => QuestionKind::PassedOverAction,
+            Self::MissingResult { .. } => QuestionKind::MissingResult,
+            Self::ImpossibleAction { .. } => QuestionKind::ImpossibleAction,
+            Self::ExpiredApproval { .. } => QuestionKind::ExpiredApproval,
+            Self::Restored { needs_check: false, .. } => QuestionKind::RestoredRun,
+            Self::Restored { needs_check: true, .. } => QuestionKind::RestoredStep,
+        };
+        vec![kind]
+    }
+
+    /// The action that the server has stopped before its call.
+    pub fn stopped_action(&self) -> Option<u32> {
+        match self {
+            Self::StoppedCall(stopped) => stopped.action,
+            Self::ChangedTool { action, .. }
+            | Self::PassedOverAction { action, .. }
+            | Self::MissingResult { action, .. }
+            | Self::ImpossibleAction { action, .. }
+            | Self::ExpiredApproval { action, .. } => Some(*action),
+            Self::UnknownCall { .. }
+            | Self::FailedAction { .. }
+            | Self::CallsBeforeBlock {}
+            | Self::Restored { .. } => None,
+        }
+    }
+
+    pub fn can_skip(&self) -> bool {
+        match self {
+            Self::StoppedCall(StoppedCall { can_skip, .. })
+            | Self::ChangedTool { can_skip, .. }
+            | Self::PassedOverAction { can_skip, .. }
+            | Self::MissingResult { can_skip, .. }
+            | Self::ExpiredApproval { can_skip, .. } => *can_skip,
+            Self::UnknownCall { .. }
+            | Self::FailedAction { .. }
+            | Self::CallsBeforeBlock {}
+            | Self::ImpossibleAction { .. }
+            | Self::Restored { .. } => false,
+        }
+    }
+}
+
+impl StopCause {
+    fn kind(&self) -> QuestionKind {
+        match self {
+            Self::Limit { .. } => QuestionKind::Limit,
+            Self::Announcement { .. } => QuestionKind::Announcement,
+        }
+    }
+}
+
+/// Records and views have these names, so they never change.
+macro_rules! named_values {
+    ($(#[$doc:meta])* $type:ident { $($(#[$variant_doc:meta])* $variant:ident = $name:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum $type {
+            $($(#[$variant_doc])* #[serde(rename = $name)] $variant,)*
+        }
+
+        impl $type {
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+        }
+    };
+}
+
+named_values! {
+    /// Everything that a person can be asked, also by a process or by an agent. Each kind has its rows in the table of answers.
+    QuestionKind {
+        Approval = "approval",
+        Task = "task",
+        UnsureCheck = "unsure_check",
+        /// By an agent or an operator.
+        Escalation = "escalation",
+        /// The same at a step that still has actions to make.
+        EscalatedActions = "escalated_actions",
+        UnknownCall = "unknown_call",
+        FailedCall = "failed_call",
+        /// No work item asks this. An owner can want a second effect.
+        DoneCall = "done_call",
+        CallsBeforeBlock = "calls_before_block",
+        Limit = "limit",
+        Announcement = "announcement",
+        ChangedTool = "changed_tool",
+        PassedOverAction = "passed_over_action",
+        MissingResult = "missing_result",
+        ImpossibleAction = "impossible_action",
+        ExpiredApproval = "expired_approval",
+        RestoredRun = "restored_run",
+        RestoredStep = "restored_step",
+    }
+}
+
+named_values! {
+    /// Each way to answer. Those with a work item have the names of its decisions.
+    Answer {
+        Approve = "approved",
+        ApproveSeveral = "approved_with_others",
+        Reject = "rejected",
+        Return = "returned",
+        /// An operator returns many steps at once, without seeing each.
+        ReturnSeveral = "returned_with_others",
+        Skip = "skipped",
+        MadeByHand = "made_by_hand",
+        Complete = "completed",
+        Fail = "failed",
+        Happened = "happened",
+        NotHappened = "not_happened",
+        Again = "again",
+        Free = "freed",
+        Confirm = "confirmed",
+        Reassign = "reassigned",
+    }
+}
+
+impl From<CallAnswer> for Answer {
+    fn from(answer: CallAnswer) -> Self {
+        match answer {
+            CallAnswer::Happened => Self::Happened,
+            CallAnswer::NotHappened => Self::NotHappened,
+            CallAnswer::Again => Self::Again,
+            CallAnswer::Skip => Self::Skip,
+        }
+    }
+}
+
+/// An answer in the journal of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GivenAnswer {
+    pub question: Vec<QuestionKind>,
+    pub answer: Answer,
+    /// The number of the work item. `None` for a call, and for a confirmation.
+    pub item: Option<u32>,
+    pub call: Option<u32>,
+    pub note: String,
+    /// It changes nothing until another person gives the same answer.
+    pub needs_second_person: bool,
+    /// Under any of her names.
+    pub is_by_requester: bool,
+}
+
+/// What one person can answer to an open work item. It has names instead of values, so that a client can read the view of a newer server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Offer {
+    pub question: Vec<String>,
+    pub answers: Vec<String>,
+    /// Those of `answers` that a second person must give, too.
+    pub needs_second_person: Vec<String>,
+    /// The other answers that the question takes, each with the reason why this person may not give it.
+    pub refused: BTreeMap<String, String>,
+    /// Whether a return can release calls. A client then shows them, as for an approval.
+    pub shows_calls: bool,
+}
+
+impl Offer {
+    pub fn asks(&self, kind: QuestionKind) -> bool {
+        self.question.iter().any(|own| own == kind.as_str())
+    }
+
+    pub fn has(&self, answer: Answer) -> bool {
+        self.answers.iter().any(|own| own == answer.as_str())
+    }
+
+    pub fn needs_second_person(&self, answer: Answer) -> bool {
+        self.needs_second_person.iter().any(|own| own == answer.as_str())
+    }
+
+    pub fn refusal(&self, answer: Answer) -> Option<&str> {
+        self.refused.get(answer.as_str()).map(String::as_str)
+    }
+
+    /// Whether a return makes a call that the server has stopped.
+    pub fn has_stopped_call(&self) -> bool {
+        self.asks(QuestionKind::Limit) || self.asks(QuestionKind::Announcement)
+    }
+}

@@ -1,0 +1,65 @@
+//! The last check before a call is recorded: the limits across runs, and its announcement.
+
+use agentprocess::json::Value;
+use agentprocess::time::Span;
+use quorate_proto::Reply;
+use quorate_proto::limits::Clearance;
+use quorate_proto::question::Question;
+use quorate_proto::shard::Token;
+
+use super::{Call, CommandResult, give_back};
+use crate::shard::catch_up::catch_up;
+use crate::shard::limits::admission::{self, CallAdmission};
+use crate::shard::questions::ask::ask;
+use crate::shard::refuse::CommandError;
+use crate::shard::run::change::Change;
+use crate::shard::steps::give_backs;
+use crate::shard::tools::NewCall;
+use crate::store::Fatal;
+
+/// While a shard or a store does not answer, each pause is twice as long as the one before.
+const FIRST_PAUSE: Span = Span(2000);
+const DOUBLINGS_MAX: u32 = 5;
+
+/// Records the call if it may begin. `follow` then gets its number, and adds what belongs to it.
+pub(super) fn begin(
+    call: &Call,
+    mut change: Change,
+    token: &Token,
+    mut new: NewCall,
+    clearance: &Clearance,
+    follow: impl FnOnce(&mut Change, u32) -> Result<(), Fatal>,
+) -> CommandResult {
+    match admission::of(&change, call.rules(&change.head.process)?, &new, token.number, clearance)? {
+        CallAdmission::Begin(mut allowed_by) => {
+            if let Some((rule, last)) = new.rule.as_mut().zip(allowed_by.pop()) {
+                rule.set("allowedBy", last);
+                if !allowed_by.is_empty() {
+                    rule.set("alsoAllowedBy", allowed_by.into_iter().map(Value::from).collect::<Vec<_>>());
+                }
+            }
+            new.row.details.gateway = call.caller().gateway().map(str::to_owned);
+            let key = new.row.key();
+            let number = new.record(&mut change, None)?;
+            follow(&mut change, number)?;
+            call.finish(change, Reply::CallBegun { number, key })
+        }
+        CallAdmission::Unprepared(needs) => Err(CommandError::Unprepared(Box::new(needs))),
+        CallAdmission::Ask(stopped) => {
+            ask(&mut change, token.step as usize, Question::StoppedCall(stopped))?;
+            catch_up(&mut change)?;
+            call.finish(change, Reply::CallEnded { is_escalated: true })
+        }
+        CallAdmission::Wait(why, pause) => {
+            wait(call, &change, token, format!("The call of {} waits. {why}", new.call.tool), pause)
+        }
+    }
+}
+
+/// Ends the claim and pauses the step, as if its holder had given it back. So operators see a step that waits for long.
+fn wait(call: &Call, change: &Change, token: &Token, reason: String, pause: Option<Span>) -> CommandResult {
+    let earlier = give_backs::of_step(call.store, &change.head, token.step)?.1.count;
+    let pause = pause.unwrap_or(Span(FIRST_PAUSE.0 << earlier.min(DOUBLINGS_MAX)));
+    let (writes, _) = give_back::execute(call, token, Some(&reason), pause)?;
+    Ok((writes, Reply::Waiting { until: call.at.plus(pause), reason }))
+}

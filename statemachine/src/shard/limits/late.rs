@@ -1,0 +1,100 @@
+//! Counts the calls that may have happened, but have no reservation. Since feature level 6.
+//!
+//! For example, Kim says that a payment did not happen, and cancels its run. Its counter deletes the reservation. A day later, she finds
+//! the payment and corrects her answer. The run's shard then stores a *late use*, which its leader sends to the counter.
+
+use agentprocess::StepIndex;
+use agentprocess::json::Value;
+use agentprocess::time::Timestamp;
+use quorate_proto::FeatureLevels;
+use quorate_proto::call_state::CallNews;
+use quorate_proto::codec::{self, Named};
+use quorate_proto::limits::{LateUse, UseId};
+use quorate_proto::tools::{ToolCall, ToolRule};
+
+use super::demand::{self, short_hash};
+use crate::shard::actions::make;
+use crate::shard::actions::plan::{Action, Plan};
+use crate::shard::actions::state::State;
+use crate::shard::rules;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::ToolEvent;
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
+use crate::shard::tools::{CallRow, view};
+use crate::store::{Fatal, Read};
+
+/// In one answer.
+pub const PENDING_MAX: usize = 256;
+
+struct Counted<'a> {
+    call: &'a ToolCall,
+    /// Tells its use from the others in a counter.
+    identity: String,
+    at: Timestamp,
+    is_approved: bool,
+}
+
+/// Gives a call the news that the next event has. If it counts again because of that, so do its limits.
+pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, news: CallNews) -> Result<(), Fatal> {
+    let has_counted = row.counts();
+    row.learn(news, change.head.revision + 1);
+    if has_counted || !row.counts() || row.details.action.is_none() {
+        return Ok(());
+    }
+    let ToolEvent::Begun { call, rule, .. } = view::event_at(&change.journal, row.begun)? else { return Ok(()) };
+    let is_approved = rule.is_some_and(|rule| rule.get("approvedIn").is_some() || rule.get("allowedBy").is_some());
+    count(change, step, &Counted { call: &call, identity: row.key(), at: row.details.at, is_approved })
+}
+
+/// Before a person completes a step herself. She may have made each of its open actions.
+pub(crate) fn count_open_actions(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
+    for number in Plan::of(Facts::of(change))?.queue(Facts::of(change), step) {
+        if !change.head.test && matches!(State::of_number(Facts::of(change), number)?, State::Open) {
+            count_by_hand(change, step, number)?;
+        }
+    }
+    Ok(())
+}
+
+/// Its use is not that of a call by an agent. Otherwise a rework could make that call without asking the limit.
+pub(crate) fn count_by_hand(change: &mut Change, step: StepIndex, number: u32) -> Result<(), Fatal> {
+    let facts = Facts::of(change);
+    let mut call = Action::of(facts, number)?.call;
+    let mut arguments = Value::from(std::mem::take(&mut call.arguments));
+    make::resolve(facts, &mut arguments)?;
+    call.arguments = arguments.as_object().cloned().unwrap_or_default();
+    let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
+    let rule = rules.rule(&facts.process.steps[step].id, &call.tool).and_then(ToolRule::action);
+    let Some(rule) = rule.filter(|rule| !rule.limits.is_empty()) else { return Ok(()) };
+    let is_approved = make::approved_actions(facts, &Plan::of(facts)?, &rule.approval)?.contains(&number);
+    let identity = format!("by hand {} {number}", change.head.run);
+    count(change, step, &Counted { call: &call, identity, at: change.at, is_approved })
+}
+
+fn count(change: &mut Change, step: StepIndex, counted: &Counted<'_>) -> Result<(), Fatal> {
+    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+        return Ok(());
+    }
+    let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
+    let rule = rules.rule(&change.process().steps[step].id, &counted.call.tool).and_then(ToolRule::action);
+    let arguments = Value::from(counted.call.arguments.clone());
+    for (name, limit) in rule.into_iter().flat_map(|rule| &rule.limits) {
+        if !(limit.unless_approved && counted.is_approved)
+            && let Ok(demand) = demand::of(Facts::of(change), name, limit, &arguments)?
+        {
+            let id = UseId { counter: demand.counter, call: short_hash(&counted.identity) };
+            let key = Key::LateUse { id: id.clone() };
+            let late = LateUse { id, run: change.head.run, amount: demand.amount, at: counted.at, per: limit.per };
+            change.rows.put(&key, codec::encode(&Named(late)));
+        }
+    }
+    Ok(())
+}
+
+/// The first late uses that their counters do not have yet.
+pub fn pending(store: &dyn Read) -> Result<Vec<Named<LateUse>>, Fatal> {
+    let rows = store.scan(Tag::LateUse.all(), false, PENDING_MAX)?;
+    rows.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
+}

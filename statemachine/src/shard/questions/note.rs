@@ -1,0 +1,51 @@
+//! The note of a question. It is never stored and never read, so a release can reword it.
+
+use quorate_proto::limits::{AllowedBy, period_text};
+use quorate_proto::question::{Question, StopCause, StoppedCall};
+
+use super::released::notes::{self, CHOICES, SKIP_CHOICE};
+
+/// Lists show only its first line. The commands of 0.4.0 recognize [`CHOICES`] and [`SKIP_CHOICE`], so these lines stay.
+pub fn of(question: &Question) -> String {
+    let mut lines = match question {
+        Question::StoppedCall(stopped) => of_stopped_call(stopped),
+        Question::ExpiredApproval { action, tool, approval, given_at, valid_for, can_skip: _ } => vec![
+            format!("Action {action}, of {tool}, has waited too long."),
+            format!(
+                "It was allowed at {given_at}, and the approval {approval} is valid for {}. If the actions are still right, give this \
+                 step back to the agents.",
+                period_text(*valid_for)
+            ),
+        ],
+        Question::UnknownCall { .. }
+        | Question::FailedAction { .. }
+        | Question::CallsBeforeBlock {}
+        | Question::ChangedTool { .. }
+        | Question::PassedOverAction { .. }
+        | Question::MissingResult { .. }
+        | Question::ImpossibleAction { .. }
+        | Question::Restored { .. } => return notes::write(question),
+    };
+    lines.extend(question.can_skip().then(|| SKIP_CHOICE.to_owned()));
+    if let Question::StoppedCall(stopped) = question {
+        lines.push(choices(stopped));
+    }
+    lines.join("\n")
+}
+
+fn of_stopped_call(stopped: &StoppedCall) -> Vec<String> {
+    let mut lines = notes::stopped_call(stopped);
+    if let Some(person) = stopped.first_person.last() {
+        lines
+            .push(format!("{person} has allowed it. The process is protected, so a second person must allow it, too."));
+    }
+    lines
+}
+
+fn choices(stopped: &StoppedCall) -> String {
+    let closed = stopped.causes.iter().find_map(|cause| match cause {
+        StopCause::Limit { name, allowed_by: Some(AllowedBy::Nobody), .. } => Some(name),
+        StopCause::Limit { .. } | StopCause::Announcement { .. } => None,
+    });
+    closed.map_or_else(|| CHOICES.to_owned(), |name| format!("Nobody may let a call go past the limit {name}."))
+}

@@ -1,0 +1,140 @@
+//! Tells pages, commands and mail which answers are open to one person.
+
+use agentprocess::StepIndex;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::bindings::RunRules;
+use quorate_proto::question::{Answer, Offer, Question, QuestionKind};
+use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
+
+use super::for_auditors;
+use super::pending::PendingQuestion;
+use super::released::{self, notes};
+use super::respondent::Respondent;
+use super::table::{self, Check, Denial, Ruling};
+use crate::shard::rules;
+use crate::shard::run::change::Change;
+use crate::shard::run::head::Head;
+use crate::shard::storage::definitions::Definitions;
+use crate::shard::storage::read;
+use crate::store::{Fatal, Read};
+
+/// The other answers are about a call or a whole run.
+const OF_ITEMS: [Answer; 9] = [
+    Answer::Approve,
+    Answer::ApproveSeveral,
+    Answer::Reject,
+    Answer::Return,
+    Answer::Skip,
+    Answer::MadeByHand,
+    Answer::Complete,
+    Answer::Fail,
+    Answer::Reassign,
+];
+
+/// `None` if the work item is not open.
+pub fn of_item(
+    store: &dyn Read,
+    definitions: &Definitions,
+    at: Timestamp,
+    item: WorkItemId,
+    reader: &Caller,
+) -> Result<Option<Offer>, Fatal> {
+    let Some(head) = read::head(store, &reader.org, item.run)? else { return Ok(None) };
+    let Some((step, _)) = head.open_item(item.number) else { return Ok(None) };
+    let rules = rules::get(store, &head.org, &head.process)?;
+    of_step(&Change::open(store, definitions, head, at)?, &rules, step, reader).map(Some)
+}
+
+/// Adds `offers` to the view of one run, by the id of each open work item.
+pub(crate) fn add_to_view(
+    store: &dyn Read,
+    definitions: &Definitions,
+    at: Timestamp,
+    head: &Head,
+    reader: &Caller,
+    view: &mut Object,
+) -> Result<(), Fatal> {
+    let mut offers = Object::new();
+    for item in head.steps.iter().filter_map(|step| step.item.as_ref()) {
+        let id = WorkItemId { run: head.run, number: item.number };
+        if let Some(offer) = of_item(store, definitions, at, id, reader)? {
+            offers.set(id.to_string(), to_json(offer));
+        }
+    }
+    if !offers.is_empty() {
+        view.set("offers", offers);
+    }
+    Ok(())
+}
+
+/// Adds the question of an escalated step to its row in a list, and whether an operator can return the step together with others.
+pub(crate) fn add_to_row(change: &Change, step: StepIndex, row: &mut Object) -> Result<(), Fatal> {
+    let pending = PendingQuestion::of_item(change, step)?;
+    let is_allowed = if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+        released::rules::checks(&pending.kinds, Answer::ReturnSeveral, true, false).is_some()
+    } else {
+        takes(&pending.kinds, Answer::ReturnSeveral)
+    };
+    row.set("question", for_auditors::names(&pending.kinds)).set("needsOwnDecision", !is_allowed);
+    Ok(())
+}
+
+fn of_step(change: &Change, rules: &RunRules, step: StepIndex, reader: &Caller) -> Result<Offer, Fatal> {
+    // A client that reads offers also shows the calls.
+    let mut reader = reader.clone();
+    reader.grant(Grant::Actions);
+    let pending = PendingQuestion::of_item(change, step)?;
+    let respondent = Respondent::new(change, rules, &pending, &reader)?;
+    let mut offer = without_answers(&pending.kinds);
+    for answer in OF_ITEMS.into_iter().filter(|answer| takes(&pending.kinds, *answer)) {
+        let name = answer.as_str().to_owned();
+        match respondent.ruling(answer) {
+            _ if !pending.is_possible(change, answer)? => {}
+            Ruling::Allowed => offer.answers.push(name),
+            Ruling::NeedsSecondPerson => {
+                offer.answers.push(name.clone());
+                offer.needs_second_person.push(name);
+            }
+            Ruling::Refused(Denial::NotOffered) => {}
+            Ruling::Refused(denial) => _ = offer.refused.insert(name, denial.refusal(answer).message),
+        }
+    }
+    Ok(offer)
+}
+
+fn takes(question: &[QuestionKind], answer: Answer) -> bool {
+    question.iter().all(|kind| table::rows(*kind).iter().any(|(own, _)| *own == answer))
+}
+
+fn without_answers(question: &[QuestionKind]) -> Offer {
+    Offer {
+        question: question.iter().map(|kind| kind.as_str().to_owned()).collect(),
+        shows_calls: table::return_needs(question, Check::Shown),
+        ..Offer::default()
+    }
+}
+
+/// For the work item of a server of 0.4.0, which sends no offer. `note` is that of an escalation by the server.
+pub fn of_earlier_release(decisions: &[String], note: Option<&str>) -> Offer {
+    let question = note.map(notes::read);
+    let mut offer = match &question {
+        Some(Question::StoppedCall(_)) => without_answers(&[QuestionKind::Limit]),
+        Some(other) => without_answers(&other.kinds()),
+        None => Offer::default(),
+    };
+    offer.answers = decisions.to_vec();
+    offer.answers.extend(question.filter(Question::can_skip).map(|_| Answer::Skip.as_str().to_owned()));
+    offer
+}
+
+fn to_json(Offer { question, answers, needs_second_person, refused, shows_calls }: Offer) -> Object {
+    let list = |names: Vec<String>| names.into_iter().map(Value::from).collect::<Vec<_>>();
+    let (mut fields, mut reasons) = (Object::new(), Object::new());
+    for (answer, reason) in refused {
+        reasons.set(answer, reason);
+    }
+    fields.set("question", list(question)).set("answers", list(answers));
+    fields.set("needsSecondPerson", list(needs_second_person)).set("refused", reasons).set("showsCalls", shows_calls);
+    fields
+}

@@ -1,0 +1,101 @@
+//! What a person answers: an open work item, a recorded call, or the confirmation of a restored run.
+
+use agentprocess::StepIndex;
+use quorate_proto::FeatureLevels;
+use quorate_proto::question::{Answer, Question, QuestionKind};
+use quorate_proto::tools::CallOutcome;
+
+use super::ask;
+use super::table::{self, Check};
+use crate::shard::actions::plan::Plan;
+use crate::shard::actions::{self, by_hand, skip};
+use crate::shard::people::four_eyes::is_approval;
+use crate::shard::run::change::Change;
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
+use crate::shard::tools::{CallRow, Calls};
+use crate::store::Fatal;
+
+pub(crate) struct PendingQuestion {
+    pub(crate) step: StepIndex,
+    pub(crate) kinds: Vec<QuestionKind>,
+    /// Set if the server has asked it.
+    pub(crate) question: Option<Question>,
+    /// The number of the work item.
+    pub(crate) item: Option<u32>,
+    pub(crate) call: Option<u32>,
+    /// The names of the first of two people, once she has answered.
+    pub(super) first_person: Vec<String>,
+}
+
+impl PendingQuestion {
+    fn new(step: StepIndex, kind: QuestionKind) -> Self {
+        Self { step, kinds: vec![kind], question: None, item: None, call: None, first_person: Vec::new() }
+    }
+
+    /// For a step with an open work item.
+    pub(crate) fn of_item(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
+        let item = change.head.steps[step].item.as_ref().map(|item| item.number);
+        let Some(question) = ask::open(Facts::of(change), step)? else {
+            return Ok(Self { item, ..Self::new(step, kind_of_item(change, step)?) });
+        };
+        let first_person =
+            if let Question::StoppedCall(stopped) = &question { stopped.first_person.clone() } else { Vec::new() };
+        Ok(Self { step, kinds: question.kinds(), question: Some(question), item, call: None, first_person })
+    }
+
+    pub(crate) fn of_call(step: StepIndex, number: u32, row: &CallRow) -> Self {
+        Self { call: Some(number), first_person: row.details.asked_by.clone(), ..Self::new(step, kind_of_call(row)) }
+    }
+
+    /// For a step that waits after a restore. The run may not have reached it.
+    pub(crate) fn of_restored_step(step: StepIndex) -> Self {
+        Self::new(step, QuestionKind::RestoredRun)
+    }
+
+    /// Whether `second_person` keeps the person who reassigns the work item from returning its step.
+    pub(crate) fn excludes_choosers(&self, change: &Change) -> Result<bool, Fatal> {
+        let is_checked = table::return_needs(&self.kinds, Check::NotChooser);
+        Ok(is_checked && read::feature_level(change.store)? >= FeatureLevels::QUESTIONS)
+    }
+
+    /// Whether the state of the run allows this decision about the work item. The outcome of an earlier call can arrive after the question.
+    pub(crate) fn is_possible(&self, change: &Change, answer: Answer) -> Result<bool, Fatal> {
+        let action = self.question.as_ref().and_then(Question::stopped_action);
+        match (answer, action) {
+            (Answer::Skip, Some(action)) => {
+                Ok(self.question.as_ref().is_some_and(Question::can_skip)
+                    && skip::is_possible(change, self.step, action)?)
+            }
+            (Answer::MadeByHand, Some(action)) => by_hand::is_possible(change, self.step, action),
+            _ => Ok(!matches!(answer, Answer::Skip | Answer::MadeByHand)),
+        }
+    }
+}
+
+fn kind_of_call(row: &CallRow) -> QuestionKind {
+    match row.outcome() {
+        CallOutcome::Done => QuestionKind::DoneCall,
+        CallOutcome::Failed => QuestionKind::FailedCall,
+        CallOutcome::Unknown | CallOutcome::NotMade => QuestionKind::UnknownCall,
+    }
+}
+
+/// An agent can escalate its step before the server does. A return then has the same effect, so it is the same question.
+fn kind_of_item(change: &Change, step: StepIndex) -> Result<QuestionKind, Fatal> {
+    let (facts, state) = (Facts::of(change), &change.head.steps[step]);
+    if state.item.as_ref().is_none_or(|item| item.escalation.is_none()) {
+        return Ok(if is_approval(change.process(), step) { QuestionKind::Approval } else { QuestionKind::Task });
+    }
+    if state.check.escalated.is_some() {
+        return Ok(QuestionKind::UnsureCheck);
+    }
+    let calls = Calls::in_change(change, step)?;
+    let mut unsettled = calls.rows.iter().filter(|row| row.details.is_unsettled).map(kind_of_call);
+    if let Some(kind) = unsettled.find(|kind| *kind != QuestionKind::DoneCall) {
+        return Ok(kind);
+    }
+    let last = Plan::of(facts)?.queue(facts, step).pop().filter(|_| !change.head.test);
+    let has_actions = last.map(|last| actions::unfinished(facts, step, last)).transpose()?.flatten().is_some();
+    Ok(if has_actions { QuestionKind::EscalatedActions } else { QuestionKind::Escalation })
+}

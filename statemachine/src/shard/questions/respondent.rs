@@ -1,0 +1,254 @@
+//! Collects what the [table](super::table) needs to know about a caller, and records her answer.
+
+use std::collections::BTreeMap;
+
+use agentprocess::StepIndex;
+use agentprocess::json::Object;
+use quorate_proto::bindings::RunRules;
+use quorate_proto::codec::Named;
+use quorate_proto::controls::Need;
+use quorate_proto::limits::AllowedBy;
+use quorate_proto::question::{Answer, GivenAnswer, Question, QuestionKind, StopCause};
+use quorate_proto::tools::ToolRule;
+use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, Grant, Refusal, share_name};
+
+use super::pending::PendingQuestion;
+use super::released;
+use super::table::{self, Denial, FirstAnswer, Person, Rules, Ruling};
+use crate::rights;
+use crate::shard::actions::plan::Plan;
+use crate::shard::people::assignee::is_assignee;
+use crate::shard::people::four_eyes::{self, Excluded};
+use crate::shard::people::{choosers, marks};
+use crate::shard::restored;
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::Event;
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
+use crate::shard::submission::blind;
+use crate::store::Fatal;
+
+/// A caller in front of one question.
+pub(crate) struct Respondent<'a> {
+    pending: &'a PendingQuestion,
+    person: Person,
+    rules: Rules,
+    release: Release,
+    /// For auditors: the rules that hold for her answer.
+    recorded_rules: Object,
+}
+
+/// Whose checks apply.
+enum Release {
+    Present,
+    /// Below feature level 6.
+    Earlier {
+        waits_for_owner: bool,
+    },
+}
+
+/// An answer that the table has not refused. No command acts on an answer without one.
+#[derive(Clone, Copy)]
+pub(crate) struct Permit<'a> {
+    respondent: &'a Respondent<'a>,
+    answer: Answer,
+    pub(crate) needs_second_person: bool,
+}
+
+/// How a four-eyes rule of an approval applies to the calls behind it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Whole,
+    /// For the approvals of a gate. Two of them can exclude each other's approver, and either may still answer.
+    WithoutApprovers,
+}
+
+impl<'a> Respondent<'a> {
+    pub(crate) fn new(
+        change: &Change,
+        rules: &RunRules,
+        pending: &'a PendingQuestion,
+        caller: &Caller,
+    ) -> Result<Self, Fatal> {
+        let Change { store, head, .. } = change;
+        let (step, process) = (pending.step, change.process());
+        let release = if read::feature_level(*store)? >= FeatureLevels::QUESTIONS {
+            Release::Present
+        } else {
+            Release::Earlier { waits_for_owner: restored::waits_for_owner(change, step)? }
+        };
+        let mut person = Person {
+            manages: rights::manage(caller, &rules.access).is_ok(),
+            first_answer: first_answer(pending, caller),
+            not_named_by: not_named_by(change, rules, pending, caller),
+            ..Person::default()
+        };
+        if let Some(item) = pending.item {
+            add_item_facts(&mut person, change, step, item, caller)?;
+        }
+        let mut recorded_rules = Object::new();
+        if is_about_calls(pending) {
+            let names = || caller.own_names();
+            person.is_requester = share_name(&four_eyes::requester(*store, head)?, names());
+            person.is_chooser = share_name(&choosers::get(*store, head, process, step)?, names());
+            let approvals = approvals_of(change, rules, step, &release)?;
+            for (approval, scope) in &approvals {
+                let excluded = Excluded::with(*store, head, process, *approval, false)?;
+                let excluded = if *scope == Scope::Whole { excluded } else { excluded.without_approvers() };
+                person.excluded_from_approval = person.excluded_from_approval.or(excluded.reason(names()).cloned());
+            }
+            recorded_rules = rules_for_auditors(change, rules, &approvals, caller);
+        }
+        let is_approval = pending.kinds == [QuestionKind::Approval];
+        let rules = Rules {
+            protected: rules.controls.protected,
+            second_person: rules.second_person,
+            one_by_one: rules.controls.one_by_one.contains(&process.steps[step].id),
+            is_blind_sample: is_approval
+                && !rules.controls.blind.is_empty()
+                && !blind::hidden(head, process, &change.journal)?.is_empty(),
+        };
+        Ok(Self { pending, person, rules, release, recorded_rules })
+    }
+
+    pub(crate) fn ruling(&self, answer: Answer) -> Ruling {
+        let Self { pending, person, rules, .. } = self;
+        match self.release {
+            Release::Present => table::ruling(&pending.kinds, answer, person, *rules),
+            Release::Earlier { waits_for_owner } => {
+                let checks = released::rules::checks(&pending.kinds, answer, pending.item.is_some(), waits_for_owner);
+                table::apply(checks.as_deref(), person, *rules)
+            }
+        }
+    }
+
+    pub(crate) fn permit(&self, answer: Answer) -> Result<Permit<'_>, Refusal> {
+        match self.ruling(answer) {
+            Ruling::Allowed => Ok(Permit { respondent: self, answer, needs_second_person: false }),
+            Ruling::NeedsSecondPerson => Ok(Permit { respondent: self, answer, needs_second_person: true }),
+            Ruling::Refused(denial) => Err(denial.refusal(answer)),
+        }
+    }
+}
+
+impl Permit<'_> {
+    /// Adds the answer to the journal. The other events say enough about an approval, a task or an escalation without calls.
+    pub(crate) fn record(self, change: &mut Change, note: &str) -> Result<(), Fatal> {
+        let Respondent { pending, person, release, recorded_rules, .. } = self.respondent;
+        if !matches!(release, Release::Present) || !is_about_calls(pending) {
+            return Ok(());
+        }
+        let given = GivenAnswer {
+            question: pending.kinds.clone(),
+            answer: self.answer,
+            item: pending.item,
+            call: pending.call,
+            note: note.to_owned(),
+            needs_second_person: self.needs_second_person,
+            is_by_requester: person.is_requester,
+        };
+        let step = position(pending.step)?;
+        change.emit(Event::Answered { step, answer: Box::new(Named(given)), rules: recorded_rules.clone() })
+    }
+}
+
+fn is_about_calls(pending: &PendingQuestion) -> bool {
+    use QuestionKind::{Approval, Escalation, Task, UnsureCheck};
+    !matches!(pending.kinds[..], [Approval | Task | UnsureCheck | Escalation])
+}
+
+fn first_answer(pending: &PendingQuestion, caller: &Caller) -> FirstAnswer {
+    if pending.first_person.is_empty() {
+        FirstAnswer::Nobody
+    } else if share_name(&pending.first_person, caller.own_names()) {
+        FirstAnswer::Herself
+    } else {
+        FirstAnswer::Another
+    }
+}
+
+fn add_item_facts(
+    person: &mut Person,
+    change: &Change,
+    step: StepIndex,
+    item: u32,
+    caller: &Caller,
+) -> Result<(), Fatal> {
+    let Change { store, head, .. } = change;
+    let is_of_group = head.steps[step].item.as_ref().is_some_and(|item| matches!(item.assigned, Assigned::Group(_)));
+    person.is_assignee = is_assignee(*store, caller, head, step)?;
+    person.is_only_assignee = person.is_assignee && !is_of_group && caller.kind == CallerKind::Human;
+    person.obstacle = obstacle(change, step, caller)?;
+    if !caller.has(Grant::Actions) {
+        let shown = Plan::of(Facts::of(change))?.shown(&change.journal, item)?;
+        person.sees_only_a_part = shown.is_some_and(|shown| shown.text.is_none());
+    }
+    Ok(())
+}
+
+/// Why an assignee may not decide: she has left the group of a taken item (GROUP-LIVE), or is excluded (FOUR-EYES).
+pub(crate) fn obstacle(change: &Change, step: StepIndex, caller: &Caller) -> Result<Option<Denial>, Fatal> {
+    let marks = marks::get(change.store, &change.head, step)?;
+    if let Some(group) = marks.taken_from.filter(|group| !caller.groups.contains(group)) {
+        return Ok(Some(Denial::LeftGroup(group)));
+    }
+    let excluded = Excluded::with(change.store, &change.head, change.process(), step, marks.is_with_deputy)?;
+    Ok(excluded.reason(caller.own_names()).cloned().map(Denial::Excluded))
+}
+
+fn not_named_by(change: &Change, rules: &RunRules, pending: &PendingQuestion, caller: &Caller) -> Option<AllowedBy> {
+    let Some(Question::StoppedCall(stopped)) = &pending.question else { return None };
+    let rule = rules.controls.tools.rule(&change.process().steps[pending.step].id, &stopped.tool)?.action()?;
+    let mut named = stopped.causes.iter().filter_map(|cause| match cause {
+        StopCause::Limit { name, .. } => rule.limits.get(name)?.allowed_by.clone(),
+        StopCause::Announcement { .. } => None,
+    });
+    named.find(|who| !matches!(who, AllowedBy::Group(group) if caller.groups.contains(group)))
+}
+
+/// The approvals that the calls of a step depend on. Earlier releases look only at those of its actions.
+fn approvals_of(
+    change: &Change,
+    rules: &RunRules,
+    step: StepIndex,
+    release: &Release,
+) -> Result<BTreeMap<StepIndex, Scope>, Fatal> {
+    let (id, tools) = (&change.process().steps[step].id, &rules.controls.tools);
+    let own = || tools.steps.get(id).into_iter().flat_map(BTreeMap::values);
+    let mut found: Vec<(&str, Scope)> = Vec::new();
+    if matches!(release, Release::Present) {
+        let of_gate = change.gates()?.get(id).into_iter().flatten().flat_map(Need::ids);
+        let bound = own().map(|rule| &rule.approved).chain(tools.receipts.get(id));
+        let named = bound.flat_map(|approved| &approved.approvals).map(String::as_str);
+        found.extend(of_gate.chain(named).map(|approval| (approval, Scope::WithoutApprovers)));
+    }
+    // These come last, so they replace the others.
+    found.extend(own().filter_map(ToolRule::action).map(|action| (action.approval.as_str(), Scope::Whole)));
+    Ok(found.into_iter().filter_map(|(id, scope)| Some((change.process().step_index(id)?, scope))).collect())
+}
+
+fn rules_for_auditors(
+    change: &Change,
+    rules: &RunRules,
+    approvals: &BTreeMap<StepIndex, Scope>,
+    caller: &Caller,
+) -> Object {
+    let (mut fields, mut four_eyes) = (Object::new(), Object::new());
+    for (approval, scope) in approvals {
+        let id = change.process().steps[*approval].id.as_str();
+        let mut rule = rules.four_eyes_json(id);
+        if *scope == Scope::WithoutApprovers {
+            rule.remove("approvers_of");
+        }
+        if rule.get("people_in").is_some() {
+            fields.set("address", caller.person.as_deref());
+        }
+        if !rule.is_empty() {
+            four_eyes.set(id, rule);
+        }
+    }
+    fields.set("protected", rules.controls.protected).set("secondPerson", rules.second_person);
+    fields.set("fourEyes", four_eyes);
+    fields
+}

@@ -1,0 +1,113 @@
+//! What people have allowed by their answers. The shard asks again unless it finds the waiver for exactly its question.
+
+use agentprocess::StepIndex;
+use agentprocess::time::Timestamp;
+use quorate_proto::FeatureLevels;
+use quorate_proto::codec::{self, Named};
+use quorate_proto::question::{Question, StopCause};
+use serde::{Deserialize, Serialize};
+
+use super::released::subjects;
+use crate::shard::actions::plan::Plan;
+use crate::shard::run::advance::position;
+use crate::shard::run::change::Change;
+use crate::shard::run::gates::Facts;
+use crate::shard::run::head::StepHead;
+use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
+use crate::store::Fatal;
+
+/// `attempt` is how often the step had completed before, so a rework ends such a waiver.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Waiver {
+    /// The call with this idempotency key may go past the limit.
+    Limit { name: String, key: String },
+    /// The call of this object did not happen in another cluster.
+    Announcement { name: String, number: u32 },
+    /// The actions of the step still fit the tool with this schema.
+    Schema { step: u32, attempt: usize, tool: String, schema: String },
+    /// Nobody has made the open actions of the step by hand.
+    PassedOver { step: u32, attempt: usize },
+    /// The approval of the step's actions is valid again, from the time of the answer.
+    Expiry { step: u32, approval: String },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Granted {
+    pub(crate) waiver: Waiver,
+    /// Identity ids, in the order of their answers.
+    pub(crate) by: Vec<String>,
+    pub(crate) at: Timestamp,
+}
+
+/// Those of a run, as far as they concern one step.
+pub(crate) struct Waivers(Vec<Granted>);
+
+impl Waivers {
+    pub(crate) fn of(facts: Facts<'_>, plan: &Plan, step: StepIndex) -> Result<Self, Fatal> {
+        Ok(Self([subjects::granted(facts, plan, step)?, stored(facts)?].concat()))
+    }
+
+    pub(crate) fn get(&self, waiver: &Waiver) -> Option<&Granted> {
+        self.0.iter().rfind(|granted| granted.waiver == *waiver)
+    }
+
+    /// The highest number among the objects with this name that people have accepted.
+    pub(crate) fn last_announcement(&self, wanted: &str) -> Option<(u32, &Granted)> {
+        let numbered = self.0.iter().filter_map(|granted| {
+            let Waiver::Announcement { name, number } = &granted.waiver else { return None };
+            (name == wanted).then_some((*number, granted))
+        });
+        numbered.max_by_key(|(number, _)| *number)
+    }
+}
+
+fn stored(facts: Facts<'_>) -> Result<Vec<Granted>, Fatal> {
+    let row: Option<Named<Vec<Granted>>> = facts.row(&Key::Waivers { run: facts.head.run })?;
+    Ok(row.unwrap_or_default().0)
+}
+
+/// What a return of the step at this position allows.
+pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec<Waiver> {
+    let attempt = state.history.len();
+    match question {
+        Question::StoppedCall(stopped) => {
+            let waiver = |cause: &StopCause| match cause {
+                StopCause::Limit { name, .. } => Waiver::Limit { name: name.clone(), key: stopped.key.clone() },
+                StopCause::Announcement { name, number, .. } => {
+                    Waiver::Announcement { name: name.clone(), number: *number }
+                }
+            };
+            stopped.causes.iter().map(waiver).collect()
+        }
+        Question::ChangedTool { tool, schema, .. } => {
+            vec![Waiver::Schema { step, attempt, tool: tool.clone(), schema: schema.clone() }]
+        }
+        Question::PassedOverAction { .. } => vec![Waiver::PassedOver { step, attempt }],
+        Question::ExpiredApproval { approval, .. } => vec![Waiver::Expiry { step, approval: approval.clone() }],
+        Question::UnknownCall { .. }
+        | Question::FailedAction { .. }
+        | Question::CallsBeforeBlock {}
+        | Question::MissingResult { .. }
+        | Question::ImpossibleAction { .. }
+        | Question::Restored { .. } => Vec::new(),
+    }
+}
+
+/// Before a person returns the step of this question. `person` is her identity id.
+pub(crate) fn grant(change: &mut Change, step: StepIndex, question: &Question, person: &str) -> Result<(), Fatal> {
+    let waivers = asked_for(question, position(step)?, &change.head.steps[step]);
+    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+        return subjects::grant(change, &waivers, person);
+    }
+    if waivers.is_empty() {
+        return Ok(());
+    }
+    let first = if let Question::StoppedCall(stopped) = question { stopped.first_person.first() } else { None };
+    let by: Vec<_> = first.filter(|first| *first != person).cloned().into_iter().chain([person.to_owned()]).collect();
+    let mut all = stored(Facts::of(change))?;
+    all.retain(|granted| !waivers.contains(&granted.waiver));
+    all.extend(waivers.into_iter().map(|waiver| Granted { waiver, by: by.clone(), at: change.at }));
+    change.rows.put(&Key::Waivers { run: change.head.run }, codec::encode(&Named(all)));
+    Ok(())
+}

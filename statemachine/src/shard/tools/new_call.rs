@@ -1,0 +1,42 @@
+//! A call that its run allows, and that is not recorded yet. Limits and announcements can still stop it.
+
+use agentprocess::json::Object;
+use quorate_proto::tools::ToolCall;
+
+use super::{CallRow, Calls, event};
+use crate::shard::run::change::Change;
+use crate::shard::run::event::ToolEvent;
+use crate::store::Fatal;
+
+pub(crate) struct NewCall {
+    /// The latest calls of its step.
+    pub(crate) calls: Calls,
+    pub(crate) row: CallRow,
+    pub(crate) call: ToolCall,
+    /// For auditors.
+    pub(crate) rule: Option<Object>,
+    /// Whether a person has approved its action.
+    pub(crate) is_approved: bool,
+}
+
+impl NewCall {
+    /// Returns its number. With a `reference`, a person has made it already.
+    pub(crate) fn record(self, change: &mut Change, reference: Option<String>) -> Result<u32, Fatal> {
+        let Self { mut calls, mut row, call, rule, is_approved: _ } = self;
+        if row.details.action.is_some() && !calls.rows.is_empty() && calls.action() != row.details.action {
+            calls = calls.close(change);
+        }
+        let (key, number) = (row.key(), calls.last_number() + 1);
+        let begun = match reference {
+            Some(reference) => {
+                row.mark_made_by_hand();
+                ToolEvent::MadeByHand { number, call, key, rule, reference }
+            }
+            None => ToolEvent::Begun { number, call, key, rule },
+        };
+        calls.rows.push(row);
+        change.emit(event(calls.position, begun))?;
+        calls.store(change);
+        Ok(number)
+    }
+}
