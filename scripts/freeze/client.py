@@ -22,8 +22,8 @@ def source(process: str) -> str:
 
 
 class Client:
-    def __init__(self, node: Node, org: str) -> None:
-        self.node, self.org = node, org
+    def __init__(self, node: Node, org: str, callers: dict[str, list[str]] = CALLERS) -> None:
+        self.node, self.org, self.callers = node, org, callers
         self.use_issuer(node.work / "issuer")
         self.profiles = ""
         self.requests = 0
@@ -39,10 +39,10 @@ class Client:
 
     def use_issuer(self, folder: Path) -> None:
         token = ["token", "--data", str(folder), "--org", self.org, "--ttl", "30d"]
-        self.tokens = {name: self.node.release.run(*token, *who).strip() for name, who in CALLERS.items()}
+        self.tokens = {name: self.node.release.run(*token, *who).strip() for name, who in self.callers.items()}
 
     def recorded(self) -> Json:
-        names = ("runs", "writes", "refused", "reads", "files", "claims", "work", "profiles")
+        names = ("runs", "writes", "refused", "reads", "files", "claims", "work", "profiles", "callers")
         return {name: getattr(self, name) for name in names}
 
     def headers(self, caller: str) -> dict[str, str]:
@@ -84,8 +84,8 @@ class Client:
         """`None` if there is no such run."""
         return self.call(caller, "get_run", {"runId": run})["answer"].get("data")
 
-    def admin(self, method: str, path: str, body: Json | str = "", key: str | None = None) -> Any:
-        headers = self.headers("ops") | ({"idempotency-key": key} if key else {})
+    def admin(self, method: str, path: str, body: Json | str = "", key: str | None = None, caller: str = "ops") -> Any:
+        headers = self.headers(caller) | ({"idempotency-key": key} if key else {})
         body = body if isinstance(body, str) else json.dumps(body)
         response, text = request(self.node.admin, method, f"/admin/v1{path}", headers, body)
         if response.status >= 300:
@@ -120,8 +120,9 @@ class Client:
     def publish_simple(self, process: str) -> None:
         self.publish(process, source("simple").replace("simple", process))
 
-    def apply(self, process: str, bindings: Json) -> None:
-        self.admin("POST", f"/processes/{process}/apply", {"source": source(process), "bindings": json.dumps(bindings)})
+    def apply(self, process: str, bindings: Json, text: str | None = None) -> None:
+        body = {"source": text or source(process), "bindings": json.dumps(bindings)}
+        self.admin("POST", f"/processes/{process}/apply", body)
 
     def bind(self, process: str, bindings: Json) -> None:
         self.admin("PUT", f"/processes/{process}/bindings", bindings)

@@ -4,23 +4,32 @@ import shutil
 from datetime import timedelta
 
 import payments
+import payouts
+import questions
 import runs
 import schedules
 from nodes import FIRST_DAY, SECRET, Json, wait_until
 from sample import Sample
 
 SCHEDULES = ("repeated", "skipped")
+# A restore stores this URL, so it must not have a path of this machine.
+BACKUP_URL = "file:///proc/self/cwd/out/backup"
 
 
 class HeldRestore(Sample):
-    """The restore goes back to a time before two payments, two scheduled runs and the revocation of a key."""
+    """The restore goes back to a time before three payments, two scheduled runs and the revocation of a key.
+
+    A held cluster begins no call, so an earlier restore has caused the questions about limits and announcements.
+    """
 
     def write_data(self) -> None:
         client = self.demo
         client.profiles = payments.PROFILE
         (self.out / "backup").mkdir()
-        self.settings["backup"] = {"url": (self.out / "backup").as_uri()}
+        self.settings["backup"] = {"url": BACKUP_URL}
+        asked = self.ask_after_earlier_restore()
         self.restart(1)
+        asked |= {kind: payouts.approved(self.paying, kind) for kind in ("restored_check", "restored_waits")}
         self.publish()
         held: Json = {name: payments.start(client, name) for name in ("paid", "unpaid", "cancelled")}
         held["ready"] = payments.approved(client, "ready")
@@ -30,11 +39,13 @@ class HeldRestore(Sample):
         self.restart(1.5)
         client.admin("DELETE", f"/agent-keys/{key['key']['id']}")
         held |= {"revokedKey": key["token"], "lostStart": self.pay_unrecorded(held["paid"])}
+        self.allow_and_pay(asked["restored_check"])
         self.restore()
 
         items = client.admin("GET", "/restore")["items"]
         skipped = [item["number"] for item in items if item["repeats"] and not item["text"].startswith("repeated")]
         client.admin("POST", "/restore/skip", {"items": skipped})
+        payouts.confirm(client, held["unpaid"], "ops")
         client.decide("fin", held["unpaid"], "approved")
         client.write("ops", "cancel", runId=held["cancelled"], reason="Its message waits for the release.")
         wait_until("the escalation", lambda: client.view(held["ready"])["workItems"])
@@ -42,7 +53,44 @@ class HeldRestore(Sample):
         # The stores are settings of the node.
         del client.read_admin("/restore")["stores"]
         self.features |= {"held": held, "webhooks": {"secret": SECRET}}
+        self.features["questions"] = [questions.describe(self.paying, kind, run) for kind, run in asked.items()]
+        # The restores have undone some of them.
+        self.paying.writes.clear()
+        for run in self.paying.runs:
+            self.paying.read("ops", "get_run", runId=run)
+        self.paying.read_admin("/restored-runs")
         self.finish()
+
+    def ask_after_earlier_restore(self) -> dict[str, str]:
+        """Loses a payment of which the store has only the announcements. Returns the run of each question."""
+        client, store, kept = self.paying, self.out / "backup", self.work / "kept"
+        self.restart(0.5)
+        payouts.publish(client, "payout", payouts.BINDINGS)
+        asked = {kind: payouts.approved(client, kind) for kind in ("limit_restored", "announced_and_limit_restored")}
+        self.back_up()
+        self.nodes[0].stop()
+        shutil.copytree(store, kept)
+        self.restart(0.6)
+        payouts.pay(client, asked["announced_and_limit_restored"])
+        self.nodes[0].kill()
+        (store / "calls").rename(kept / "calls")
+        shutil.rmtree(store)
+        kept.rename(store)
+        shutil.rmtree(self.out / "data")
+        self.release.set_day(0.7)
+        self.release.run("restore", "--config", "node.yaml", cwd=self.work)
+        self.restart(0.8)
+        self.command(self.demo, "cluster", "release", "--yes")
+        for run in asked.values():
+            payouts.confirm(client, run)
+            wait_until("the release", lambda: client.call("agent", "get_work", {})["answer"]["data"]["items"])
+            questions.try_to_pay(client, run)
+        return asked
+
+    def allow_and_pay(self, run: str) -> None:
+        """Nobody has confirmed the limits since the earlier restore, so they ask."""
+        self.paying.decide("hana", questions.try_to_pay(self.paying, run), "returned", note="It is agreed.")
+        payouts.pay(self.paying, run)
 
     def publish(self) -> None:
         webhook = {"url": f"{self.webhooks.receiver.url}/notify", "secret": "erp", "when": ["run_ended"]}
@@ -70,8 +118,9 @@ class HeldRestore(Sample):
         wait_until("the schedules", lambda: all(map(has_started, SCHEDULES)))
         wait_until("the messages", lambda: self.demo.admin("GET", webhooks)["outbound"][0]["waiting"] == 0)
         self.back_up()
+        cluster = self.demo.admin("GET", "/backup")["cluster"]
         self.nodes[0].kill()
         shutil.rmtree(self.out / "data")
         at = FIRST_DAY + timedelta(days=1, hours=1)
-        self.release.run("restore", "--config", "node.yaml", "--at", at.isoformat(), cwd=self.work)
+        self.release.run("restore", "--config", "node.yaml", "--cluster", cluster, "--at", at.isoformat(), cwd=self.work)
         self.restart(1.6)

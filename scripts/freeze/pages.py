@@ -30,14 +30,14 @@ def use(client: Client) -> Json:
     for browser, mail in ((mira, "all"), (fin, "late"), (ops, "nothing")):
         browser.post("/me", {"mail": mail}, "/me?saved=yes")
     client.publish("refund")
-    runs = {name: payments.start(client, name) for name in ("asked", "answered", "together")}
+    runs = {name: payments.start(client, name) for name in ("asked", "answered", "together", "other")}
     items = {name: client.view(run, "fin")["workItems"][0] for name, run in runs.items()}
     for name in ("asked", "answered"):
         question = {"request": client.request_id(), "to": "mira@example.com", "text": "Why this amount?"}
         fin.post(f"/runs/{runs[name]}/comments?item={items[name]['id']}", question, "/items/")
     answer = {"request": client.request_id(), "text": "It was broken."}
     mira.post(f"/runs/{runs['answered']}/comments", answer, "sent=")
-    picks = [f"{items[name]['id']} {items[name]['snapshot']}" for name in ("answered", "together")]
+    picks = [f"{items[name]['id']} {items[name]['snapshot']}" for name in ("together", "other")]
     approvals = {"request": client.request_id(), "pick": picks}
     fin.post("/approvals?process=refund&step=approval", approvals, "You approved 2 items")
     mira.post("/editor", {"do": "hand_over", "text": source("refund") + "Pay at once.\n"}, "It is handed over")

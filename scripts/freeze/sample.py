@@ -5,8 +5,12 @@ import socket
 import time
 from pathlib import Path
 
+import actions
 import claims
+import gateway
 import pages
+import payouts
+import questions
 import repairs
 import runs
 import schedules
@@ -61,6 +65,7 @@ class Sample:
         self.webhooks = Webhooks(self.demo)
         self.gated = Client(self.nodes[0], "gated")
         self.controls = Controls(self.gated)
+        self.paying = payouts.new_client(self.nodes[0])
         # The parts of the recording that only some samples have.
         self.features: Json = {}
 
@@ -82,7 +87,7 @@ class Sample:
         finally:
             for node in [*self.nodes, self.guest]:
                 node.kill()
-        clients = (self.acme, self.other, self.bound, self.gated, self.demo)
+        clients = (self.acme, self.other, self.bound, self.gated, self.paying, self.demo)
         recording = {
             "nodes": len(self.nodes),
             "shards": SHARDS,
@@ -220,6 +225,8 @@ class Sample:
             self.demo.admin("PUT", "/cluster/nodes/2/drain")
             self.nodes[2].kill()
             wait_until("node 1", lambda: all(g["leader"] == 1 for g in self.demo.admin("GET", "/cluster")["groups"]))
+        self.features["questions"] = questions.ask(self.paying, self.out / "backup")
+        self.features["actions"] = {"held": gateway.hold_call(self.paying)} | actions.in_each_state(self.paying)
         runs.with_timers(self.acme, 5)
         self.operate()
         claims.give_back(self.bound)
@@ -236,6 +243,7 @@ class Sample:
             runs.read_administration(client)
         self.bindings.read()
         self.controls.read()
+        actions.read(self.paying)
         schedules.read(self.bound)
         self.webhooks.read()
         # `quorate dev` adds its examples to this organization, so its processes do not stay the same.
@@ -279,7 +287,7 @@ class Sample:
         self.command(self.demo, "backup", "now")
 
     def export(self) -> None:
-        for client in (self.acme, self.other, self.bound, self.gated, self.external):
+        for client in (self.acme, self.other, self.bound, self.gated, self.paying, self.external):
             folder = self.out / "audit" / client.org
             folder.mkdir(parents=True)
             (folder / "log.jsonl").write_text(self.command(client, "audit", "log"))
