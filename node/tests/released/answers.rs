@@ -164,7 +164,9 @@ pub async fn inboxes_have_open_items(client: &Client) {
 pub async fn record_has(client: &Client, old: &Value) {
     let record = client.get("/record?limit=100").await;
     let items = list(&record["items"]);
-    let found = differences("record", old, &json!(items[items.len().saturating_sub(list(old).len())..]));
+    // The recording has only the first page.
+    let newer = items.iter().take_while(|item| !differences("", &old[0], item).is_empty()).count();
+    let found = differences("record", old, &json!(items[newer..].iter().take(list(old).len()).collect::<Vec<_>>()));
     assert!(found.is_empty(), "{found:#?}");
 }
 

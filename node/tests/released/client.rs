@@ -31,10 +31,12 @@ impl Client {
         let issuer = DevIssuer::open(issuer).unwrap();
         let token =
             |(caller, options): (&String, &Value)| (caller.clone(), issuer.token(&token(org, options)).unwrap());
+        let recorded = &sample.recording["organizations"][org];
+        let callers = recorded.get("callers").unwrap_or(&sample.recording["callers"]);
         Self {
             org: org.to_owned(),
-            recorded: sample.recording["organizations"][org].clone(),
-            tokens: sample.recording["callers"].as_object().unwrap().iter().map(token).collect(),
+            recorded: recorded.clone(),
+            tokens: callers.as_object().unwrap().iter().map(token).collect(),
             http: quorate::http::client::client(TIMEOUT).unwrap(),
             public_url: mcp_url.trim_end_matches("/mcp").to_owned(),
             admin_url: admin_url.to_owned(),

@@ -10,9 +10,10 @@ const OPEN_QUESTION: &str = "Questions for you";
 
 pub async fn are_kept(client: &Client, runs: &Value) {
     let path = |name: &str| format!("/runs/{}", text(&runs[name]));
-    for part in ["Why this amount?", "It was broken.", "One of several: 2 at once"] {
+    for part in ["Why this amount?", "It was broken."] {
         wait_for_page(client, "fin", &path("answered"), |page| page.contains(part)).await;
     }
+    wait_for_page(client, "fin", &path("together"), |page| page.contains("One of several: 2 at once")).await;
     let suggestion = "/editor?suggestion=refund&by=mira%40example.com";
     wait_for_page(client, "ops", suggestion, |page| page.contains("Pay at once.")).await;
 

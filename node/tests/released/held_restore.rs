@@ -9,7 +9,7 @@ use crate::sample::{Sample, list, text};
 use crate::services::Services;
 use crate::support::binary::{Server, dev_json};
 use crate::work::{attempt, decide, finish_all_runs, open_item};
-use crate::{answers, bindings, eventually, payments, stop, webhooks};
+use crate::{answers, bindings, eventually, payments, payouts, questions, stop, webhooks};
 
 /// Several rounds of each background job.
 const QUIET: Duration = Duration::from_secs(3);
@@ -19,13 +19,19 @@ async fn release_32dd042() {
     waits_for_its_release(&Sample::unpack("32dd042", "held-restore")).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn release_5427eaf() {
+    waits_for_its_release(&Sample::unpack("5427eaf", "held-restore")).await;
+}
+
 async fn waits_for_its_release(sample: &Sample) {
     let (services, data) = (Services::start().await, sample.path("data"));
     let held = &sample.recording["held"];
     sample.write_webhook_secret();
     let server = Server::dev(&data, &["--test-clock", "--secret", webhooks::SECRET]);
     let dev = dev_json(&data);
-    let client = &Client::new(sample, &data, "demo", text(&dev["mcp"][0]), text(&dev["admin"][0]));
+    let client_of = |org| Client::new(sample, &data, org, text(&dev["mcp"][0]), text(&dev["admin"][0]));
+    let client = &client_of("demo");
     answers::are_the_same(client, &client.recorded["reads"]).await;
     answers::are_the_same(client, &client.recorded["writes"]).await;
     assert_eq!(bindings::status_with_key(client, text(&held["revokedKey"])).await, 401);
@@ -37,12 +43,22 @@ async fn waits_for_its_release(sample: &Sample) {
     let refused = attempt(client, "agent", "claim", json!({ "runId": held["unpaid"], "stepId": "pay" })).await;
     assert_eq!(refused["error"]["issues"], json!(["cluster_held"]), "{refused}");
 
-    client.send(&json!({ "method": "POST", "path": "/retention/resume" })).await;
+    // From feature level 5 on, a restore records the URL of its store, and that folder is gone.
+    let asked = sample.recording.get("questions");
+    let release = if asked.is_some() { "/restore/take-over" } else { "/retention/resume" };
+    client.send(&json!({ "method": "POST", "path": release })).await;
     assert_eq!(client.get("/restore").await["held"], false);
     payments::pay_once(client, &payments::claim(client, &held["unpaid"]).await).await;
     possible_payments_go_to_a_person(client, held).await;
     finish_all_runs(client).await;
     only_skipped_items_are_left_out(client, held, &services).await;
+    if let Some(asked) = asked {
+        let paying = &client_of(payouts::ORGANIZATION);
+        answers::are_the_same(paying, &paying.recorded["reads"]).await;
+        questions::are_open(paying, asked).await;
+        questions::answer_each(paying, asked).await;
+        payouts::all_runs_have_ended(paying).await;
+    }
     stop(server);
     sample.verify_rows();
 }

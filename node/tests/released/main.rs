@@ -4,6 +4,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod actions;
 mod answers;
 mod audit;
 mod bindings;
@@ -14,7 +15,9 @@ mod figures;
 mod files;
 mod held_restore;
 mod payments;
+mod payouts;
 mod purged_log;
+mod questions;
 mod sample;
 mod services;
 mod webhooks;
@@ -58,6 +61,7 @@ releases! {
     release_9cc8877 "9cc8877": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_237999e "237999e": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_32dd042 "32dd042": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+    release_5427eaf "5427eaf": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
 }
 
 /// How a test has started the nodes of a sample.
@@ -122,6 +126,7 @@ async fn continues_where_it_stopped(sample: &Sample) {
         webhooks::continue_to_work(&demo, &sample.recording["webhooks"], &services).await;
     }
     controls::hold(sample, &client(controls::ORGANIZATION), start).await;
+    actions::continue_to_work(sample, &client(payouts::ORGANIZATION), start).await;
     if let Some(runs) = sample.recording.get("comments") {
         comments::are_kept(&demo, runs).await;
     }
@@ -177,6 +182,7 @@ async fn continues_years_later(sample: &Sample) {
         webhooks::continue_to_work(&client("demo"), &sample.recording["webhooks"], &services).await;
     }
     controls::hold(sample, &client(controls::ORGANIZATION), Start::YearsLater).await;
+    actions::continue_to_work(sample, &client(payouts::ORGANIZATION), Start::YearsLater).await;
     for client in sample.organizations().map(client) {
         work::finish_all_runs(&client).await;
         answers::are_the_same(&client, &client.recorded["writes"]).await;

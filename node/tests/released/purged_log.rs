@@ -74,4 +74,5 @@ purged_logs! {
     release_9cc8877 "9cc8877";
     release_237999e "237999e";
     release_32dd042 "32dd042";
+    release_5427eaf "5427eaf";
 }

@@ -11,7 +11,7 @@ use quorate_statemachine::shard::verify::verify;
 use serde_json::Value;
 
 use crate::support::binary::Folder;
-use crate::{controls, webhooks};
+use crate::{controls, payouts, webhooks};
 
 pub fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released")
@@ -61,7 +61,7 @@ impl Sample {
     /// The organizations that all tests treat alike.
     pub fn organizations(&self) -> impl Iterator<Item = &str> {
         let recorded = self.recording["organizations"].as_object().unwrap();
-        recorded.keys().map(String::as_str).filter(|org| *org != controls::ORGANIZATION)
+        recorded.keys().map(String::as_str).filter(|org| ![controls::ORGANIZATION, payouts::ORGANIZATION].contains(org))
     }
 
     pub fn data_folders(&self) -> Vec<PathBuf> {
