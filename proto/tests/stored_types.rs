@@ -30,13 +30,35 @@ const SOURCES: [&str; 13] = [
     "node/raft/src/raft",
     "node/web/src/sign_in.rs",
 ];
-/// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON. The others
-/// are answers of an issuer.
-const JSON_TYPES: [&str; 3] = ["GroupProgress(", "Answer(", "Endpoints("];
+/// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON, the next two
+/// are answers of an issuer, and the others are stored in a `Named`.
+const JSON_TYPES: [&str; 13] = [
+    "GroupProgress(",
+    "Answer(",
+    "Endpoints(",
+    "AddedToAction(",
+    "Breach ",
+    "GivenAnswer(",
+    "Granted(",
+    "LateUse(",
+    "LimitUnit ",
+    "Question ",
+    "StopCause ",
+    "StoppedCall(",
+    "Waiver ",
+];
 /// With these attributes, postcard writes the same bytes faster.
 const NEUTRAL_ATTRIBUTES: [&str; 2] = [r#"#[serde(with="serde_bytes")]"#, r#"#[serde(with="codec::byte_rows")]"#];
-/// Other types now write the bytes of these. A test below compares them. `CallRow` has only gained a field that serde skips.
-const REPLACED: [&str; 6] = [
+/// Other types now write the bytes of these. A test below compares them. `ActionRule`, `Limit` and `CallRow` have only gained fields that
+/// serde skips. `Settle` has another name, and `OpenRun` only reads a view.
+const REPLACED: [&str; 10] = [
+    "ActionRule(proposed_in: BTreeSet<String>, approval: String, approval_if: Checks, require: Checks, reads_if: Checks, \
+    show: BTreeMap<String,Show>, receipt: bool, limits: BTreeMap<String,Limit>)",
+    "CounterCommand 01 Settle(Vec<(UseId,Hold,Fate)>)",
+    "Limit(sum: Option<String>, from_text: bool, currency: Option<String>, at_most: BTreeMap<String,Amount>, \
+    per: Option<Span>, for_each: Vec<String>, unless_approved: bool, waits: bool)",
+    "OpenRun(item_rules: BTreeMap<String,quorate_model::admin::ItemRules>, stop_request: Option<StopRequest>, \
+    held_events: Vec<HeldEvent>, more_held_events: bool)#[serde(default,rename_all=\"camelCase\")]",
     "CallRow(tool: String, identity: String, effect: u32, by: String, begun: u64, ended: Option<(CallOutcome,u64)>, \
     freed: Option<u64>, round: Round, is_of_claim: bool, is_repeatable: bool, is_secret: bool)",
     "InboundWebhook(secret: String, signature: Signature, action: InboundAction, fields: BTreeMap<String,String>, \

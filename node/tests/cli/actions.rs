@@ -233,14 +233,14 @@ async fn commands_say_that_a_return_overrides_a_limit() {
 
     let groups = payout.json("ops", "runs escalations");
     let return_all = format!("runs return {} --note Yes --yes", groups["groups"][0]["id"].as_str().unwrap());
-    let refused = dev.says("ops", &return_all, "decided one by one");
+    let refused = dev.says("ops", &return_all, "needs a decision of its own");
     assert!(refused.contains(&format!("runs show {}", payout.run)) && !refused.contains("repeat the"), "{refused}");
 
     dev.says("ops", "work list", "Escalation:");
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let item = view["workItems"][0]["id"].as_str().unwrap();
     let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "makes this call anyway");
-    assert!(said.contains("this action adds 48.00 EUR"), "{said}");
+    assert!(said.contains("this action adds 48.00 EUR") && said.contains("Payment (amount): €48.00"), "{said}");
 
     payout.make(&payout.claim("pay").await, 1, "done").await;
     let (_, report, error) = run(&["audit", "verify", &payout.audit_log().await]);
@@ -274,6 +274,34 @@ async fn a_command_skips_a_stopped_action_and_the_log_says_why() {
     payout.make(&payout.claim("pay").await, 2, "done").await;
     let log = std::fs::read_to_string(payout.audit_log().await).unwrap();
     assert!(log.contains("action_skipped") && log.contains("Action 1, of bank/pay. Duplicate"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_records_an_action_as_made_by_hand() {
+    let payout = Payout::start().await;
+    let dev = &payout.dev;
+    payout.bind(&format!(
+        "{BINDINGS}    limits: {{ daily: {{ sum: /amount, at_most: 60, per: 1d, allowed_by: nobody }} }}\n"
+    ));
+    let claim = payout.claim("assess").await;
+    for amount in [48, 20] {
+        payout.propose(&claim, json!({ "amount": amount })).await;
+    }
+    dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
+    let claim = payout.claim("pay").await;
+    payout.make(&claim, 1, "done").await;
+    payout.call("quorate_begin_action", json!({ "token": claim, "action": 2 })).await;
+    let view = payout.json("ops", &format!("runs show {}", payout.run));
+    let item = view["workItems"][0]["id"].as_str().unwrap();
+    dev.says("ops", &format!("work show {item}"), "Your decisions: completed, skipped, made-by-hand, failed");
+    dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "Nobody may let a call go past");
+    dev.says("ops", &format!("work decide {item} made-by-hand --yes"), "needs --reference");
+    dev.says("ops", &format!("work decide {item} made-by-hand --reference T-4711 --yes"), "Sent.");
+    dev.says("ops", &format!("runs actions {}", payout.run), "Action 2: bank/pay (made by hand)");
+    let log = payout.audit_log().await;
+    assert!(std::fs::read_to_string(&log).unwrap().contains("T-4711"));
+    let (_, report, error) = run(&["audit", "verify", &log, "--four-eyes", "--json"]);
+    assert!(report.contains(r#""approvedByOthers":2,"approvedByRequester":0,"calls":2"#), "{report}{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -86,7 +86,7 @@ try {
   await server.call("ops@example.com", "cancel", { runId: (await pay("Contoso")).run, reason: "Sent twice." });
   const [owner, ops, mira] = [await signIn("fin"), await signIn("ops"), await signIn("mira")];
   await openItem(mira, unknown.run);
-  await check(mira, "no-owner", "Its owners:");
+  await check(mira, "no-owner", "The owners:");
 
   await check(owner, "inbox", "Did these calls happen?");
   await follow(owner, "Northwind");

@@ -11,7 +11,7 @@ use super::return_step::{self, Calling};
 use super::{Call, CommandResult, work};
 use crate::shard::actions::{by_hand, skip};
 use crate::shard::limits::late;
-use crate::shard::people::four_eyes;
+use crate::shard::people::{choosers, four_eyes};
 use crate::shard::questions::ask::ask;
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::{Permit, Respondent};
@@ -118,7 +118,10 @@ fn return_or_ask_again(
     match pending.question.clone() {
         Some(Question::StoppedCall(mut stopped)) if permit.needs_second_person => {
             stopped.first_person = caller.own_names().map(str::to_owned).collect();
-            return ask(change, step, Question::StoppedCall(stopped));
+            // The new item stays in the group that they have chosen.
+            let choosers = choosers::get(change.store, &change.head, change.process(), step)?;
+            ask(change, step, Question::StoppedCall(stopped))?;
+            return if choosers.is_empty() { Ok(()) } else { choosers::replace(change, step, &choosers) };
         }
         Some(question) => waivers::grant(change, step, &question, &caller.id)?,
         None => {}

@@ -86,8 +86,8 @@ pub(crate) fn permission(
         // Asking for it again would change nothing.
         Plan::Ambiguous(number) if has_way_out && calls.get(number).is_some_and(|old| !old.state().is_done()) => {
             format!(
-                "It differs from call {number} only in free arguments, so it may be a repeat. An owner must say whether call {number} \
-             happened. Escalate the step."
+                "It differs from call {number} only in free arguments, so it may be a repeat. That call was made, and {}",
+                what_became(change, calls, number)?
             )
         }
         Plan::Ambiguous(number) => format!(

@@ -54,13 +54,13 @@ kinds! {
         UnsettledCall CallBytes Choosers CallBackfill Plan Action ActionNumber PastCalls CallEntry ListedCall CallList ErasedRun Counter CounterUse CounterHold CounterExpiry
         Doubts LostRun FollowUp Question Days
         Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime RunKey
-        WritePauses ParkedStep;
+        WritePauses ParkedStep Waivers LateUse;
     Facet: All Process State ProcessState Input Outcome Person Word Reader RefusedCall;
     TimerKind: Lease Wait Due Pause;
     Event: Started Reached ItemOpened Claimed Renewed LeaseEnded Refused Escalated EvaluationStarted EvaluationEnded
         CheckFailed CheckEscalated Returned Completed Passed Joined Rewound EventHeld Overdue Ended HoldSet
         HoldReleased Reassigned StopRequested StopDeclined GivenBack ClaimEnded Paused PauseEnded Reported Blocked RuleHeld
-        ReaderRemoved Tool Commented OneOfSeveral VerdictHidden SampleEnded Restored Confirmed;
+        ReaderRemoved Tool Commented OneOfSeveral VerdictHidden SampleEnded Restored Confirmed Asked Answered;
     Record: Work Approved Rejected Failed Waited Delivered;
     Delivery: Now Held;
     Command: Catalog Shard ComputeDigest ReplaceRows;
@@ -72,7 +72,7 @@ kinds! {
         EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
         TakeItem ReleaseItem StartBound SendEventByKey RemoveReader RecordCalls FreeCall ReportTokens Comment TakeStep SubmitAndTake
         SettleCall Confirm;
-    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped;
+    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped MadeByHand;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
     HomesCommand: Set Send Receive ForgetFreed;

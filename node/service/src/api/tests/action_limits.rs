@@ -50,6 +50,11 @@ impl<'a, G: TestGroups> Payouts<'a, G> {
         Self { server, bindings: format!("actions: {{ shop/refund: {{ {rule} }} }}\n"), runs: 0 }
     }
 
+    /// For a server that has runs of another `Payouts`.
+    pub(super) fn after(self, runs: u32) -> Self {
+        Self { runs, ..self }
+    }
+
     /// A run at the step that makes this call. `route` is `ok` for one that finance has approved.
     pub(super) fn via(&mut self, route: &str, arguments: &str) -> Refund<'a, G> {
         self.runs += 1;
@@ -104,7 +109,7 @@ pub(super) fn assert_has(text: &str, part: &str) {
 }
 
 /// Runs the job in each shard, and returns how many reservations are left.
-fn settle_all<G: TestGroups>(server: &TestServer<G>) -> usize {
+pub(super) fn settle_all<G: TestGroups>(server: &TestServer<G>) -> usize {
     wait(crate::jobs::timers::fire_due_timers(&*server.groups)).unwrap();
     let left = server.groups.shards().groups().map(|shard| {
         wait(ResolveReservations { api: &server.api, shard, after: None }.round()).unwrap();
@@ -282,7 +287,7 @@ fn the_requester_cannot_allow_an_action_above_a_limit() {
     assert_eq!(refusal.issues, ["needs_decision"]);
     let mut requester = caller("mira");
     requester.groups.insert("g_ops".to_owned());
-    assert_has(&run.allow_as(&requester), "approves an action above a limit");
+    assert_has(&run.allow_as(&requester), "excludes the person who requested the run");
     assert_eq!(run.allow_as(&caller("olga")), "");
     assert_eq!(run.attempt("done"), BEGINS);
 }

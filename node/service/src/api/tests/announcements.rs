@@ -27,13 +27,13 @@ use crate::announce::Announcer;
 const FOREIGN: &str = "Another cluster, such as this one before a restore, was about to make";
 
 #[derive(Default)]
-struct Store {
+pub(super) struct Store {
     objects: Arc<InMemory>,
     is_down: Arc<AtomicBool>,
 }
 
 impl Store {
-    fn cluster(&self, id: &str) -> TestServer {
+    pub(super) fn cluster(&self, id: &str) -> TestServer {
         let (objects, is_down) = (Arc::clone(&self.objects), Arc::clone(&self.is_down));
         let open: OpenStore = Arc::new(move |_| {
             let opened =
@@ -52,7 +52,7 @@ impl Store {
 }
 
 /// The same run in another cluster, which gets the present state.
-fn restored<'a>(run: &Refund<'_, MemoryGroups>, to: &'a TestServer) -> Refund<'a, MemoryGroups> {
+pub(super) fn restored<'a>(run: &Refund<'_, MemoryGroups>, to: &'a TestServer) -> Refund<'a, MemoryGroups> {
     for group in run.server.groups.shards().groups().chain([GroupId::Catalog]) {
         to.groups.set_store(group, run.server.groups.store(group));
     }

@@ -34,6 +34,7 @@ pub(crate) mod logs;
 mod outcomes;
 mod pages;
 mod pauses;
+mod questions;
 mod receipts;
 mod refused_calls;
 mod repeated_leases;

@@ -19,12 +19,12 @@ use super::tool_calls::{PROCESS, RIGHT, Refund, assert_refused, refusal, tools};
 
 const WAITS: &str = "This run waits for an owner after a restore.";
 
-fn backup(server: &TestServer) -> Vec<MemoryStore> {
+pub(super) fn backup(server: &TestServer) -> Vec<MemoryStore> {
     server.groups.shards().groups().map(|shard| server.groups.store(shard)).collect()
 }
 
 /// Takes the shards back to `early`. The backup ends with their present state.
-fn restore(server: &TestServer, early: &[MemoryStore], keeps_protections: bool) -> Comparison {
+pub(super) fn restore(server: &TestServer, early: &[MemoryStore], keeps_protections: bool) -> Comparison {
     let (later, mut restored) = (backup(server), early.to_vec());
     let mut comparison =
         Comparison { keeps_protections, summary: Some("Restored.".to_owned()), ..Comparison::default() };

@@ -201,6 +201,7 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     super::restored::write_samples(&refund);
     super::action_calls::write_samples(server);
     super::action_limits::write_samples(server);
+    super::questions::write_samples(server);
     super::pauses::write_samples(server);
 }
 

@@ -54,8 +54,16 @@ pub(crate) fn letter_to(server: &TestServer, run: &str, address: &str) -> Option
     let names = wait(crate::api::Names::read(&*server.groups, "demo"));
     let state = wait(server.groups.state(shard)).unwrap();
     let notices = read::notices(&state, 0, 100).unwrap().into_iter().map(|(_, notice)| notice).collect();
-    super::restricted::letter_for((address, None), &state, &Definitions::new(), notices, (PUBLIC_URL, None, &names))
-        .unwrap()
+    let reader = Caller { id: address.to_owned(), person: Some(address.to_owned()), groups: BTreeSet::new(), ..fin() };
+    super::restricted::letter_for(
+        (address, None),
+        &reader,
+        &state,
+        &Definitions::new(),
+        notices,
+        (PUBLIC_URL, None, &names),
+    )
+    .unwrap()
 }
 
 struct World {
@@ -154,7 +162,8 @@ impl World {
         let state = self.groups.state(SHARD).await.unwrap();
         let notices = read::notices(&state, 0, 100).unwrap();
         let notices: Vec<_> = notices.into_iter().map(|(_, notice)| notice).collect();
-        write_letter(&state, &Definitions::new(), &notices, (PUBLIC_URL, Some("Europe/Berlin"), &names)).unwrap()
+        write_letter(&state, &Definitions::new(), &notices, &fin(), (PUBLIC_URL, Some("Europe/Berlin"), &names))
+            .unwrap()
     }
 }
 

@@ -1,6 +1,6 @@
 //! People see the calls that they approve, in each place where they can approve (ACTIONS).
 
-use quorate_proto::Grant;
+use quorate_proto::{Caller, Grant};
 
 use super::people::assert_has;
 use super::*;
@@ -277,7 +277,13 @@ fn a_full_limit_comes_first_and_is_not_the_word_of_the_agent() {
     let page = payouts.0.page(&caller("olga"), &payouts.0.item(&run));
     assert_order(
         &page,
-        &["Before you decide", "The limit none allows 0 actions", "Asked of the agent", "sent as 480000"],
+        &[
+            "Before you decide",
+            "The limit none allows 0 actions",
+            "This is about these calls",
+            "sent as 480000",
+            "Asked of the agent",
+        ],
     );
     assert!(!page.contains("Note, in the agent’s words"));
     assert!(page.matches("Make the call anyway").count() >= 3 && !page.contains("Give it back"), "{page}");
@@ -301,6 +307,70 @@ fn the_page_skips_an_action_above_a_limit() {
     }
     assert_has(&payouts.0.page(&olga, &address), &["skipped an action of", "Too much."]);
     assert_has(&payouts.page(&format!("/runs/{run}")), &["action skipped", "action 1, of bank/pay", "Too much."]);
+}
+
+/// Returns the run, and the address of its question.
+fn stopped_by_a_limit(payouts: &Payouts) -> (String, String) {
+    let run = payouts.waiting("A", &[r#"{"amount":480000}"#], "{}");
+    payouts.send(&run, &payouts.item(&run), "approved");
+    payouts.call("quorate_begin_action", &format!(r#"{},"action":1"#, payouts.claim(&run, "pay")));
+    let address = payouts.0.item(&run);
+    (run, address)
+}
+
+fn with_a_full_limit(rules: &str) -> Payouts {
+    let limit = "made_in: pay, limits: { none: { at_most: 0, per: 1d } },";
+    Payouts::new(&format!("{}\n{rules}", ONE_AMOUNT.replace("made_in: pay,", limit)))
+}
+
+#[test]
+fn an_objection_stops_the_return_that_would_release_a_call() {
+    let payouts = with_a_full_limit("");
+    let ((run, address), olga) = (stopped_by_a_limit(&payouts), caller("olga"));
+    let allow =
+        |page: &str| payouts.0.submit(&olga, &address, page, &[("decision", "returned"), ("note", "Yes.")], &[]);
+    let page = payouts.0.page(&olga, &address);
+    payouts.as_requester(&run, "comments", "text");
+    let stopped = allow(&page);
+    assert!(stopped.status == StatusCode::CONFLICT && payouts.is_open(&run));
+    assert_order(
+        &stopped.html(),
+        &["Nothing was decided", "DO NOT PAY", "This is about these calls", ">Make the call anyway<"],
+    );
+    assert_eq!(allow(&stopped.html()).status, StatusCode::SEE_OTHER);
+}
+
+#[test]
+fn the_page_offers_each_person_her_own_answers() {
+    let payouts = with_a_full_limit("protected: true\naccess: { owners: [olga@example.com, kim@example.com] }");
+    let (run, address) = stopped_by_a_limit(&payouts);
+    let member = |who| Caller { groups: ["g_ops".to_owned()].into(), ..caller(who) };
+    let choices = |page: &str| {
+        let inputs = page.split(r#"name="decision" value=""#).skip(1);
+        inputs.map(|rest| rest.split_once('"').unwrap().0.to_owned()).collect::<Vec<_>>()
+    };
+    let page = payouts.0.page(&member("mira"), &address);
+    assert_eq!(choices(&page), ["failed"]);
+    assert_has(&page, &["Not open to you: Make the call anyway", "its process is protected"]);
+
+    let page = payouts.0.page(&member("max"), &address);
+    assert_eq!(choices(&page), ["returned", "made_by_hand", "completed", "failed"]);
+    assert_has(&page, &[">Allow the call<", "a second person must allow it"]);
+    for _double_click in 0..2 {
+        let sent =
+            payouts.0.submit(&member("max"), &address, &page, &[("decision", "returned"), ("note", "Yes.")], &[]);
+        assert_eq!(sent.status, StatusCode::SEE_OTHER);
+    }
+    let (olga, address) = (caller("olga"), payouts.0.item(&run));
+    assert_eq!(choices(&payouts.0.page(&member("max"), &address)), ["made_by_hand", "completed", "failed"]);
+
+    let page = payouts.0.page(&olga, &address);
+    let by_hand = |note| payouts.0.submit(&olga, &address, &page, &[("decision", "made_by_hand"), ("note", note)], &[]);
+    assert_has(&by_hand(" ").html(), &["Reference: enter it"]);
+    for _double_click in 0..2 {
+        assert_eq!(by_hand("T-4711").status, StatusCode::SEE_OTHER);
+    }
+    assert_has(&payouts.page(&format!("/runs/{run}")), &["first of two people", "action made by hand", "T-4711"]);
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn an_owner_sees_an_unknown_call_and_one_answer_moves_the_run_on() {
     assert_has(&page, &[&key, "1.234567890123456789", r"\u{202e}", ">It happened<", ">It did not happen<"]);
     assert!(!page.contains("Transfer the money") && !page.contains("<b>[") && !page.contains("href=\"https://a."));
     let page = payout.item("fin");
-    assert!(page.contains("Its owners: kim@example.com, lea@example.com") && !page.contains(">It happened<"));
+    assert!(page.contains("The owners: kim@example.com, lea@example.com") && !page.contains(">It happened<"));
     assert_has(&payout.answer("fin", "happened", "T-9"), &["Only human operators and the owners"]);
     assert_has(&payout.answer("kim", "happened", " "), &["Your answer was not recorded", "its reference"]);
     let long = "x".repeat(1001);

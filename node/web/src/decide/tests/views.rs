@@ -229,4 +229,17 @@ steps:
         assert!(page.contains(&format!("/runs/{run}/items/")), "{page}");
         assert_eq!(page.contains("Check not passed"), is_marked, "{tone}, {is_blind}");
     }
+    // The table for several treats a hidden failure and a hidden pass alike.
+    for (tone, is_blind, is_offered) in [("calm", false, true), ("calm", true, false), ("rude", true, false)] {
+        let site = Site::new(Some(Arc::new(Answers(vec![(tone, "0.99")].into()))));
+        site.server.publish(process);
+        if is_blind {
+            site.bind("letter", "blind: { write: 100 }");
+        }
+        let run = site.start("letter", "{}");
+        site.work(&run, "write", "submit", r#""output":{},"summary":"Wrote.""#);
+        let table = site.page(&caller("fin"), "/approvals?process=letter&step=sign");
+        assert_eq!(table.contains(r#"name="pick""#), is_offered, "{tone}, {is_blind}");
+        assert_eq!(table.contains("It is a blind sample, so it needs its own page."), is_blind, "{table}");
+    }
 }

@@ -4,7 +4,7 @@ use quorate_proto::{GroupId, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::shard::{Definitions, read};
 
-use super::PUBLIC_URL;
+use super::{PUBLIC_URL, fin};
 use crate::api::Names;
 use crate::api::tests::server::{TestServer, caller, simple, text, value, wait};
 use crate::jobs::notices::restricted::letter_for;
@@ -28,7 +28,7 @@ fn the_call_of_a_cancelled_run_gets_a_message_until_its_outcome_is_known() {
     let letter = || {
         let state = wait(server.groups.state(GroupId::Shard(run.0.shard))).unwrap();
         let notices = read::notices(&state, 0, 100).unwrap().into_iter().map(|(_, notice)| notice).collect();
-        letter_for(("olga@example.com", None), &state, &Definitions::new(), notices, (PUBLIC_URL, None, &names))
+        letter_for(("olga@example.com", None), &fin(), &state, &Definitions::new(), notices, (PUBLIC_URL, None, &names))
             .unwrap()
     };
     let sent = letter().unwrap();

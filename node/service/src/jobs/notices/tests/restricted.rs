@@ -17,7 +17,7 @@ async fn mail_to(world: &World, address: &str) -> Option<String> {
     let names = crate::api::Names::read(&world.groups, "demo").await;
     let state = world.groups.state(SHARD).await.unwrap();
     let notices = read::notices(&state, 0, 100).unwrap().into_iter().map(|(_, notice)| notice).collect();
-    let letter = letter_for((address, None), &state, &Definitions::new(), notices, (PUBLIC_URL, None, &names));
+    let letter = letter_for((address, None), &fin(), &state, &Definitions::new(), notices, (PUBLIC_URL, None, &names));
     letter.unwrap().map(|letter| format!("{}\n{}{}", letter.subject, letter.text, letter.html))
 }
 
