@@ -59,11 +59,11 @@ pub async fn are_the_same(client: &Client, calls: &Value) {
             let had_calls = list(&call["answer"]["causes"]).iter().any(is_call);
             causes.retain(|cause| had_calls || !is_call(cause));
         }
-        // A restore adds an entry to the record.
+        // A restore and its release add entries to the record.
         if call["path"] == "/record"
             && let Some(Value::Array(items)) = answer.get_mut("items")
         {
-            items.retain(|item| item["what"] != "cluster_restored");
+            items.retain(|item| item["what"] != "cluster_restored" && item["what"] != "cluster_released");
         }
         // It also adds a signing key. The keys of the release come first.
         if call["path"] == "/audit/keys"
