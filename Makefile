@@ -92,7 +92,7 @@ faults-long: ## Inject faults into a loaded cluster for half an hour
 faults-proof: setup ## Check that the fault tests detect the bugs in tests/faults/bugs
 	@tests/faults/faults-proof
 
-upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, NEXT=1)
+upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, BINARY=, NEXT=1)
 	@tests/faults/upgrade-proof
 
 failover: ## Measure how long writes stop when a leader is killed or frozen, and compare with etcd
