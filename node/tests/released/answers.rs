@@ -59,7 +59,7 @@ pub async fn are_the_same(client: &Client, calls: &Value) {
             let had_calls = list(&call["answer"]["causes"]).iter().any(is_call);
             causes.retain(|cause| had_calls || !is_call(cause));
         }
-        // A restore adds entries to the record.
+        // A restore and its release add entries to the record.
         if call["path"] == "/record"
             && let Some(Value::Array(items)) = answer.get_mut("items")
         {
