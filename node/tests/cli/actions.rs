@@ -305,6 +305,25 @@ async fn a_command_records_an_action_as_made_by_hand() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_log_shows_a_requester_who_has_accepted_a_changed_tool() {
+    let mut payout = Payout::start().await;
+    let start = json!({ "process": "payout", "inputs": { "amount": 48 }, "requestId": "own" });
+    let started = tool(&payout.dev.json, token(&payout.dev.json, "ops@example.com"), "start_run", start).await;
+    started["data"]["run"]["id"].as_str().unwrap().clone_into(&mut payout.run);
+    let claim = payout.claim("assess").await;
+    let call = json!({ "token": claim, "tool": "bank/pay", "arguments": { "amount": 48 }, "try": 1, "schema": "old" });
+    payout.call("quorate_begin_call", call).await;
+    payout.dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
+    payout.call("quorate_begin_action", json!({ "token": payout.claim("pay").await, "action": 1 })).await;
+    let view = payout.json("ops", &format!("runs show {}", payout.run));
+    let decide = format!("work decide {} returned --note Fine --yes", view["workItems"][0]["id"].as_str().unwrap());
+    payout.dev.says("ops", &decide, "This is about these calls:");
+    payout.make(&payout.claim("pay").await, 1, "done").await;
+    let (_, _, error) = run(&["audit", "verify", &payout.audit_log().await, "--four-eyes"]);
+    assert!(error.contains("approved by the requester: 1 call"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_agent_cannot_hide_a_lost_try_with_the_words_of_a_limit() {
     let payout = Payout::start().await;
     payout.bind("roles: { finance: g_finance }");

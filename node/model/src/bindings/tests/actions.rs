@@ -329,6 +329,13 @@ fn limits_are_checked() {
         row("once_for: /lines/*/id", Err("one action for each item")),
         row("once_for: inputs.paymnt", Err("did you mean payment?")),
         row("once_for: /id, per: 1d", Err("once_for takes no other field")),
+        row("once_for: /id, allowed_by: nobody", Ok("")),
+        row("at_most: 2, per: 1d, allowed_by: group:g_finance", Ok("")),
+        row("at_most: 2, per: 1d, allowed_by: g_finance", Err("must be nobody, or group:NAME")),
+        row("at_most: 2, per: 1d, allowed_by: [nobody]", Err("must be nobody, or group:NAME")),
+        ("", "", rule(&format!("{THRESHOLD}, valid_for: 7d")), Ok("")),
+        ("", "", rule(&format!("{THRESHOLD}, valid_for: 0d")), Err("a period from 1m to 366d")),
+        ("", "", rule(&format!("{THRESHOLD}, valid_for: 3m")), Ok("m stands for minutes")),
         ("", "", rule("limits: { once_for: /id }"), Err("each limit needs a name")),
         (
             "",
