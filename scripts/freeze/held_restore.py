@@ -121,6 +121,6 @@ class HeldRestore(Sample):
         cluster = self.demo.admin("GET", "/backup")["cluster"]
         self.nodes[0].kill()
         shutil.rmtree(self.out / "data")
-        at = FIRST_DAY + timedelta(days=1, hours=1)
-        self.release.run("restore", "--config", "node.yaml", "--cluster", cluster, "--at", at.isoformat(), cwd=self.work)
+        at = (FIRST_DAY + timedelta(days=1, hours=1)).isoformat()
+        self.release.run("restore", "--config", "node.yaml", "--cluster", cluster, "--at", at, cwd=self.work)
         self.restart(1.6)
