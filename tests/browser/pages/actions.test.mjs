@@ -169,6 +169,22 @@ try {
   await ops.goto(approval);
   await check(ops, "decided", "The bank says: done");
 
+  writeFileSync(join(folder, "bindings.yaml"), `${BINDINGS}    limits: { daily: { at_most: 0, per: 1d, allowed_by: nobody } }\n`);
+  execFileSync(binary, ["process", "apply", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
+  const stopped = await waiting("Litware", [transfer(39600), transfer(100)]);
+  await openItem(ops, stopped);
+  await decide(ops, "Approve", "Approve Litware");
+  await ops.getByText("You approved").waitFor();
+  await agent("quorate_begin_action", { token: await claim(stopped, "pay"), action: 1 });
+  await openItem(ops, stopped);
+  await ops.getByRole("radio", { name: "It is made by hand" }).check();
+  await check(ops, "question", "Not open to you: Make the call anyway");
+  await ops.getByLabel("Reference").fill("T-4711");
+  await press(ops, "Record it as made");
+  await ops.getByText("You recorded an action by hand").waitFor();
+  await ops.goto(`/runs/${stopped}`);
+  await check(ops, "by-hand", "Made by hand");
+
   const many = await waiting("Payroll", Array.from({ length: 1000 }, (_, index) => transfer(100 + index)));
   await openItem(ops, many);
   assert.equal(await ops.locator(".allows [data-action]").count(), 1000);

@@ -103,7 +103,7 @@ const MISTAKES: [(&str, &str, &str, bool); 58] = [
     ("agent:checker", "a@b", "access.agents.check[0]: a person cannot", true),
     ("\"*\": [group:g_bots]", "", "access.agents.pay: with readers", false),
     ("made_in: pay", "made_in: [pay]", "actions.bank/transfer.made_in: must be one text", true),
-    ("/reference", "reference", "line 40: actions.bank/transfer.require.reference: must be a JSON pointer", true),
+    ("/reference", "reference", "line 41: actions.bank/transfer.require.reference: must be a JSON pointer", true),
     ("path: inputs.invoice", "path: invoice", "equals.path: must be inputs.FIELD or", true),
     ("currency: EUR", "currency: €", "currency: must be a code in capitals", true),
     ("currency: EUR, ", "", "currency: missing", true),

@@ -262,6 +262,9 @@ fn only_an_erasure_in_a_protected_process_keeps_that_the_calls_happened() {
             for name in ["arguments", "hashed", "result", "reason", "from"] {
                 fields.remove(name);
             }
+            if fields.remove("answered").is_some() {
+                fields.remove("requester");
+            }
             fields.set("erased", true);
             json::canonical(&fields.into())
         };
