@@ -97,7 +97,6 @@ fn an_agent_that_writes_the_note_of_a_question_asks_nothing_more() {
 
 /// Each return needs the permit of the table, and `return_step` demands it.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "it reads the sources")]
 fn one_place_returns_a_step() {
     let mut folders = vec![std::path::PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../statemachine/src"))];
     let mut found = Vec::new();

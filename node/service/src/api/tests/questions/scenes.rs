@@ -77,7 +77,7 @@ impl Stage {
             }
             QuestionKind::Escalation => drop(run.with(&reach_mail(&run), "escalate", r#""note":"Help.""#)),
             QuestionKind::EscalatedActions => {
-                drop(run.with(&approved(&run, &payments), "escalate", r#""note":"Help.""#))
+                drop(run.with(&approved(&run, &payments), "escalate", r#""note":"Help.""#));
             }
             QuestionKind::UnknownCall => drop(run.make(&approved(&run, &payments), 1, "unknown", "")),
             QuestionKind::FailedCall => drop(run.make(&approved(&run, &payments), 1, "failed", "")),

@@ -186,7 +186,6 @@ fn section(question: QuestionKind) -> String {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "it compares with a file")]
 fn the_manual_has_what_each_answer_does_for_each_person() {
     let generated: String = QuestionKind::ALL.iter().map(|question| section(*question)).collect();
     let page = std::fs::read_to_string(PAGE).unwrap();
