@@ -11,7 +11,7 @@ use crate::options::{Options, USAGE};
 use crate::plan::{features, plan};
 use crate::report::Report;
 use crate::shared::Shared;
-use crate::{cases, coverage, large, scenario};
+use crate::{cases, coverage, large, rare, scenario};
 
 /// Lines of the timeline that a failure prints.
 const TIMELINE_LINES: usize = 60;
@@ -26,6 +26,8 @@ struct Totals {
     seeds: BTreeMap<u64, [u8; 32]>,
     failures: BTreeMap<u64, (String, String)>,
     coverage: BTreeMap<(String, String), u64>,
+    /// The number of seeds that have reached each rare state.
+    rare_states: BTreeMap<String, u64>,
     virtual_s: u64,
 }
 
@@ -108,6 +110,7 @@ fn run(options: &Options) -> Result<bool, String> {
         println!("The timeline of seed {seed} is in {file}");
     }
     let unreached = report_coverage(&totals, options.coverage);
+    let too_rare = report_rare_states(&totals, options.coverage);
     let sum =
         |wanted| totals.coverage.iter().filter(|((topic, _), _)| topic == wanted).map(|(_, count)| count).sum::<u64>();
     let failure =
@@ -115,10 +118,11 @@ fn run(options: &Options) -> Result<bool, String> {
     let figures = json!({
         "seeds": totals.seeds.len(), "calls": sum("tool"), "faults": sum("fault"), "violations": totals.failures.len(),
         "unknown": totals.coverage.get(&("event".to_owned(), "UnknownOutcome".to_owned())).unwrap_or(&0),
-        "unreached": unreached, "virtual_s": totals.virtual_s, "seconds": start.elapsed().as_secs(), "failure": failure,
+        "unreached": unreached, "too_rare": too_rare, "virtual_s": totals.virtual_s, "seconds": start.elapsed().as_secs(),
+        "failure": failure,
     });
     println!("{figures}");
-    Ok(totals.failures.is_empty() && (unreached == 0 || !options.coverage))
+    Ok(totals.failures.is_empty() && (unreached + too_rare == 0 || !options.coverage))
 }
 
 fn run_seeds(options: &Options) -> Totals {
@@ -150,6 +154,9 @@ impl Totals {
         }
         self.failures.extend(report.violation.map(|violation| (seed, violation)));
         self.virtual_s += report.virtual_s;
+        for name in report.coverage.get(rare::TOPIC).into_iter().flat_map(BTreeMap::keys) {
+            *self.rare_states.entry(name.clone()).or_default() += 1;
+        }
         for (topic, names) in report.coverage {
             for (name, count) in names {
                 *self.coverage.entry((topic.clone(), name)).or_default() += count;
@@ -210,6 +217,22 @@ fn explain(options: &Options, seed: u64, violation: &(String, String)) -> Vec<u6
     println!("\nThe end of the timeline, without unrelated calls:\n{}", last_lines(&lines));
     println!("\n{invariant}: {why}\nReplay it: make sim SEED={seed} WITHOUT={}", list(&without));
     without
+}
+
+/// Returns how many states were reached by too few seeds.
+fn report_rare_states(totals: &Totals, prints: bool) -> usize {
+    let seeds = totals.seeds.len() as u64;
+    let mut too_rare = 0;
+    for name in rare::NAMES {
+        let reached = totals.rare_states.get(*name).copied().unwrap_or(0);
+        let is_too_rare = reached * rare::SEEDS_PER_REACH_MAX < seeds;
+        too_rare += usize::from(is_too_rare);
+        if prints {
+            let verdict = if is_too_rare { ", TOO RARE" } else { "" };
+            println!("{:16} {name:30} {reached:>9} of {seeds} seeds{verdict}", rare::TOPIC);
+        }
+    }
+    too_rare
 }
 
 /// Returns how many names were never reached.

@@ -15,6 +15,8 @@ mod machine;
 mod options;
 mod plan;
 mod ports;
+mod question;
+mod rare;
 mod record;
 mod report;
 mod rules;

@@ -14,9 +14,9 @@ use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::keys::Key;
 
 use crate::clients::processes::SHORT_LIVED;
-use crate::coverage;
 use crate::invariants::{immutability, run_keys, timers};
 use crate::world::{elapsed, world};
+use crate::{coverage, rare};
 
 #[derive(Default)]
 pub struct Record {
@@ -41,6 +41,7 @@ impl Record {
             match change {
                 Change::Put(Table::Log, key, row) if self.log_keys.insert(key.clone()) => coverage::count_log_row(row),
                 Change::Put(Table::State, key, value) if !self.is_closed => self.observe_state(key, value),
+                Change::Put(Table::State, key, value) => observe_closed_state(key, value),
                 Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => {}
             }
         }
@@ -59,6 +60,7 @@ impl Record {
                 let row = decode(value);
                 timers::check_time(run, row.at);
                 run_keys::observe(run, &row);
+                rare::observe_row(&row);
                 if let Some(write) = row.write {
                     self.writes.entry(write.request).or_default().push((run, revision));
                 }
@@ -71,6 +73,13 @@ impl Record {
             }
             Some(_) | None => {}
         }
+    }
+}
+
+fn observe_closed_state(key: &[u8], value: &[u8]) {
+    let is_of_shard = key[..2] != [0, 0];
+    if is_of_shard && matches!(Key::decode(&key[6..]), Some(Key::Journal { .. })) {
+        rare::observe_row(&decode(value));
     }
 }
 

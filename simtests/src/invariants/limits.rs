@@ -14,6 +14,7 @@ use serde_json::json;
 
 use super::{bank, tool_calls};
 use crate::clients::payments::order::{Order, Request};
+use crate::rare::{self, RareState};
 use crate::report;
 use crate::rules::{self, ActionRule, Limit, Measure};
 use crate::shared::Shared;
@@ -92,9 +93,14 @@ pub fn check_order(order: &Order, is_paid: bool) {
                 if is_paid {
                     books.counters.insert(counter.clone(), shares.clone());
                 }
-                shares.retain(|id, _| books.still_counts(*id, limit));
+                shares.retain(|id, _| !books.is_written_off(*id));
+                let of_all_times: u64 = shares.values().sum();
+                shares.retain(|id, _| books.is_in_period(*id, limit));
                 let sum: u64 = shares.values().sum();
                 require!(sum <= limit.at_most, "{} brings {counter} to {sum}, above {limit:?}: {shares:?}", id.0);
+                if of_all_times > limit.at_most {
+                    rare::reach(RareState::EndOfPeriod);
+                }
             });
         }
     }
@@ -117,13 +123,18 @@ fn share(order: &Order, rule: &ActionRule, limit: &Limit) -> Option<(String, u64
 }
 
 impl Books {
-    fn still_counts(&self, id: ActionId, limit: &Limit) -> bool {
+    fn is_written_off(&self, id: ActionId) -> bool {
+        self.written_off.contains(&(id.0.to_owned(), id.1))
+    }
+
+    /// False if the action may have left the period.
+    fn is_in_period(&self, id: ActionId, limit: &Limit) -> bool {
         let (since, asked) = self.asked[&id];
         // One clock may have been behind then, and another may be ahead now.
         let latest = world().now().plus(Span(2 * world().skew_max.get().0));
         let is_in_period =
             |minutes: u64| latest < asked.plus(Span(minutes * 60_000)) && world().clocks_ahead_until.get() < since;
-        limit.minutes.is_none_or(is_in_period) && !self.written_off.contains(&(id.0.to_owned(), id.1))
+        limit.minutes.is_none_or(is_in_period)
     }
 }
 

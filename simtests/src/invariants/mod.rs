@@ -75,6 +75,7 @@ use quorate_proto::GroupId;
 use quorate_raft::groups::GroupState;
 
 use crate::clients::call::by_request;
+use crate::rare;
 use crate::record::Run;
 use crate::world::world;
 
@@ -127,6 +128,7 @@ pub fn check_history() {
         gates::check(run);
         tool_calls::check(run);
         timers::check_none_is_early(run);
+        rare::observe_run(run);
     }
     immutability::check(&runs, &attempts);
     let requests = by_request(&attempts);

@@ -12,6 +12,11 @@ use crate::world::world;
 /// The stop button parks a step for this long. It goes on as soon as the writes are resumed.
 const PARKED_FOR: Span = Span(7 * 24 * 3_600_000);
 
+/// Whether the pause of a step is that of the stop button.
+pub fn is_parking(at: Timestamp, until: Timestamp) -> bool {
+    until >= at.plus(PARKED_FOR)
+}
+
 /// Returns the timers that are still set, by step and kind.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other events do not change a timer")]
 pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp> {
@@ -41,7 +46,7 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
             Event::Paused { step, until } => {
                 timers.insert((*step, "pause"), *until);
                 parked.remove(step);
-                parked.extend((*until >= row.at.plus(PARKED_FOR)).then_some(*step));
+                parked.extend(is_parking(row.at, *until).then_some(*step));
             }
             Event::Escalated { step, .. } | Event::GivenBack { step, .. } | Event::ClaimEnded { step, .. } => {
                 timers.retain(|(other, kind), _| other != step || *kind == "due time");

@@ -248,7 +248,7 @@ impl Step {
 }
 
 /// `rule` is the one with which a call began.
-pub(super) fn action_of(rule: Option<&Object>) -> Option<u32> {
+pub fn action_of(rule: Option<&Object>) -> Option<u32> {
     u32::try_from(rule?.get("action")?.as_u64()?).ok()
 }
 
