@@ -75,6 +75,8 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "AnnouncedElsewhere",
                 "ConfirmedAfterCancellation",
                 "ReturnedCluster",
+                "ExcludedAnswer",
+                "CountedCall",
             ]
             .map(String::from)
             .into(),

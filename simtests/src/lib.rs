@@ -15,7 +15,7 @@ mod machine;
 mod options;
 mod plan;
 mod ports;
-mod question;
+mod questions;
 mod rare;
 mod record;
 mod report;

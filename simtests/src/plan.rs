@@ -25,6 +25,8 @@ pub enum Story {
     Race,
     /// See [`crate::succession`].
     Succession,
+    /// See [`crate::questions`].
+    Questions,
 }
 
 impl Story {
@@ -32,6 +34,7 @@ impl Story {
         match seed % 20 {
             9 => Self::Race,
             3 | 13 => Self::Succession,
+            10 | 15 | 19 => Self::Questions,
             _ => Self::Mixed,
         }
     }
@@ -76,7 +79,7 @@ pub struct Setup {
     pub has_actions: bool,
     /// The cluster of [`crate::large`].
     pub is_large: bool,
-    /// For [`crate::cases`]: no connection breaks.
+    /// No connection of a client breaks by chance.
     pub is_scripted: bool,
 }
 
@@ -127,6 +130,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         Story::Mixed => mixed(seed, setup, dice),
         Story::Race => race(&setup, dice),
         Story::Succession => (succession(&setup, dice), Vec::new()),
+        Story::Questions => (questions(&setup), Vec::new()),
     }
 }
 
@@ -188,6 +192,24 @@ fn race(setup: &Setup, mut dice: Dice) -> (Setup, Vec<Fault>) {
 fn succession(setup: &Setup, mut dice: Dice) -> Setup {
     let (nodes, founders) = dice.of(&[(1, 0), (1, 0), (1, 1), (3, 3)]);
     Setup { nodes, founders, shards: setup.shards.min(2), has_backup: true, remove_after: None, ..for_payments(setup) }
+}
+
+/// Each shard has one replica, so a crash silences the counters of one node and leaves the other. The story has its own faults.
+fn questions(setup: &Setup) -> Setup {
+    Setup {
+        nodes: 2,
+        founders: 2,
+        shards: 2,
+        replication_factor: 1,
+        has_backup: true,
+        remove_after: None,
+        snapshot_entries: 10_000,
+        // Both outlast the time for which a call waits for its counters.
+        lease_ms: 20_000,
+        patience_ms: 12_000,
+        is_scripted: true,
+        ..for_payments(setup)
+    }
 }
 
 /// A fast cluster that has actions from its start.

@@ -4,13 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::tools::{CallAnswer, CallOutcome};
-use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::shard::event::{Event, JournalRow, Record, ToolEvent};
 
 use crate::invariants::timers::is_parking;
 use crate::invariants::tool_calls::action_of;
-use crate::question::Question;
-use crate::record::Run;
+use crate::questions::kind::Question;
+use crate::record::{Run, server_note};
 use crate::report;
 
 pub const TOPIC: &str = "rare state";
@@ -34,10 +33,13 @@ states![
     ChangedTool,
     /// See [`Question::PassedOver`].
     PassedOverAction,
+    ExpiredApproval,
     FailedAction,
     SkippedAction,
     BlockedAfterCall,
     /// A person completes a step that a limit has stopped.
+    CompletedByHand,
+    /// A person records that she has made a stopped action herself.
     MadeByHand,
     /// A call "did not happen", its run has ended, and then it turns out to be done.
     CorrectedAfterEnd,
@@ -68,13 +70,7 @@ pub fn reach(state: RareState) {
 pub fn observe_row(row: &JournalRow) {
     for event in &row.events {
         let state = match event {
-            Event::Escalated { by, note, .. } if by == SERVER => {
-                // A note about a limit can say this, too.
-                if note.contains("Another cluster") {
-                    reach(RareState::AnnouncedElsewhere);
-                }
-                of_note(note)
-            }
+            Event::Escalated { .. } | Event::Asked { .. } => server_note(event).and_then(|(_, note)| of_note(&note)),
             Event::GivenBack { note: Some(note), .. } if note.contains("has no room") => Some(RareState::WaitForRoom),
             Event::GivenBack { note: Some(note), .. } if note.contains("that counts the limit") => {
                 Some(RareState::SilentCounter)
@@ -83,6 +79,7 @@ pub fn observe_row(row: &JournalRow) {
             Event::Confirmed { .. } => Some(RareState::ConfirmedRun),
             Event::Tool { event, .. } => match &**event {
                 ToolEvent::Skipped { .. } => Some(RareState::SkippedAction),
+                ToolEvent::MadeByHand { .. } => Some(RareState::MadeByHand),
                 _ => None,
             },
             _ => None,
@@ -92,16 +89,25 @@ pub fn observe_row(row: &JournalRow) {
 }
 
 fn of_note(note: &str) -> Option<RareState> {
+    // A note about a limit can say this, too.
+    if note.contains("Another cluster") {
+        reach(RareState::AnnouncedElsewhere);
+    }
     match Question::of_note(note)? {
         Question::Limit if note.contains("may lack calls") => Some(RareState::LimitAfterRestore),
         Question::Limit => note.contains(" allows ").then_some(RareState::FullLimit),
         Question::ChangedTool => Some(RareState::ChangedTool),
         Question::PassedOver => Some(RareState::PassedOverAction),
+        Question::Expired => Some(RareState::ExpiredApproval),
         Question::FailedCall => Some(RareState::FailedAction),
         Question::BlockedAfterCall => Some(RareState::BlockedAfterCall),
         Question::RestoredCall => Some(RareState::RestoredCall),
         Question::Announcement | Question::UnknownCall | Question::RestoredRun => None,
     }
+}
+
+fn is_about_limit(event: &Event) -> bool {
+    server_note(event).is_some_and(|(_, note)| Question::of_note(&note) == Some(Question::Limit))
 }
 
 /// What a run has been through.
@@ -122,14 +128,16 @@ pub fn observe_run(run: &Run) {
     for (row, event) in run.events() {
         match event {
             Event::Rewound { .. } if !past.is_denied.is_empty() => reach(RareState::ReworkAfterCall),
-            Event::Escalated { step, note, .. } if Question::of_note(note) == Some(Question::Limit) => {
+            Event::Escalated { step, .. } | Event::Asked { step, .. } if is_about_limit(event) => {
                 past.limited.insert(*step);
             }
-            Event::Escalated { step, .. } | Event::Reached { step, .. } => _ = past.limited.remove(step),
+            Event::Escalated { step, .. } | Event::Asked { step, .. } | Event::Reached { step, .. } => {
+                _ = past.limited.remove(step)
+            }
             Event::Completed { step, by, record: Record::Work(_), .. }
                 if past.limited.contains(step) && !by.starts_with("agent") =>
             {
-                reach(RareState::MadeByHand);
+                reach(RareState::CompletedByHand);
             }
             Event::Paused { step, until } if is_parking(row.at, *until) => _ = past.parked.insert(*step),
             Event::Ended { .. } => past.has_ended = true,
@@ -154,7 +162,7 @@ impl Past {
                     reach(RareState::AllowedAboveLimit);
                 }
             }
-            ToolEvent::Skipped { .. } => _ = self.limited.remove(&step),
+            ToolEvent::Skipped { .. } | ToolEvent::MadeByHand { .. } => _ = self.limited.remove(&step),
             ToolEvent::Settled { number, settlement, .. } if settlement.answer == CallAnswer::NotHappened => {
                 self.is_denied.entry((step, *number)).and_modify(|is_denied| *is_denied = true);
             }

@@ -8,10 +8,12 @@ use agentprocess::time::Timestamp;
 use quorate_env::engine::{Batch, Change, Table};
 use quorate_proto::shard::Notification;
 use quorate_proto::{RunId, codec};
+use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::shard::event::{Event, JournalRow, Started};
 use quorate_statemachine::shard::fold::fold_rows;
 use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::keys::Key;
+use quorate_statemachine::shard::questions::note;
 
 use crate::clients::processes::SHORT_LIVED;
 use crate::invariants::{immutability, run_keys, timers};
@@ -90,6 +92,15 @@ fn must_be_sent(notification: &[u8]) -> bool {
 
 pub fn decode(row: &[u8]) -> JournalRow {
     codec::decode(row).expect("a journal row")
+}
+
+/// The step that the server gives to people with this event, and the note that they read.
+pub fn server_note(event: &Event) -> Option<(u32, String)> {
+    if let Event::Asked { step, question, .. } = event {
+        return Some((*step, note::of(&question.0)));
+    }
+    let Event::Escalated { step, by, note, .. } = event else { return None };
+    (by == SERVER).then(|| (*step, note.clone()))
 }
 
 /// A run with all that ever happened to it.

@@ -32,6 +32,18 @@ pub struct Rules {
     pub actions: BTreeMap<&'static str, ActionRule>,
     #[serde(skip_serializing_if = "Not::not")]
     pub second_person: bool,
+    /// By approval.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub four_eyes: BTreeMap<&'static str, FourEyes>,
+    #[serde(rename = "protected", skip_serializing_if = "Not::not")]
+    pub is_protected: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct FourEyes {
+    pub requester: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub approvers_of: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug)]
@@ -84,6 +96,8 @@ pub struct ActionRule {
     pub sum_max: Option<u64>,
     pub receipt: bool,
     pub limits: Vec<Limit>,
+    /// The call must begin within this time after the approval.
+    pub valid_minutes: Option<u64>,
     /// The fields that `tools` has, too. Its arguments become conditions, and leave all others free.
     pub call: ToolRule,
 }
@@ -100,6 +114,15 @@ pub struct Limit {
     pub is_for_each_payee: bool,
     pub unless_approved: bool,
     pub waits: bool,
+    pub allowed_by: AllowedBy,
+}
+
+/// Who may go past a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AllowedBy {
+    Anybody,
+    Nobody,
+    Group(&'static str),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,6 +142,7 @@ impl Limit {
         is_for_each_payee: true,
         unless_approved: false,
         waits: false,
+        allowed_by: AllowedBy::Anybody,
     };
 
     /// A sum for all payees together.
@@ -135,6 +159,17 @@ impl Limit {
 
     /// `amount` is the pointer to the amounts.
     fn to_json(self, amount: &str) -> Value {
+        let mut limit = self.bound(amount);
+        match self.allowed_by {
+            AllowedBy::Anybody => {}
+            AllowedBy::Nobody => limit["allowed_by"] = json!("nobody"),
+            AllowedBy::Group(group) => limit["allowed_by"] = json!(format!("group:{group}")),
+        }
+        limit
+    }
+
+    /// The fields that say what it counts, and how much of that it allows.
+    fn bound(self, amount: &str) -> Value {
         let Some(minutes) = self.minutes else { return json!({ "once_for": ["/to", "/invoice"] }) };
         let mut limit = json!({
             "at_most": self.at_most, "per": format!("{minutes}m"), "unless_approved": self.unless_approved,
@@ -182,6 +217,7 @@ impl Serialize for ActionRule {
         let mut rule = json!({
             "proposed_in": self.proposed_in, "approval": self.approval, "made_in": PAY, "receipt": self.receipt, "calls": calls,
             "repeatable": repeatable, "success": success, "required": required, "key_argument": key_argument,
+            "valid_for": self.valid_minutes.map(|minutes| format!("{minutes}m")),
         });
         let amount = if self.has_lines { "/lines/*/amount" } else { "/amount" };
         if let Some(limit) = self.threshold {

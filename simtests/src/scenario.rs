@@ -10,7 +10,7 @@ use crate::options::Options;
 use crate::plan::{Story, plan};
 use crate::ports::disk::Disk;
 use crate::world::{World, elapsed, sleep_ms, world};
-use crate::{aging, cases, clients, hang, invariants, large, report, succession};
+use crate::{aging, cases, clients, hang, invariants, large, questions, report, succession};
 
 const STACK_BYTES: usize = 64 << 20;
 
@@ -31,8 +31,11 @@ pub fn simulate(options: &Options) -> ! {
         match case {
             Some(name) => runtime.block_on(cases::scenario(&name)),
             None if is_large => runtime.block_on(large::scenario()),
-            None if world().setup.story == Story::Succession => runtime.block_on(succession::scenario()),
-            None => runtime.block_on(scenario(faults)),
+            None => match world().setup.story {
+                Story::Succession => runtime.block_on(succession::scenario()),
+                Story::Questions => runtime.block_on(questions::scenario()),
+                Story::Mixed | Story::Race => runtime.block_on(scenario(faults)),
+            },
         }
     };
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(simulation).expect("a thread");

@@ -1,6 +1,7 @@
 //! Processes with bindings, for the clients of keys, triggers and rights.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use quorate_model::admin::BindingsQuery;
 use quorate_proto::FeatureLevels;
@@ -8,6 +9,7 @@ use quorate_service::operations::Owner;
 use serde_json::{Value, json};
 
 use super::owner::{operate, publish_source};
+use super::{OPERATOR, caller};
 use crate::dice::dice;
 use crate::shared::Shared;
 use crate::world::world;
@@ -33,8 +35,12 @@ pub async fn ensure(name: &'static str, mut front: Value, bindings: Value) -> Op
 
 /// Replaces the bindings with those of a file. After `Ok`, all shards apply them. After an error, some shards may.
 pub async fn bind(name: &'static str, file: Value) -> Result<(), String> {
-    operate(move |operations, operator, id| async move {
-        let owner: Owner = operations.allow(operator.shared()).await?;
+    bind_as(OPERATOR, name, file).await
+}
+
+pub async fn bind_as(person: &'static str, name: &'static str, file: Value) -> Result<(), String> {
+    operate(move |operations, _, id| async move {
+        let owner: Owner = operations.allow(&Arc::new(caller(person))).await?;
         operations.set_bindings(&owner, id, name, &BindingsQuery::default(), file.to_string().as_bytes()).await
     })
     .await

@@ -10,7 +10,6 @@ use super::agent::result_of;
 use super::call::{Call, run_id};
 use super::owner::operate;
 use crate::dice::dice;
-use crate::invariants::limits;
 use crate::invariants::one_actor;
 use crate::world::{sleep_ms, world};
 
@@ -83,5 +82,5 @@ async fn return_a_group() -> Option<()> {
         }
         Ok(())
     });
-    limits::allow(None, async { change.await.ok() }).await
+    change.await.ok()
 }

@@ -32,6 +32,7 @@ use tokio::task::spawn_local;
 use crate::dice::dice;
 use crate::machine::Machine;
 use crate::plan::Story;
+use crate::questions::people;
 use crate::world::{sleep_ms, world};
 
 use call::{Attempt, Call};
@@ -68,7 +69,7 @@ pub fn caller(name: &str) -> Caller {
         kind: if is_agent { CallerKind::Agent } else { CallerKind::Human },
         id: id.to_owned(),
         person: (!is_agent).then(|| format!("{id}@example.com")),
-        groups: group.map(str::to_owned).into_iter().collect(),
+        groups: group.iter().chain(people::groups(id)).map(|group| (*group).to_owned()).collect(),
         operator: id == OPERATOR,
         processes: None,
         client: ClientInfo::default(),

@@ -171,7 +171,7 @@ pub async fn publish_source(name: &str, source: String) -> Result<(), String> {
     .await
 }
 
-pub(super) fn change_id() -> ChangeId {
+pub fn change_id() -> ChangeId {
     ChangeId { request: dice().bytes(), body: [0; 16] }
 }
 

@@ -1,8 +1,5 @@
 //! A protected process with blind samples. People reject, reassign and ask, while two owners change its gate together.
 
-use std::sync::Arc;
-
-use quorate_model::admin::BindingsQuery;
 use quorate_proto::bindings::Principal;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::comment::{Comment, Question};
@@ -10,13 +7,12 @@ use quorate_proto::shard::Action;
 use quorate_proto::shard::{Decide, Decision};
 use quorate_proto::{Assigned, WorkItemId};
 use quorate_proto::{FeatureLevels, RunId};
-use quorate_service::operations::Owner;
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
-use super::bound::{bind, ensure};
+use super::bound::{bind, bind_as, ensure};
 use super::call::{Call, run_id};
-use super::owner::{change_catalog, operate};
+use super::owner::change_catalog;
 use super::processes::ROLE;
 use super::repairs::{reassign, send};
 use super::{OPERATOR, ORG, caller};
@@ -166,9 +162,5 @@ async fn change_bindings() -> Option<()> {
 async fn propose_and_confirm(file: Value) -> Option<()> {
     // Any other limit counts as weaker, so the operator only proposes it.
     let _ = bind(NAME, file.clone()).await;
-    let confirmed = operate(move |operations, _, id| async move {
-        let owner: Owner = operations.allow(&Arc::new(caller(OWNER))).await?;
-        operations.set_bindings(&owner, id, NAME, &BindingsQuery::default(), file.to_string().as_bytes()).await
-    });
-    confirmed.await.ok()
+    bind_as(OWNER, NAME, file).await.ok()
 }

@@ -7,7 +7,7 @@ mod guide;
 mod hardware;
 mod operations;
 mod routines;
-mod stop_button;
+pub mod stop_button;
 mod volumes;
 
 use std::time::Duration;

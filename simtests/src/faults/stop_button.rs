@@ -39,7 +39,8 @@ impl Fault {
     }
 }
 
-async fn change(scope: &'static str, name: Option<&'static str>, pauses: bool) -> Result<(), String> {
+/// Pauses or resumes writes.
+pub async fn change(scope: &'static str, name: Option<&'static str>, pauses: bool) -> Result<(), String> {
     operate(move |operations, operator, id| async move {
         let owner: Owner = operations.allow(operator.shared()).await?;
         let change =

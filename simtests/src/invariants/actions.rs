@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use agentprocess::StepKind;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_statemachine::shard::event::{Event, JournalRow, Record, ToolEvent};
 use serde_json::Value;
@@ -12,7 +13,8 @@ use serde_json::Value;
 use super::payouts;
 use super::tool_calls::action_of;
 use crate::clients::payments::shown::to_json;
-use crate::record::Run;
+use crate::questions::kind::Question;
+use crate::record::{Run, server_note};
 use crate::report;
 use crate::rules::{ActionRule, PAY};
 
@@ -40,6 +42,7 @@ pub(super) struct Actions {
 #[expect(clippy::wildcard_enum_match_arm, reason = "actions do not depend on other events")]
 pub fn check(run: &Run) {
     let Some(paying) = run.document.process.step_index(PAY) else { return };
+    let is_approval = |step: u32| matches!(run.document.process.steps[step as usize].kind, StepKind::Approve { .. });
     let mut actions = Actions::default();
     // The open work item of each approval, and the approved items whose lists are still fixed.
     let (mut open, mut approved) = (BTreeMap::new(), Vec::new());
@@ -47,7 +50,10 @@ pub fn check(run: &Run) {
         match event {
             Event::Tool { step, event } => {
                 let is_before_payment = (*step as usize) < paying;
-                if let ToolEvent::Shown(shown) = &**event {
+                // A question shows calls, too.
+                if let ToolEvent::Shown(shown) = &**event
+                    && is_approval(*step)
+                {
                     open.insert(*step, shown.item);
                     let expected = if is_before_payment { actions.queue() } else { Vec::new() };
                     require!(shown.actions == expected, "{} shows {:?} after {actions:?}", run.id, shown.actions);
@@ -79,7 +85,8 @@ pub fn check_schema(run: &str, action: u32, schema: &str) {
     let run = run.parse().ok().and_then(Run::get).expect("a run with a claim");
     let (mut proposed, mut was_asked) = (None, false);
     for (_, event) in run.events() {
-        was_asked |= matches!(event, Event::Escalated { note, .. } if note.contains("has changed since"));
+        was_asked |=
+            server_note(event).is_some_and(|(_, note)| Question::of_note(&note) == Some(Question::ChangedTool));
         if let Event::Tool { event, .. } = event
             && let ToolEvent::Proposed { action: number, schema, .. } = &**event
             && *number == action
@@ -135,6 +142,9 @@ impl Actions {
                 None => !is_payment || (self.fixed.is_empty() && self.calls.is_empty()),
             },
             ToolEvent::Skipped { action, .. } => !row.by.starts_with("agent") && self.next() == Some(*action),
+            ToolEvent::MadeByHand { rule, .. } => {
+                !row.by.starts_with("agent") && self.next() == action_of(rule.as_ref())
+            }
             _ => true,
         }
     }
@@ -172,6 +182,11 @@ impl Actions {
             }
             ToolEvent::Begun { number, rule, .. } => {
                 self.calls.extend(action_of(rule.as_ref()).map(|action| ((step, *number), action)));
+            }
+            ToolEvent::MadeByHand { number, rule, .. } => {
+                let action = action_of(rule.as_ref());
+                self.calls.extend(action.map(|action| ((step, *number), action)));
+                self.done.extend(action);
             }
             ToolEvent::Ended { number, result, .. } if result.outcome == CallOutcome::Done => {
                 self.done.extend(self.calls.get(&(step, *number)));

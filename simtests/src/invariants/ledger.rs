@@ -36,7 +36,7 @@ struct Ledger {
     askers: BTreeMap<String, BTreeSet<&'static str>>,
     /// The key of each action that an agent has brought.
     keys: BTreeMap<u32, &'static str>,
-    /// The actions that people have tried to skip.
+    /// The actions that people have tried to skip, or to record as made by hand.
     skipped: BTreeSet<u32>,
 }
 
@@ -202,7 +202,9 @@ pub fn check_required(origin: &Origin, asked: Duration) {
 /// `calls` are all that the journal has for the step.
 pub fn check_record(run: &str, step: &str, calls: &[Recorded]) {
     with_ledger(run, step, |ledger| {
-        for call in calls.iter().filter(|call| call.outcome == CallOutcome::Done && call.tool != BALANCE) {
+        let is_payment =
+            |call: &&Recorded| call.outcome == CallOutcome::Done && call.tool != BALANCE && !call.is_by_hand;
+        for call in calls.iter().filter(is_payment) {
             require!(ledger.with_key(&call.key).next().is_some(), "{run} says that an unpaid call is done: {call:?}");
         }
         for Payment { order, .. } in &ledger.payments {

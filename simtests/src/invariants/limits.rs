@@ -10,7 +10,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::tools::CallOutcome;
 use quorate_proto::{GroupId, RunId};
 use quorate_statemachine::shard::limits::counters::pending;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{bank, tool_calls};
 use crate::clients::payments::order::{Order, Request};
@@ -21,7 +21,7 @@ use crate::shared::Shared;
 use crate::world::{elapsed, world};
 
 /// A run, and the number of one of its actions.
-type ActionId = (&'static str, u32);
+pub(super) type ActionId = (&'static str, u32);
 
 #[derive(Default)]
 struct Books {
@@ -34,10 +34,9 @@ struct Books {
     written_off: Vec<(String, u32)>,
 }
 
-/// A person gives steps back to the agents. That allows the actions which a limit has stopped.
+/// A person gives a step back to the agents. That allows the actions which a limit has stopped.
 struct Return {
-    /// `None`: those of any run.
-    run: Option<&'static str>,
+    run: &'static str,
     until: Duration,
 }
 
@@ -52,8 +51,8 @@ pub fn announce(run: &'static str, action: u32) {
     with_books(|books| _ = books.asked.entry((run, action)).or_insert((elapsed(), world().now())));
 }
 
-/// Runs `send`, which returns steps. Unless it succeeds, that can take effect at any later time.
-pub async fn allow<T>(run: Option<&'static str>, send: impl Future<Output = Option<T>>) -> Option<T> {
+/// Runs `send`, which returns a step. Unless it succeeds, that can take effect at any later time.
+pub async fn allow<T>(run: &'static str, send: impl Future<Output = Option<T>>) -> Option<T> {
     let place = with_books(|books| {
         books.returns.push(Return { run, until: Duration::MAX });
         books.returns.len() - 1
@@ -70,20 +69,14 @@ pub fn write_off(run: &str, action: Option<u32>) {
 
 /// `is_paid` is false for an order that has no effect. It is judged as if it had one.
 pub fn check_order(order: &Order, is_paid: bool) {
-    let Request { origin, tool, .. } = &order.request;
+    let Request { origin, tool, arguments, .. } = &order.request;
     let Some(id) = order.action.map(|action| (origin.run, action)) else { return };
     let (asked, _) = with_books(|books| books.asked[&id]);
-    let possible = rules::possible(origin.process, asked, elapsed());
-    let rules: Option<Vec<_>> = possible.into_iter().map(|rules| rules.actions.get(tool)).collect();
-    let Some(rules) = rules else { return };
-    let is_certain =
-        |limit: &&Limit| rules.iter().all(|rule| rule.limits.contains(limit) && rule.has_lines == rules[0].has_lines);
-    let allows = |it: &Return| it.run.is_none_or(|run| run == origin.run) && it.until >= asked;
-    for limit in rules[0].limits.iter().filter(is_certain) {
-        if with_books(|books| books.returns.iter().any(allows)) {
+    for (rule, limit) in certain_limits(origin.process, tool, asked, elapsed()) {
+        if with_books(|books| books.may_be_allowed(id)) {
             report::count("event", "AllowedAboveLimit");
         } else if !(limit.unless_approved && bank::has_approved(id.0, id.1)) {
-            let Some((counter, amount)) = share(order, rules[0], limit) else {
+            let Some((counter, amount)) = share(origin.process, arguments, rule, limit) else {
                 violated!("{limit:?} cannot judge {order:?}, but no person has allowed it")
             };
             report::count("event", "LimitedAction");
@@ -106,15 +99,53 @@ pub fn check_order(order: &Order, is_paid: bool) {
     }
 }
 
-/// The counter of an order, and what it adds. `None` if a value is missing or wrong.
-fn share(order: &Order, rule: &ActionRule, limit: &Limit) -> Option<(String, u64)> {
-    let Request { origin, arguments, .. } = &order.request;
+/// The limits that a tool has had all the time between two virtual times, each with a rule that has it.
+fn certain_limits(
+    process: &str,
+    tool: &str,
+    from: Duration,
+    until: Duration,
+) -> Vec<(&'static ActionRule, &'static Limit)> {
+    let possible = rules::possible(process, from, until);
+    let rules: Option<Vec<_>> = possible.into_iter().map(|rules| rules.actions.get(tool)).collect();
+    let Some(rules) = rules else { return Vec::new() };
+    let first = rules[0];
+    let is_certain =
+        |limit: &&Limit| rules.iter().all(|rule| rule.limits.contains(limit) && rule.has_lines == first.has_lines);
+    first.limits.iter().filter(is_certain).map(|limit| (first, limit)).collect()
+}
+
+/// Those that an agent has asked to begin.
+pub(super) fn asked_actions() -> Vec<ActionId> {
+    with_books(|books| books.asked.keys().copied().collect())
+}
+
+/// The names of the limits that must count an action now, each with its amount. It has begun before the virtual time `until`.
+pub(super) fn certain_shares(
+    id: ActionId,
+    process: &str,
+    tool: &str,
+    arguments: &Value,
+    until: Duration,
+) -> Vec<(&'static str, u64)> {
+    let is_approved = bank::has_approved(id.0, id.1);
+    with_books(|books| {
+        let is_exempt = |limit: &Limit| limit.unless_approved && (is_approved || books.may_be_allowed(id));
+        let mut limits = certain_limits(process, tool, books.asked[&id].0, until);
+        limits.retain(|(_, limit)| !is_exempt(limit) && books.is_in_period(id, limit));
+        let amount = |(rule, limit): (_, &Limit)| Some((limit.name, share(process, arguments, rule, limit)?.1));
+        limits.into_iter().filter_map(amount).collect()
+    })
+}
+
+/// The counter of a call, and what it adds. `None` if a value is missing or wrong.
+fn share(process: &str, arguments: &Value, rule: &ActionRule, limit: &Limit) -> Option<(String, u64)> {
     let payee = if limit.is_for_each_payee { arguments["to"].as_str()? } else { "all" };
-    let counter = format!("{}/{}/{payee}", origin.process, limit.name);
+    let counter = format!("{process}/{}/{payee}", limit.name);
     Some(match limit.measure {
         Measure::Count => (counter, 1),
         Measure::Sum if arguments["lines"] == json!([]) => (counter, 0),
-        Measure::Sum => (counter, rule.sum([*arguments])?),
+        Measure::Sum => (counter, rule.sum([arguments])?),
         Measure::Invoice => {
             let digits = arguments["invoice"].as_str()?.trim_start_matches(|letter: char| !letter.is_ascii_digit());
             (format!("{counter}/{}", digits.parse::<u64>().ok()?), 1)
@@ -123,6 +154,11 @@ fn share(order: &Order, rule: &ActionRule, limit: &Limit) -> Option<(String, u64
 }
 
 impl Books {
+    fn may_be_allowed(&self, id: ActionId) -> bool {
+        let (asked, _) = self.asked[&id];
+        self.returns.iter().any(|it| it.run == id.0 && it.until >= asked)
+    }
+
     fn is_written_off(&self, id: ActionId) -> bool {
         self.written_off.contains(&(id.0.to_owned(), id.1))
     }

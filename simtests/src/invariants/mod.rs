@@ -32,7 +32,9 @@ pub mod backup;
 pub mod bank;
 mod bindings;
 mod clock;
+pub mod counters;
 pub mod digests;
+pub mod exclusions;
 mod figures;
 mod four_eyes;
 pub mod gates;
@@ -53,6 +55,7 @@ pub mod pauses;
 pub mod payouts;
 pub mod people_decide;
 mod placement;
+pub mod progress;
 pub mod queues;
 pub mod raft;
 mod request_ids;
@@ -99,6 +102,7 @@ pub async fn check_all() {
     unsettled::check().await;
     payouts::check_routine_runs_end().await;
     limits::check_none_stays_reserved().await;
+    counters::check().await;
     notices::check().await;
     queues::check_drained().await;
     if world().setup.has_backup {

@@ -21,7 +21,7 @@ pub fn check(run: &Run) {
                 require!(!claims.contains_key(step), "a gate has ended the claim of step {step} of {id}");
                 continue;
             }
-            Event::LeaseEnded { step } => {
+            Event::LeaseEnded { step } | Event::Asked { step, .. } => {
                 claims.remove(step);
                 continue;
             }

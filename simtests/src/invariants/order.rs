@@ -20,6 +20,7 @@ pub fn check(run: &Run) {
                         | Event::HoldReleased { .. }
                         | Event::ReaderRemoved { .. }
                         | Event::Restored { .. }
+                        | Event::Answered { .. }
                 )
                 || matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Ended { .. } | ToolEvent::Settled { .. })),
             "{id} has ended before {event:?}"

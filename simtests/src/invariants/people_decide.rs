@@ -1,6 +1,6 @@
 //! Guarantee 4: only an assigned person completes a task, an approval or an escalation, and only with a current snapshot. After a
-//! reassignment, that is the new assignee. Only an operator, the assignee alone, or the server for a deputy reassigns an item. A member
-//! can take the item of a group.
+//! reassignment, that is the new assignee. Only an operator, an owner, the assignee alone, or the server for a deputy reassigns an item.
+//! A member can take the item of a group.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +16,7 @@ pub fn check(run: &Run) {
     let id = run.id;
     let is_payment = payments::is_process(&run.started.process);
     let group = |usual: &str| Assigned::Group(if is_payment { payments::TREASURY } else { usual }.to_owned());
+    let manages = |id: &str| id == OPERATOR || (is_payment && payments::is_owner(id));
     // Who may decide each step.
     let mut deciders = BTreeMap::new();
     for (row, event) in run.events() {
@@ -23,6 +24,8 @@ pub fn check(run: &Run) {
             deciders.insert(*step, group(DECIDERS));
         } else if let Event::Escalated { step, .. } = event {
             deciders.insert(*step, group("operators"));
+        } else if let Event::Asked { step, to, .. } = event {
+            deciders.insert(*step, to.clone());
         } else if let Event::CheckEscalated(escalation) = event {
             deciders.insert(escalation.step, group("operators"));
         } else if let Event::Blocked { step, .. } = event {
@@ -32,13 +35,13 @@ pub fn check(run: &Run) {
             let may = |before: Assigned| {
                 let is_personal = !matches!(before, Assigned::Group(_));
                 let is_taken = !matches!(to, Assigned::Group(_)) && includes(&before, &row.by) && includes(to, &row.by);
-                row.by == OPERATOR || is_taken || is_personal && (row.by == SERVER || includes(&before, &row.by))
+                manages(&row.by) || is_taken || is_personal && (row.by == SERVER || includes(&before, &row.by))
             };
             require!(before.is_some_and(may), "{} reassigned step {step} of {id}", row.by);
         } else if let Event::Completed { step, .. } | Event::Returned { step, .. } | Event::Claimed { step, .. } = event
         {
             let may = deciders.remove(step).is_none_or(|who| includes(&who, &row.by));
-            let may = may || (matches!(event, Event::Returned { .. }) && row.by == OPERATOR);
+            let may = may || (matches!(event, Event::Returned { .. }) && manages(&row.by));
             require!(may, "{} decided step {step} of {id}", row.by);
         }
     }

@@ -48,7 +48,10 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
                 parked.remove(step);
                 parked.extend(is_parking(row.at, *until).then_some(*step));
             }
-            Event::Escalated { step, .. } | Event::GivenBack { step, .. } | Event::ClaimEnded { step, .. } => {
+            Event::Escalated { step, .. }
+            | Event::Asked { step, .. }
+            | Event::GivenBack { step, .. }
+            | Event::ClaimEnded { step, .. } => {
                 timers.retain(|(other, kind), _| other != step || *kind == "due time");
             }
             Event::CheckEscalated(escalation) => drop(timers.remove(&(escalation.step, "lease"))),

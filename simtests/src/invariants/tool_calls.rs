@@ -28,6 +28,8 @@ pub struct Recorded {
     pub key: String,
     pub outcome: CallOutcome,
     pub is_freed: bool,
+    /// A person has made it, so the bank has no order of it.
+    pub is_by_hand: bool,
     /// The number of the action that it makes.
     pub action: Option<u32>,
     /// Their hashes.
@@ -148,7 +150,8 @@ impl Step {
 
     fn add(&mut self, run: RunId, event: &ToolEvent) {
         match event {
-            ToolEvent::Begun { number, call, key, rule } => {
+            ToolEvent::Begun { number, call, key, rule } | ToolEvent::MadeByHand { number, call, key, rule, .. } => {
+                let is_by_hand = matches!(event, ToolEvent::MadeByHand { .. });
                 let has = |field| rule.as_ref().is_some_and(|rule| rule.get(field).is_some());
                 require!(!has("hash_only") || call.arguments.is_empty(), "{run} keeps the secrets of {call:?}");
                 let call = Recorded {
@@ -156,11 +159,12 @@ impl Step {
                     number: *number,
                     tool: call.tool.clone(),
                     key: key.clone(),
-                    outcome: CallOutcome::Unknown,
+                    outcome: if is_by_hand { CallOutcome::Done } else { CallOutcome::Unknown },
                     is_freed: false,
+                    is_by_hand,
                     action: action_of(rule.as_ref()),
                     arguments: hashes(run, call),
-                    running_in: Some(self.claims.len()),
+                    running_in: (!is_by_hand).then_some(self.claims.len()),
                     round: self.round,
                     is_repeatable: has("repeatable"),
                 };

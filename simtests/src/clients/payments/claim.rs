@@ -23,6 +23,8 @@ pub struct Claim {
     pub token: &'static Value,
     /// The hash of a tool's schema that it sends with its proposals.
     pub schema: Option<&'static str>,
+    /// Its request ids start with the id of its run, so they need no other shard.
+    pub has_local_ids: bool,
     /// The call that got it.
     call: &'static Call,
 }
@@ -79,11 +81,14 @@ impl Claim {
         };
         tool_calls::check_claim(&origin, view, asked);
         bank::verify_receipt(&origin, None, &view["extensions"]["receipt"], asked);
-        Some(Self { origin, view, token: &view["token"], schema: None, call })
+        Some(Self { origin, view, token: &view["token"], schema: None, has_local_ids: false, call })
     }
 
     pub fn write(&self, tool: &'static str, mut arguments: Value) -> &'static Call {
         arguments["token"] = self.token.clone();
+        if self.has_local_ids {
+            arguments["requestId"] = json!(format!("{}:request-{:x}", self.origin.run, dice().roll()));
+        }
         Call::write(&self.origin.agent, tool, arguments)
     }
 

@@ -23,8 +23,8 @@ use quorate_proto::FeatureLevels;
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
-use super::OPERATOR;
 use super::call::Call;
+use super::{OPERATOR, caller};
 use crate::dice::dice;
 use crate::invariants::{self, gates, tool_calls, unsettled};
 use crate::record::Run;
@@ -49,6 +49,8 @@ pub const CONTROLLER: &str = "controller";
 /// The controller is her deputy.
 const ABSENT: &str = "absent-controller";
 pub const TREASURY: &str = "treasury";
+/// Its members own all processes that pay, together with the treasurer.
+pub const OWNERS: &str = "payment-owners";
 pub const PROCESSES: [&str; 3] = ["payment-1", "payment-2", "payment-3"];
 /// Of one client.
 const RUNS_MAX: usize = 50;
@@ -56,6 +58,10 @@ const MOVES_MAX: usize = 14;
 
 pub fn is_process(name: &str) -> bool {
     name.starts_with("payment-")
+}
+
+pub fn is_owner(id: &str) -> bool {
+    id == TREASURER || caller(id).groups.iter().any(|group| group == OWNERS)
 }
 
 pub fn is_caller(id: &str) -> bool {

@@ -4,8 +4,8 @@ use quorate_model::admin::ApplyRequest;
 use serde_json::json;
 
 use super::shape::{APPROVALS, Shape};
-use super::{PAYERS, TREASURER, TREASURY, policy};
-use crate::clients::bound::bind;
+use super::{OWNERS, PAYERS, TREASURER, TREASURY, policy};
+use crate::clients::bound::{bind, bind_as};
 use crate::clients::owner::{operate, remember_source};
 use crate::clients::processes::ROLE;
 use crate::dice::dice;
@@ -79,6 +79,19 @@ impl Owner {
         self.rules = rules;
         Some(())
     }
+
+    /// In a protected process, the operator may only propose the change. Then the treasurer confirms it.
+    pub async fn bind_together(&mut self, rules: Rules) -> Option<()> {
+        let change = async {
+            if bind(self.process, bindings(&rules)).await.is_ok() {
+                return Some(());
+            }
+            bind_as(TREASURER, self.process, bindings(&rules)).await.ok()
+        };
+        rules::change(self.process, &rules, change).await?;
+        self.rules = rules;
+        Some(())
+    }
 }
 
 /// Other clients get none of its work.
@@ -87,6 +100,6 @@ fn bindings(rules: &Rules) -> serde_json::Value {
     file["roles"] = json!({ ROLE: TREASURY });
     file["escalations"] = json!(TREASURY);
     file["access"] = json!({ "agents": { "*": [format!("group:{PAYERS}")] } });
-    file["access"]["owners"] = json!([format!("id:{TREASURER}")]);
+    file["access"]["owners"] = json!([format!("id:{TREASURER}"), format!("group:{OWNERS}")]);
     file
 }

@@ -29,7 +29,15 @@ pub fn any_decision(item: &Value) -> &'static str {
 
 /// Decides a work item of the run in `view`, and returns the run.
 pub async fn decide(view: &'static Value, item: &'static Value, decision: &str) -> Option<&'static Value> {
-    let person = approver::of_item(item);
+    decide_as(approver::of_item(item), view, item, decision).await
+}
+
+pub async fn decide_as(
+    person: &'static str,
+    view: &'static Value,
+    item: &'static Value,
+    decision: &str,
+) -> Option<&'static Value> {
     if decision == "approved" {
         approver::announce(person, view, item).await?;
     }
@@ -40,7 +48,7 @@ pub async fn decide(view: &'static Value, item: &'static Value, decision: &str) 
     }
     let send = Call::write(person, "decide", arguments).send();
     if decision == "returned" && item.to_string().contains("The limit ") {
-        return limits::allow(view["run"]["id"].as_str(), send).await;
+        return limits::allow(view["run"]["id"].as_str()?, send).await;
     }
     send.await
 }

@@ -8,6 +8,8 @@ pub enum Question {
     ChangedTool,
     /// The step was completed before without this action.
     PassedOver,
+    /// Its approval is no longer valid.
+    Expired,
     UnknownCall,
     FailedCall,
     BlockedAfterCall,
@@ -18,11 +20,12 @@ pub enum Question {
 }
 
 /// Each question with a part of the first line of its note. A note about a limit and an announcement counts as one about the limit.
-const WORDS: [(Question, &str); 9] = [
+const WORDS: [(Question, &str); 10] = [
     (Question::Limit, "the limit "),
     (Question::Announcement, "another cluster"),
     (Question::ChangedTool, "has changed since"),
     (Question::PassedOver, "completed before without"),
+    (Question::Expired, "has waited too long"),
     (Question::UnknownCall, "is unknown"),
     (Question::FailedCall, "A call has failed"),
     (Question::BlockedAfterCall, "before a gate blocked it"),
@@ -35,5 +38,10 @@ impl Question {
     pub fn of_note(note: &str) -> Option<Self> {
         let line = note.lines().next()?;
         WORDS.into_iter().find(|(_, words)| line.contains(words)).map(|(question, _)| question)
+    }
+
+    /// A person who completes the step may have made this action by hand.
+    pub fn is_about_one_action(self) -> bool {
+        !matches!(self, Self::BlockedAfterCall | Self::RestoredRun | Self::RestoredCall)
     }
 }
