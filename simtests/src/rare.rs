@@ -132,7 +132,7 @@ pub fn observe_run(run: &Run) {
                 past.limited.insert(*step);
             }
             Event::Escalated { step, .. } | Event::Asked { step, .. } | Event::Reached { step, .. } => {
-                _ = past.limited.remove(step)
+                _ = past.limited.remove(step);
             }
             Event::Completed { step, by, record: Record::Work(_), .. }
                 if past.limited.contains(step) && !by.starts_with("agent") =>

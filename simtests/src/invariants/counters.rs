@@ -21,7 +21,10 @@ use crate::clients::payments::shown::to_json;
 use crate::record::Run;
 use crate::report;
 use crate::shared::Shared;
-use crate::world::{elapsed, world};
+use crate::world::{elapsed, within, world};
+
+/// Shorter than the shortest period. Otherwise the check could wait until a missing call need no longer count.
+const LEARNING_LIMIT: Duration = Duration::from_secs(30);
 
 /// What the actions of each run add to the limit with each name.
 type Sums = BTreeMap<(RunId, String), u64>;
@@ -52,7 +55,7 @@ pub async fn check() {
     if world().setup.old_release {
         return;
     }
-    eventually!(async || {
+    let are_counted = within(LEARNING_LIMIT, async || {
         let stored = stored()?;
         for (key, expected) in expected() {
             let counted = stored.get(&key).copied().unwrap_or(0);
@@ -64,6 +67,7 @@ pub async fn check() {
         }
         Ok(())
     });
+    are_counted.await.unwrap_or_else(|why| violated!("{why}"));
 }
 
 fn expected() -> Sums {

@@ -105,10 +105,10 @@ pub fn ask(process: &'static str, view: &'static Value, item: &'static Value) ->
         Some(last) if last.number == number => {}
         // The second of two people gets a new work item with the same question.
         Some(last) if last.question == question && last.people_needed > 1 && !last.is_answered() => {
-            last.number = number
+            last.number = number;
         }
         Some(_) | None => {
-            book.items.push(Item { number, question, people_needed: people_needed(&asked), ..Item::default() })
+            book.items.push(Item { number, question, people_needed: people_needed(&asked), ..Item::default() });
         }
     });
     asked
@@ -130,6 +130,11 @@ pub fn reassign(asked: &Asked, person: &'static str, outcome: Outcome) {
         Outcome::Unknown => item.has_unknown_reassignment = true,
         Outcome::Refused => {}
     });
+}
+
+/// The last person who has reassigned the work item of this question.
+pub fn reassigner(asked: &Asked) -> Option<&'static str> {
+    with_item(asked, |item| item.reassigner)
 }
 
 /// Why the server must refuse this answer. `None` does not mean that it must accept it.

@@ -66,6 +66,12 @@ pub async fn answer(case: &mut Case, view: &'static Value, item: &'static Value)
         progress::check_has_no_room(&asked, case.fits_limits());
     }
     let is_for_director = matches!(case.twist, Twist::ByHand | Twist::ByHandAndRework) && !case.is_reworked;
+    // She tries again, for example as the second of two people.
+    if let Some(person) = exclusions::reassigner(&asked)
+        && exclusions::reason(&asked, person, Way::Return).is_some()
+    {
+        try_way(case, &asked, person, Way::Return).await;
+    }
     for _ in 0..TRIES {
         let (person, way) = (dice().of(&SUSPECTS), dice().of(&WAYS));
         let assignee = if dice().percent(15) { reassign(&asked, person).await } else { None };
