@@ -184,6 +184,11 @@ pub fn check_call(run: &'static str, action: Option<u32>) {
     });
 }
 
+/// Before anybody has answered. `is_listed` says whether agents find its payment in their work list.
+pub fn check_waits_after_restore(run: &str, is_listed: Option<bool>) {
+    require!(is_listed != Some(true), "agents get the payment of the restored run {run}, which nobody has confirmed");
+}
+
 impl Asked {
     /// An approval that the calls of the step need, and that she could not give. Two approvals of a gate can exclude each other's
     /// approver, and both may still answer. So `approvers_of` counts only for the approval of the actions.

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::case::{Case, Twist};
 use super::people::{self, DIRECTOR};
-use super::policy::{BUDGET, BUDGET_ABOVE, RELEASE, REVIEW, THRESHOLD};
+use super::policy::{BUDGET, BUDGET_ABOVE, RECHECK, RELEASE, REVIEW, THRESHOLD};
 use crate::clients::call::Call;
 use crate::clients::payments::actions::SCHEMAS;
 use crate::clients::payments::claim::{Claim, work};
@@ -79,7 +79,9 @@ impl Case {
     }
 
     pub fn route_after_payment(&self) -> &'static str {
-        if matches!(self.twist, Twist::Rework | Twist::ByHandAndRework) && !self.is_reworked { REVIEW } else { "end" }
+        let reviews = [(Twist::Rework, REVIEW), (Twist::ByHandAndRework, RECHECK)];
+        let review = reviews.into_iter().find(|(twist, _)| *twist == self.twist && !self.is_reworked);
+        review.map_or("end", |(_, step)| step)
     }
 
     fn next_fate(&self) -> Fate {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::kind::Question;
 use super::people::{self, BUDGET_HOLDER, CLERK};
-use super::policy::{BUDGET, BUDGET_ABOVE, REVIEW, SUM_MAX};
+use super::policy::{BUDGET, BUDGET_ABOVE, RECHECK, REVIEW, SUM_MAX};
 use crate::clients::call::Call;
 use crate::clients::payments::{TREASURER, treasurer};
 use crate::dice::dice;
@@ -27,7 +27,7 @@ pub enum Twist {
     Duplicate,
     /// A limit stops its action, and a person makes it by hand.
     ByHand,
-    /// A limit stops its second action, and a person completes the step. Then the review sends the run back.
+    /// A limit stops its second action, and a person completes the step. Then the run is sent back to that step.
     ByHandAndRework,
     ChangedTool,
     FailedCall,
@@ -102,6 +102,9 @@ impl Case {
         report::note(format_args!("{run} of {process} has the twist {twist:?}"));
         if twist == Twist::ChangedTool {
             exclusions::expect(run, 1, &[Question::ChangedTool]);
+        }
+        if twist == Twist::ByHandAndRework {
+            exclusions::expect(run, 2, &[Question::PassedOver]);
         }
         LAST_PAYEE.set(LAST_PAYEE.get() + 1);
         Some(Self {
@@ -185,7 +188,7 @@ impl Case {
 
     async fn approve(&mut self, view: &'static Value, item: &'static Value) -> Option<()> {
         let step = item["stepId"].as_str()?;
-        if step == REVIEW && !self.is_reworked {
+        if [REVIEW, RECHECK].contains(&step) && !self.is_reworked {
             self.is_reworked = true;
             self.amounts.extend((self.twist == Twist::Rework).then_some(20));
             return treasurer::decide_as(TREASURER, view, item, "rejected").await.map(drop);

@@ -21,6 +21,8 @@ pub const BUDGET: &str = "budget";
 pub const RELEASE: &str = "release";
 /// It follows the payment, and can send the run back to its start.
 pub const REVIEW: &str = "review";
+/// Like [`REVIEW`], but it sends the run back only to its payment.
+pub const RECHECK: &str = "recheck";
 /// A run whose input is larger needs [`BUDGET`].
 pub const BUDGET_ABOVE: u64 = 60;
 /// A run whose actions have a larger sum needs [`RELEASE`].
@@ -48,8 +50,13 @@ async fn publish_one(process: &'static str, rules: Rules) -> Owner {
 
 fn shape() -> Shape {
     let mut shape = Shape::new(vec!["assess", BUDGET, RELEASE, PAY, REVIEW, "end"], Vec::new());
-    shape.steps[3]["next"] = json!([REVIEW, "end"]);
+    shape.steps[3]["next"] = json!([REVIEW, RECHECK, "end"]);
     shape.steps[4]["on_reject"] = json!("assess");
+    shape.steps[4]["next"] = json!("end");
+    let mut recheck = shape.steps[4].clone();
+    recheck["id"] = json!(RECHECK);
+    recheck["on_reject"] = json!(PAY);
+    shape.steps.insert(5, recheck);
     shape
 }
 

@@ -39,6 +39,7 @@ pub async fn play(old: &Cluster) {
     liveness::wait_until_healthy().await;
     for case in &cases {
         exclusions::expect(case.run, 1, &[Question::RestoredRun, Question::RestoredCall]);
+        exclusions::check_waits_after_restore(case.run, case.is_listed().await);
     }
     join(super::finish(&mut cases), confirm_limits()).await;
 }
