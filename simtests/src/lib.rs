@@ -15,6 +15,8 @@ mod machine;
 mod options;
 mod plan;
 mod ports;
+mod questions;
+mod rare;
 mod record;
 mod report;
 mod rules;

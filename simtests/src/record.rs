@@ -8,15 +8,17 @@ use agentprocess::time::Timestamp;
 use quorate_env::engine::{Batch, Change, Table};
 use quorate_proto::shard::Notification;
 use quorate_proto::{RunId, codec};
+use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::shard::event::{Event, JournalRow, Started};
 use quorate_statemachine::shard::fold::fold_rows;
 use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::keys::Key;
+use quorate_statemachine::shard::questions::note;
 
 use crate::clients::processes::SHORT_LIVED;
-use crate::coverage;
 use crate::invariants::{immutability, run_keys, timers};
 use crate::world::{elapsed, world};
+use crate::{coverage, rare};
 
 #[derive(Default)]
 pub struct Record {
@@ -41,6 +43,7 @@ impl Record {
             match change {
                 Change::Put(Table::Log, key, row) if self.log_keys.insert(key.clone()) => coverage::count_log_row(row),
                 Change::Put(Table::State, key, value) if !self.is_closed => self.observe_state(key, value),
+                Change::Put(Table::State, key, value) => observe_closed_state(key, value),
                 Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => {}
             }
         }
@@ -59,6 +62,7 @@ impl Record {
                 let row = decode(value);
                 timers::check_time(run, row.at);
                 run_keys::observe(run, &row);
+                rare::observe_row(&row);
                 if let Some(write) = row.write {
                     self.writes.entry(write.request).or_default().push((run, revision));
                 }
@@ -74,6 +78,13 @@ impl Record {
     }
 }
 
+fn observe_closed_state(key: &[u8], value: &[u8]) {
+    let is_of_shard = key[..2] != [0, 0];
+    if is_of_shard && matches!(Key::decode(&key[6..]), Some(Key::Journal { .. })) {
+        rare::observe_row(&decode(value));
+    }
+}
+
 /// Retention deletes the unsent notifications of a run with it.
 fn must_be_sent(notification: &[u8]) -> bool {
     codec::decode::<Notification>(notification).expect("a notification").process != SHORT_LIVED
@@ -81,6 +92,15 @@ fn must_be_sent(notification: &[u8]) -> bool {
 
 pub fn decode(row: &[u8]) -> JournalRow {
     codec::decode(row).expect("a journal row")
+}
+
+/// The step that the server gives to people with this event, and the note that they read.
+pub fn server_note(event: &Event) -> Option<(u32, String)> {
+    if let Event::Asked { step, question, .. } = event {
+        return Some((*step, note::of(&question.0)));
+    }
+    let Event::Escalated { step, by, note, .. } = event else { return None };
+    (by == SERVER).then(|| (*step, note.clone()))
 }
 
 /// A run with all that ever happened to it.
