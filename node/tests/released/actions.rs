@@ -69,8 +69,8 @@ async fn is_stopped(client: &Client, arguments: Value) -> bool {
     payouts::submit_for_approval(client, token).await;
     accept(client, "fin", run, "approved").await;
     let token = &payouts::claim(client, run, "pay").await["token"];
-    let begin = json!({ "token": token, "action": 1, "schema": SCHEMA });
-    let begun = write(client, "agent", "quorate_begin_action", begin).await;
+    let request = json!({ "token": token, "action": 1, "schema": SCHEMA });
+    let begun = write(client, "agent", "quorate_begin_action", request).await;
     if begun["escalated"] == true {
         assert!(text(&open_item(client, run).await["escalation"]["note"]).contains("limit"));
     } else {
@@ -111,8 +111,8 @@ async fn pause_holds(client: &Client, run: &Value) {
 async fn held_call_is_made(client: &Client, held: &Value) {
     accept(client, "fin", &held["run"], "approved").await;
     let token = &write(client, "gateway", "claim", json!({ "runId": held["run"], "stepId": "make" })).await["token"];
-    let begin = json!({ "token": token, "action": 1, "schema": held["schema"] });
-    assert_eq!(payouts::make_once(client, "gateway", &begin).await, held["arguments"]);
+    let request = json!({ "token": token, "action": 1, "schema": held["schema"] });
+    assert_eq!(payouts::make_once(client, "gateway", &request).await, held["arguments"]);
     let work =
         json!({ "token": token, "output": {}, "summary": "Sent.", "next": "done", "reason": "It has happened." });
     write(client, "gateway", "submit", work).await;

@@ -68,13 +68,13 @@ pub async fn pay(client: &Client, run: &Value, schema: &str) -> Vec<Value> {
     made
 }
 
-/// `begin` has the arguments of `quorate_begin_action`. Returns those of the call.
-pub async fn make_once(client: &Client, agent: &str, begin: &Value) -> Value {
-    let mut begun = write(client, agent, "quorate_begin_action", begin.clone()).await;
+/// `request` has the arguments of `quorate_begin_action`. Returns those of the call.
+pub async fn make_once(client: &Client, agent: &str, request: &Value) -> Value {
+    let mut begun = write(client, agent, "quorate_begin_action", request.clone()).await;
     assert!(begun["call"].is_number(), "{begun}");
-    let end = json!({ "token": begin["token"], "call": begun["call"], "outcome": "done" });
+    let end = json!({ "token": request["token"], "call": begun["call"], "outcome": "done" });
     write(client, agent, "quorate_end_call", end).await;
-    let again = attempt(client, agent, "quorate_begin_action", begin.clone()).await;
+    let again = attempt(client, agent, "quorate_begin_action", request.clone()).await;
     assert_eq!(again["error"]["issues"], json!(["action_finished"]), "{again}");
     begun["arguments"].take()
 }
