@@ -129,7 +129,7 @@ async fn each_holder_value_note_and_verdict_of_the_signed_record_is_in_the_print
     // These need bindings.
     unseen.retain(|name| !["blocked", "rule_held", "reader_removed", "receipt_issued"].contains(name));
     // The tests of the pages find these in the story.
-    unseen.retain(|name| !["commented", "one_of_several", "verdict_hidden", "sample_ended"].contains(name));
+    unseen.retain(|name| !["answered", "commented", "one_of_several", "verdict_hidden", "sample_ended"].contains(name));
     // The tests of the commands for actions find these in the story.
     unseen.retain(|name| {
         !["action_proposed", "actions_withdrawn", "actions_fixed", "action_skipped", "calls_shown"].contains(name)
