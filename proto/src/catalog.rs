@@ -188,6 +188,8 @@ pub enum CatalogCommand {
     ConfirmLimits { org: String, process: String, by: String },
     /// Pauses or resumes writes. Since feature level 5.
     ChangePauses { org: String, by: String, change: Box<crate::pauses::PauseChange> },
+    /// Changes what the cluster remembers of its stores. `org` is empty if a node does that. Since feature level 6.
+    ChangeStores { org: String, by: String, change: Box<crate::codec::Named<crate::stores::StoreChange>> },
 }
 
 /// An act that leaves no other trace.

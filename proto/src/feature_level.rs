@@ -86,6 +86,8 @@ impl FeatureLevels {
     pub const QUESTIONS: u32 = 6;
     /// The first level with declared amounts, tiers of approvals, periods of the calendar, and limits that take in earlier calls.
     pub const MONEY: u32 = 6;
+    /// The first level at which nodes record their stores in the catalog, and tell each other why they may not act.
+    pub const STORES: u32 = 6;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 

@@ -36,7 +36,7 @@ pub enum Grant<'a> {
     Journal,
     /// The request says that its agent proposes and makes actions, or that its client shows them to a person (ACTIONS).
     Actions,
-    /// The cluster is held after a restore, so the caller gets no step whose tools may write, and records no such call.
+    /// The cluster may not act, as after a restore. So the caller gets no step whose tools may write, and records no such call.
     Held,
     /// The request comes from a page or a command, which can do without the verdicts of blind samples.
     Blind,

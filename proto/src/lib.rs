@@ -50,6 +50,7 @@ pub mod settings;
 pub mod shard;
 pub mod spelling;
 pub mod stored_process;
+pub mod stores;
 pub mod take;
 pub mod tiers;
 pub mod titles;

@@ -195,7 +195,19 @@ fn race(setup: &Setup, mut dice: Dice) -> (Setup, Vec<Fault>) {
 /// Its story has its own faults.
 fn succession(setup: &Setup, mut dice: Dice) -> Setup {
     let (nodes, founders) = dice.of(&[(1, 0), (1, 0), (1, 1), (3, 3)]);
-    Setup { nodes, founders, shards: setup.shards.min(2), has_backup: true, remove_after: None, ..for_payments(setup) }
+    Setup {
+        nodes,
+        founders,
+        shards: setup.shards.min(2),
+        // A recovery then finds all groups in one folder.
+        replication_factor: nodes,
+        has_backup: true,
+        remove_after: None,
+        // Both outlast an announcement in a slow store.
+        lease_ms: 20_000,
+        patience_ms: 15_000,
+        ..for_payments(setup)
+    }
 }
 
 /// Each shard has one replica, so a crash silences the counters of one node and leaves the other. The story has its own faults.

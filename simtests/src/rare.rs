@@ -91,6 +91,9 @@ pub fn observe_row(row: &JournalRow) {
             Event::Paused { until, .. } if is_parking(row.at, *until) => Some(RareState::ParkedStep),
             Event::Confirmed { .. } => Some(RareState::ConfirmedRun),
             Event::Tool { event, .. } => match &**event {
+                ToolEvent::Begun { rule: Some(rule), .. } => {
+                    rule.get("announcedAt").map(|_| RareState::AnnouncedElsewhere)
+                }
                 ToolEvent::Skipped { .. } => Some(RareState::SkippedAction),
                 ToolEvent::MadeByHand { .. } => Some(RareState::MadeByHand),
                 _ => None,

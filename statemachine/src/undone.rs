@@ -1,15 +1,17 @@
 //! The list of what a restore or a recovery has undone (`docs/contributors/adr/backup-and-recovery.md`). The catalog keeps it until the
 //! next one. Its only data of runs are the keys of lost ones, so an erasure can leave it alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
-use quorate_proto::RunId;
+use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
 /// Further items of a kind are only counted.
 pub const ITEMS_MAX: u64 = 5000;
 const KEY: &str = "; key: ";
+/// A released item has no field for this, so these words are part of its stored form.
+pub(crate) const APPLY_AGAIN: &str = ". APPLY THE PROCESS AGAIN";
 
 /// In the order of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -90,6 +92,11 @@ impl UndoneItem {
         Self { text: format!("{}{KEY}{key}", self.text), ..self }
     }
 
+    /// Whether this protection belongs to a lost version of its process.
+    pub fn needs_lost_version(&self) -> bool {
+        self.kind == UndoneKind::Protection && self.text.contains(APPLY_AGAIN)
+    }
+
     /// For the audit log, which is never erased.
     pub fn text_without_key(&self) -> &str {
         let parts = self.text.split_once(KEY).filter(|_| self.kind == UndoneKind::LostRun);
@@ -108,6 +115,17 @@ pub struct UndoneList {
 }
 
 impl UndoneList {
+    /// Adds the list of another history, without the items that both share.
+    pub fn merge(&mut self, other: Self) {
+        let known: BTreeSet<_> = self.items.iter().map(codec::encode).collect();
+        for item in other.items.into_iter().filter(|item| !known.contains(&codec::encode(item))) {
+            self.add(item);
+        }
+        for (kind, count) in other.counts.into_iter().filter(|(_, count)| *count > ITEMS_MAX) {
+            *self.counts.entry(kind).or_default() += count - ITEMS_MAX;
+        }
+    }
+
     pub fn add(&mut self, item: UndoneItem) {
         let count = self.counts.entry(item.kind).or_default();
         *count += 1;

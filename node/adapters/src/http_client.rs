@@ -63,6 +63,10 @@ pub fn private_client(timeout: Duration, authority: Vec<Certificate>) -> Result<
     builder(timeout).tls_certs_only(authority).no_proxy().build()
 }
 
+pub(crate) fn uses_proxy(url: &reqwest::Url) -> bool {
+    Proxies::from_env().for_url(url).is_some()
+}
+
 fn builder(timeout: Duration) -> ClientBuilder {
     install_tls();
     let agent = concat!("quorate/", env!("CARGO_PKG_VERSION"));

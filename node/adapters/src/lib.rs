@@ -11,6 +11,7 @@ pub mod http_client;
 pub mod listener_tls;
 pub mod notices;
 pub mod object_storage;
+pub mod other_cluster;
 pub mod outbox;
 pub mod peers;
 pub mod stateful_set;

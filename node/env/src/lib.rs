@@ -12,6 +12,7 @@ pub mod live;
 pub mod metrics;
 pub mod network;
 pub mod object_storage;
+pub mod other_cluster;
 pub mod pod_set;
 pub mod random;
 pub mod rejection;

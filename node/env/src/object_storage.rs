@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
-use object_store::{Error, ObjectStore};
+use object_store::path::Path;
+use object_store::{Error, ObjectStore, ObjectStoreExt as _};
 use quorate_proto::{FileId, Refusal, RunId};
 
 /// Opens the store with this URL, within a deadline.
@@ -13,6 +14,9 @@ pub type OpenStore = Arc<dyn Fn(String) -> BoxFuture<'static, anyhow::Result<Arc
 
 /// For one object, with all retries.
 const OBJECT_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// For a small object that a call waits for. The library's quick retries end before this, so the caller gets the store's own error.
+const SMALL_OBJECT_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// For a list, with all of its pages.
 const LIST_TIMEOUT: Duration = Duration::from_mins(10);
@@ -25,6 +29,32 @@ pub async fn in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<
 /// The same for a list of objects.
 pub async fn listed_in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     within(LIST_TIMEOUT, call).await
+}
+
+/// The same for a small object that a call waits for.
+pub async fn promptly<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    within(SMALL_OBJECT_TIMEOUT, call).await
+}
+
+/// `None` only if the store says that it has no such object.
+pub async fn read_small(store: &dyn ObjectStore, path: &Path) -> Result<Option<Vec<u8>>, Error> {
+    match promptly(async { store.get(path).await?.bytes().await }).await {
+        Err(Error::NotFound { .. }) => Ok(None),
+        bytes => Ok(Some(bytes?.into())),
+    }
+}
+
+/// One line of limited length, with each cause once. The error of a store can contain a whole page of its proxy.
+pub fn error_text(error: impl Into<anyhow::Error>) -> String {
+    const CHARS_MAX: usize = 600;
+    let error: anyhow::Error = error.into();
+    let mut text = error.to_string();
+    for cause in error.chain().map(ToString::to_string) {
+        if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text.chars().map(|character| if character.is_control() { ' ' } else { character }).take(CHARS_MAX).collect()
 }
 
 async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {

@@ -15,6 +15,8 @@ use quorate_statemachine::shard::topics::Topic;
 use quorate_statemachine::store::{Fatal, Read, Row};
 use serde::{Deserialize, Serialize};
 
+use crate::blocker::Authority;
+
 /// For implementations of [`Groups`].
 pub use async_trait::async_trait;
 
@@ -89,17 +91,6 @@ pub enum Leader {
     Unknown,
 }
 
-/// Whether the cluster may act on other systems, as far as this node knows. A restored cluster can take that right from it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Authority {
-    #[default]
-    Confirmed,
-    /// The store that would name a successor has not answered since this node started.
-    Unconfirmed,
-    /// With the reason, in words for operators.
-    Replaced(String),
-}
-
 /// The answer of a removed node to all calls.
 pub const REMOVED: &str = "the node that you called was removed from the cluster; call another one";
 
@@ -113,8 +104,9 @@ pub trait Groups: Send + Sync + 'static {
         FeatureLevels::SUPPORTED.newest
     }
 
-    fn authority(&self) -> Authority {
-        Authority::Confirmed
+    /// Whether the cluster may act on other systems, as far as this node knows from its stores.
+    fn authority(&self) -> Arc<Authority> {
+        Arc::default()
     }
 
     /// Returns the outcome once a majority has stored the command and this group has applied it.

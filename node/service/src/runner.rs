@@ -71,7 +71,7 @@ pub trait Job: Send {
     const SCOPE: Scope;
     /// The job waits until the cluster has this feature level.
     const LEVEL: u32 = 1;
-    /// A job that acts on other systems waits while the cluster is held after a restore.
+    /// A job that acts on other systems waits while a blocker stops such effects.
     const WAITS_FOR_RELEASE: bool = false;
     const INTERVAL: Duration;
 
@@ -212,7 +212,8 @@ impl Runner {
     fn should_run<J: Job>(&self, group: GroupId) -> bool {
         (matches!(J::SCOPE, Scope::Node | Scope::AllShards) || self.groups.leads(group))
             && (J::LEVEL == 1 || self.groups.feature_level() >= J::LEVEL)
-            && (!J::WAITS_FOR_RELEASE || Standing::read(&*self.groups).is_ok_and(|standing| !standing.is_held))
+            && (!J::WAITS_FOR_RELEASE
+                || Standing::read(&*self.groups).is_ok_and(|standing| standing.stops_effects().is_none()))
     }
 
     fn record(&self, job: &'static str, group: GroupId, error: Option<&String>, at: Instant) {

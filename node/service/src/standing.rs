@@ -1,10 +1,11 @@
-//! Whether this cluster may act on other systems: a restored one is held until its release, a replaced one for good, and a
-//! copy is limited.
+//! Whether this cluster may act on other systems. It joins what the catalog says with the blockers that this node has found.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use quorate_proto::GroupId;
-use quorate_raft::groups::{Authority, Groups};
+use quorate_raft::blocker::{Authority, Blocker, Waiting};
+use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::{held, read};
 use quorate_statemachine::store::Fatal;
 
@@ -15,20 +16,32 @@ pub const NOTIFICATIONS: &str = "notifications";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
-    pub is_held: bool,
+    /// After a restore or a recovery, until the release.
+    is_held: bool,
     /// Only for a copy: where it may send.
     pub copy: Option<BTreeSet<String>>,
+    authority: Option<Arc<Authority>>,
 }
 
 impl Standing {
     pub fn read(groups: &dyn Groups) -> Result<Self, String> {
-        Ok(Self::of_catalog(groups)?.with(&groups.authority()))
+        Ok(Self::of_catalog(groups)?.with(groups.authority()))
     }
 
     /// A copy owns no store, so no cluster can replace it.
     #[must_use]
-    pub fn with(self, authority: &Authority) -> Self {
-        Self { is_held: self.is_held || (self.copy.is_none() && *authority != Authority::Confirmed), ..self }
+    pub fn with(self, authority: Arc<Authority>) -> Self {
+        Self { authority: self.copy.is_none().then_some(authority), ..self }
+    }
+
+    pub fn blockers(&self) -> impl Iterator<Item = &Blocker> {
+        let of_node = self.authority.iter().flat_map(|authority| &authority.blockers);
+        self.is_held.then_some(const { &Blocker::HELD }).into_iter().chain(of_node)
+    }
+
+    /// Why schedules, messages, receipts and steps with writing tools wait.
+    pub fn stops_effects(&self) -> Option<&Blocker> {
+        self.blockers().find(|blocker| blocker.reason.waiting() >= Waiting::Effects)
     }
 
     /// Reads the replica on this node. That is safe, because the first snapshot of a restored catalog has the hold. Fails on a new
@@ -37,7 +50,7 @@ impl Standing {
         let read = || {
             let catalog = groups.local_state(GroupId::Catalog).map_err(|unavailable| Fatal(unavailable.0))?;
             Ok(match held::restore_row(&catalog)? {
-                Some(row) => Self { is_held: held::is_held(&catalog)?, copy: row.copy },
+                Some(row) => Self { is_held: held::is_held(&catalog)?, copy: row.copy, authority: None },
                 None if groups.leads(GroupId::Catalog) || read::feature_level(&catalog)? > 0 => Self::default(),
                 None => return Err(Fatal("this node has not got the catalog yet".to_owned())),
             })
@@ -47,7 +60,7 @@ impl Standing {
 
     /// Whether the cluster may write and delete in the stores of its settings.
     pub fn uses_stores(&self) -> bool {
-        *self == Self::default()
+        self.copy.is_none() && self.stops_effects().is_none()
     }
 
     /// `destination` is a URL, or one of the constants above. A URL of a copy also allows all paths below it.
@@ -70,7 +83,8 @@ mod tests {
 
     #[test]
     fn a_copy_sends_only_where_it_is_told() {
-        let copy = Standing { is_held: false, copy: Some([MAIL, "https://test.example/"].map(String::from).into()) };
+        let copy =
+            Standing { copy: Some([MAIL, "https://test.example/"].map(String::from).into()), ..Standing::default() };
         for allowed in [MAIL, "https://test.example", "https://test.example/a", "https://test.example?a"] {
             assert!(copy.may_send(allowed), "{allowed}");
         }

@@ -7,19 +7,28 @@ use reqwest::Method;
 use super::client::Client;
 use super::suggestion::suggest;
 use super::terminal::line;
+use super::undone::point_to_checklist;
 
 /// Show how much of each limit across runs is used
 #[derive(Args)]
 pub(super) struct Limits {
     /// Name of the process
-    name: String,
+    pub(super) name: String,
     /// After a restore: accept the counters, although they may lack the calls of the lost time
     #[arg(long)]
-    confirm: bool,
+    pub(super) confirm: bool,
 }
 
 impl Limits {
     pub(super) async fn run(self, client: &Client) -> anyhow::Result<()> {
+        self.send(client).await?;
+        if self.confirm {
+            point_to_checklist(client);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn send(&self, client: &Client) -> anyhow::Result<()> {
         let name = percent_encoding::utf8_percent_encode(&self.name, percent_encoding::NON_ALPHANUMERIC);
         let (method, rest) = if self.confirm { (Method::POST, "/confirm") } else { (Method::GET, "") };
         client.run(method, &format!("/processes/{name}/limits{rest}"), "", |limits| self.print(limits)).await

@@ -27,6 +27,8 @@ use sha2::{Digest as _, Sha256};
 use super::backup_source::{Source, print_clusters};
 use super::client::{Client, Connection};
 use super::restore::{print_report, restore_to};
+use super::stores;
+use super::terminal::line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// By default, a drill fails if the backup is older than both of these.
@@ -63,6 +65,26 @@ enum BackupCommand {
         #[arg(long, value_name = "SECONDS", default_value_t = 600)]
         wait: u64,
     },
+    /// After a change of backup.url on all nodes: copy the announcements of calls from the earlier store, which is then no longer needed
+    #[command(after_help = who(Operations::move_store))]
+    Move {
+        #[command(flatten)]
+        connection: Connection,
+        /// URL of the earlier store
+        #[arg(long, value_name = "URL")]
+        from: String,
+    },
+    /// Go on without a store that fails or was emptied. Says first what can then happen twice
+    #[command(after_help = who(Operations::waive_store))]
+    Waive {
+        #[command(flatten)]
+        connection: Connection,
+        /// URL of the store, as `quorate cluster status` names it
+        url: String,
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+    },
     /// List the clusters in the store, from when to when they can be restored, and their open runs. Needs no running server
     List(Source),
     /// Restore the latest backup to a temporary folder, check all data and the files in the store of uploads, and delete it again
@@ -83,6 +105,8 @@ impl Backup {
         match self.command {
             BackupCommand::Status(connection) => connection.open()?.run(Method::GET, "/backup", "", print_status).await,
             BackupCommand::Now { connection, wait } => now(&connection.open()?, Duration::from_secs(wait)).await,
+            BackupCommand::Move { connection, from } => stores::move_announcements(&connection.open()?, &from).await,
+            BackupCommand::Waive { connection, url, yes } => stores::waive(&connection.open()?, &url, yes).await,
             BackupCommand::List(source) => {
                 print_clusters(&source.clusters(&source.file.read()?).await?);
                 Ok(())
@@ -118,6 +142,12 @@ fn print_status(status: &BackupStatus) {
     match &status.through {
         Some(through) => println!("\nEvery write that was answered before {through} is stored."),
         None => println!("\nThe first backup is not complete yet."),
+    }
+    for url in &status.earlier_stores {
+        println!("Calls still need the earlier store {}. To end that, see quorate backup move --help.", line(url));
+    }
+    for problem in &status.problems {
+        println!("PROBLEM: {}", line(problem));
     }
 }
 

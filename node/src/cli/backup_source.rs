@@ -80,7 +80,9 @@ impl Source {
         let store = object_storage::open(&url)?;
         let mut found = Vec::new();
         for cluster in clusters(store.as_ref()).await.with_context(|| format!("cannot read {url}"))? {
-            let storage = Storage::new(Arc::clone(&store), Arc::clone(&seal), cluster).with_url(&url);
+            let storage = Storage::new(Arc::clone(&store), Arc::clone(&seal), cluster)
+                .with_url(&url)
+                .with_opener(object_storage::opener());
             let restorable_since = storage.restorable_since().await?;
             found.push(FoundCluster { progress: storage.progress().await?, restorable_since, storage });
         }

@@ -16,6 +16,7 @@ use reqwest::Method;
 use super::client::{Client, Connection};
 use super::cluster_wait::Wait;
 use super::drill::Drill;
+use super::finish_restore::FinishRestore;
 use super::recover::Recover;
 use super::suggestion::suggest;
 use super::undone;
@@ -34,8 +35,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(200);
 ///   quorate cluster remove 3
 ///   quorate cluster wait --can-stop 3
 ///   quorate cluster recover --config FILE
-///   quorate cluster undone
-///   quorate cluster release
+///   quorate cluster finish-restore
 ///   quorate cluster drill
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -71,6 +71,8 @@ enum ClusterCommand {
     #[command(after_help = who(Operations::cluster_gate))]
     Wait(Wait),
     Recover(Recover),
+    #[command(after_help = who(Operations::restore_checklist))]
+    FinishRestore(FinishRestore),
     /// Show what the last restore or recovery has undone, and what its release would repeat
     #[command(after_help = who(Operations::restore_status))]
     Undone,
@@ -90,9 +92,15 @@ enum ClusterCommand {
         /// Do not ask
         #[arg(long)]
         yes: bool,
-        /// Release it although the old cluster has run after the restore, or the store of restore --from is gone. Those writes are lost
+        #[command(flatten)]
+        consent: undone::Consent,
+    },
+    /// At a cluster that was replaced by mistake: undo the takeover, unless the restored cluster has made a call or has run for an hour
+    #[command(after_help = who(Operations::reclaim))]
+    Reclaim {
+        /// Do not ask
         #[arg(long)]
-        accept_data_loss: bool,
+        yes: bool,
     },
     #[command(after_help = who(Operations::drain_node))]
     Drill(Drill),
@@ -136,11 +144,17 @@ impl Cluster {
                 recover.run().await
             }
             ClusterCommand::Status => status(&client()?).await,
+            ClusterCommand::FinishRestore(finish) => Box::pin(finish.run(client()?)).await,
             ClusterCommand::Undone => undone::show(&client()?).await,
-            ClusterCommand::Skip { items, .. } => undone::skip(&client()?, items).await,
-            ClusterCommand::Release { yes, accept_data_loss } => {
-                undone::release(&client()?, yes, accept_data_loss).await
+            ClusterCommand::Skip { items, .. } => {
+                let client = client()?;
+                undone::skip(&client, items).await.map(|()| undone::point_to_checklist(&client))
             }
+            ClusterCommand::Release { yes, consent } => {
+                let client = client()?;
+                undone::release(&client, yes, &consent).await.map(|()| undone::point_to_checklist(&client))
+            }
+            ClusterCommand::Reclaim { yes } => super::stores::reclaim(&client()?, yes).await,
             ClusterCommand::Drill(drill) => Box::pin(drill.run(&self.connection)).await,
             ClusterCommand::Wait(wait) => wait.run(&self.connection).await,
             ClusterCommand::Plan => {
@@ -366,6 +380,9 @@ fn status_text(status: &ClusterStatus) -> String {
             copy.seconds,
             copy.progress_text()
         );
+    }
+    if !status.waiting.is_empty() {
+        let _ = write!(text, "\n\nWRITES THAT WAIT\n{}", status.waiting.join("\n"));
     }
     if !status.problems.is_empty() {
         let _ = write!(text, "\n\nPROBLEMS\n{}", status.problems.join("\n"));

@@ -16,8 +16,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Wait until the cluster has settled, or until nodes can be stopped. Exits with status 0 only then
 ///
-/// Settled means that all nodes are ready or drained, removed nodes have left, and all groups have all their replicas. The command
-/// prints what it waits for, and goes on while the server does not answer.
+/// Settled means that all nodes are ready or drained, removed nodes have left, all groups have all their replicas, and the stores of the
+/// backup work. The command prints what it waits for, and goes on while the server does not answer.
 #[derive(Args)]
 pub(super) struct Wait {
     /// Wait until the cluster has settled with exactly this number of nodes. Use it after you have started new ones
@@ -41,6 +41,9 @@ impl Wait {
         loop {
             let gate = self.check(&client).await?;
             if gate.open {
+                for warning in &gate.warnings {
+                    eprintln!("warning: {warning}");
+                }
                 return client.print(&gate, |_| println!("{}", self.success_text()));
             }
             if start.elapsed() >= Duration::from_secs(self.timeout) {
@@ -63,7 +66,7 @@ impl Wait {
             let token = client.token.text(&client.http).await?;
             client.http.get(format!("{}/cluster/gate?{}", client.base_url, self.query())).bearer_auth(token)
         };
-        let closed = |why: String| Gate { open: false, waiting_for: vec![why] };
+        let closed = |why: String| Gate { open: false, waiting_for: vec![why], warnings: Vec::new() };
         let answer = async {
             let response = request.timeout(REQUEST_TIMEOUT).send().await?;
             reqwest::Result::Ok((response.status(), response.text().await?))

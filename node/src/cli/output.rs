@@ -6,6 +6,7 @@
 use std::fmt::Arguments;
 use std::io::{ErrorKind, IsTerminal as _, Write};
 use std::process::exit;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_model::admin::{Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -25,8 +26,22 @@ macro_rules! eprintln {
     ($($text:tt)*) => { $crate::cli::output::print_error(format_args!($($text)*)) };
 }
 
+static IS_PROGRESS: AtomicBool = AtomicBool::new(false);
+
+/// Prints the output of other commands to standard error, so that standard output has only the result of this one.
+pub(super) async fn as_progress<T>(commands: impl Future<Output = T>) -> T {
+    IS_PROGRESS.store(true, Ordering::Relaxed);
+    let result = commands.await;
+    IS_PROGRESS.store(false, Ordering::Relaxed);
+    result
+}
+
 pub(super) fn print(text: Arguments<'_>) {
-    write(&escape_controls(&text.to_string()));
+    let text = text.to_string();
+    if IS_PROGRESS.load(Ordering::Relaxed) {
+        return eprintln!("{}", text.strip_suffix('\n').unwrap_or(&text));
+    }
+    write(&escape_controls(&text));
 }
 
 /// For the content of a file, which stays as it is unless it goes to a terminal.

@@ -31,7 +31,7 @@ use crate::config::{ClusterConfig, Config};
 /// what is lost.
 ///
 /// Completed writes are lost if only lost nodes had them. If the client repeats such a request, it takes effect again. The command
-/// says if the backup has more, and applies its protections. The new cluster is held until `quorate cluster release`.
+/// says if the backup has more, and applies its protections. The new cluster is held until `quorate cluster finish-restore` releases it.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Recover {
@@ -95,7 +95,9 @@ impl Recover {
 fn open_backup(config: &Config, own: &StoppedNode) -> anyhow::Result<Storage> {
     ensure!(config.backup.is_some(), "the settings have no backup");
     let (url, seal) = locate(config, None)?;
-    Ok(Storage::new(object_storage::open(&url)?, seal, cluster_id(own)).with_url(&url))
+    Ok(Storage::new(object_storage::open(&url)?, seal, cluster_id(own))
+        .with_url(&url)
+        .with_opener(object_storage::opener()))
 }
 
 fn comparison_text(newer: Result<BTreeMap<GroupId, u64>, String>, groups: &BTreeMap<GroupId, StoredGroup>) -> String {

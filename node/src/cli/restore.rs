@@ -21,7 +21,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// Restore a cluster from its backup, as a new cluster of one node
 ///
 /// Writes to the empty data folder in the settings. Then start the node, and let other nodes join as usual. The new cluster is
-/// held until `quorate cluster release`: schedules, messages, deletion and steps with writing tools wait.
+/// held until `quorate cluster finish-restore` releases it: schedules, messages, deletion and steps with writing tools wait.
 /// Exits with status 1 and restores nothing if the backup has a gap, or ends before --at.
 ///
 ///   quorate restore --config quorate.yaml
@@ -36,12 +36,12 @@ pub(super) struct Restore {
     /// Restore the state as of this time (RFC 3339). Default: the latest state
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     at: Option<Timestamp>,
-    /// Restore although the backup has a gap, or ends before --at. The missing writes are lost
+    /// Restore although the backup has a gap, or ends before --at, or that of a related cluster is not readable. The missing writes are lost
     #[arg(long)]
     accept_data_loss: bool,
     /// Do not apply the cancellations, retirements, revocations, legal holds, erasures, stricter bindings and pauses after --at
-    /// again. For the case that one of them was the accident
-    #[arg(long, requires = "at")]
+    /// again, nor those of related clusters. For the case that one of them was the accident
+    #[arg(long)]
     without_protections: bool,
     /// Make a copy for staging or a rehearsal. It has its own keys, writes to no store, and sends nothing
     #[arg(long)]

@@ -14,6 +14,7 @@ use super::client::Client;
 use super::escalations::run_id;
 use super::suggestion::suggest;
 use super::terminal::{complete_table, confirm, line};
+use super::undone::point_to_checklist;
 
 /// One command reads at most this many pages.
 const PAGES_MAX: usize = 1000;
@@ -57,13 +58,15 @@ pub(super) struct Confirm {
 impl Restored {
     pub(super) async fn run(self, client: &Client) -> anyhow::Result<()> {
         match self {
-            Self::Table { process } => client.print(&list(client, process.as_deref()).await?, print_table),
-            Self::Confirm(command) => command.run(client).await,
+            Self::Table { process } => client.print(&list(client, process.as_deref()).await?, print_table)?,
+            Self::Confirm(command) => command.run(client).await?,
         }
+        point_to_checklist(client);
+        Ok(())
     }
 }
 
-async fn list(client: &Client, process: Option<&str>) -> anyhow::Result<RestoredRuns> {
+pub(super) async fn list(client: &Client, process: Option<&str>) -> anyhow::Result<RestoredRuns> {
     let mut all = RestoredRuns::default();
     for _ in 0..PAGES_MAX {
         let given = [("process", process), ("cursor", all.next.as_deref())];
@@ -80,15 +83,17 @@ async fn list(client: &Client, process: Option<&str>) -> anyhow::Result<Restored
     Ok(all)
 }
 
-fn table(runs: &[RestoredRun]) -> String {
+pub(super) fn table(runs: &[RestoredRun]) -> String {
     let mut rows = Vec::new();
-    for RestoredRun { run, key, steps, backup, refused } in runs {
+    for RestoredRun { run, key, steps, backup, unknown_calls, refused } in runs {
         let steps: Vec<_> =
             steps.iter().map(|step| format!("{}{}", step.id, if step.needs_check { " (CHECK)" } else { "" })).collect();
         let name = key.as_ref().or(run.subject.as_ref().map(|subject| &subject.value)).map_or("-", String::as_str);
-        let first = backup.first().map_or("nothing more", String::as_str);
+        let unknown = format!("UNKNOWN OUTCOME: {}", quantity((*unknown_calls).into(), "call"));
+        let facts: Vec<_> = (*unknown_calls > 0).then_some(unknown).into_iter().chain(backup.iter().cloned()).collect();
+        let first = facts.first().map_or("nothing more", String::as_str);
         rows.push([&*run.id, &run.process, name, &run.started_by, &steps.join(", "), first].map(line));
-        rows.extend(backup.iter().skip(1).map(|fact| ["", "", "", "", "", fact].map(line)));
+        rows.extend(facts.iter().skip(1).map(|fact| ["", "", "", "", "", fact].map(line)));
         rows.extend(
             refused.iter().map(|reason| ["", "", "", "", "", &format!("You cannot confirm it. {reason}")].map(line)),
         );
@@ -103,6 +108,9 @@ fn print_table(found: &RestoredRuns) {
     println!("{}\n", table(&found.items));
     if found.items.iter().flat_map(|item| &item.steps).any(|step| step.needs_check) {
         println!("A step with CHECK goes to a person even after a confirmation.");
+    }
+    if found.items.iter().any(|item| item.unknown_calls > 0) {
+        println!("A call of unknown outcome may have been made. No confirmation repeats it: {}", suggest("runs calls"));
     }
     println!("Cancel the runs that must not go on. Confirm the others: {}", suggest("runs confirm RUN --note TEXT"));
 }
@@ -128,21 +136,32 @@ impl Confirm {
             let count = quantity(runs.len() as u64, "run");
             confirm(&format!("Confirm {count}? Agents then make their calls, even if a cancellation was lost."), yes)?;
         }
-        let mut results = ConfirmedRuns { runs: Vec::new(), dry_run };
-        for part in runs.chunks(RESTORED_RUNS_MAX) {
-            let request = ConfirmRuns { runs: part.to_vec(), note: note.clone().unwrap_or_default(), dry_run };
-            let done: ConfirmedRuns =
-                client.send(Method::POST, "/restored-runs/confirm", serde_json::to_string(&request)?).await?;
-            results.runs.extend(done.runs);
-        }
-        client.print(&results, print_results)?;
-        ensure!(results.runs.iter().all(|result| result.error.is_none()), "some runs cannot be confirmed");
-        Ok(())
+        send_confirmations(client, &runs, &note.unwrap_or_default(), dry_run).await
     }
 }
 
+pub(super) async fn send_confirmations(
+    client: &Client,
+    runs: &[String],
+    note: &str,
+    dry_run: bool,
+) -> anyhow::Result<()> {
+    let mut results = ConfirmedRuns { runs: Vec::new(), dry_run };
+    for part in runs.chunks(RESTORED_RUNS_MAX) {
+        if !results.runs.is_empty() && !client.json {
+            eprintln!("Done: {} of {} runs.", results.runs.len(), runs.len());
+        }
+        let request = serde_json::to_string(&ConfirmRuns { runs: part.to_vec(), note: note.to_owned(), dry_run })?;
+        let done: ConfirmedRuns = client.send(Method::POST, "/restored-runs/confirm", request).await?;
+        results.runs.extend(done.runs);
+    }
+    client.print(&results, print_results)?;
+    ensure!(results.runs.iter().all(|result| result.error.is_none()), "some runs cannot be confirmed");
+    Ok(())
+}
+
 /// The confirmation reports a run that cannot be read.
-async fn print_actions(client: &Client, run: &str) {
+pub(super) async fn print_actions(client: &Client, run: &str) {
     let Ok(stored) = client.get::<Box<RawValue>>(&format!("/runs/{run}/actions")).await else { return };
     let text = serde_json::from_str(stored.get()).map(|actions| Allowed::of_run(&actions, &in_utc).to_text());
     if let Some(text) = text.ok().filter(|text| !text.is_empty()) {

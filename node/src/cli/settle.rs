@@ -67,15 +67,15 @@ pub(super) enum Settle {
 pub(super) struct SettleOptions {
     /// Only show each call, and check that its answer fits
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// Do not ask
     #[arg(long)]
-    yes: bool,
+    pub(super) yes: bool,
 }
 
-struct Answer {
-    run: RunId,
-    request: SettleCallRequest,
+pub(super) struct Answer {
+    pub(super) run: RunId,
+    pub(super) request: SettleCallRequest,
 }
 
 #[derive(Default, Serialize)]
@@ -108,7 +108,7 @@ impl Settle {
     }
 }
 
-async fn unsettled(client: &Client, process: Option<String>) -> anyhow::Result<UnsettledCalls> {
+pub(super) async fn unsettled(client: &Client, process: Option<String>) -> anyhow::Result<UnsettledCalls> {
     let mut all = UnsettledCalls::default();
     loop {
         let given = [("process", &process), ("cursor", &all.next)];
@@ -215,7 +215,7 @@ async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -
     client.run(Method::POST, &answer.path(), answer.body(options.dry_run)?, print).await
 }
 
-async fn settle_several(client: &Client, answers: &[Answer], options: &SettleOptions) -> anyhow::Result<()> {
+pub(super) async fn settle_several(client: &Client, answers: &[Answer], options: &SettleOptions) -> anyhow::Result<()> {
     let is_repeated = |answer: &&Answer| matches!(answer.request.answer, CallAnswer::NotHappened | CallAnswer::Again);
     let repeated = answers.iter().filter(is_repeated).count();
     let question =

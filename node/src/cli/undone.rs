@@ -1,9 +1,11 @@
 //! `quorate cluster undone`, `skip` and `release`: the way back into service after a restore or a recovery.
 
 use anyhow::ensure;
-use quorate_model::admin::{DeletionStatus, RestoreStatus, SkipRequest, UndoneEntry};
+use clap::Args;
+use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRequest, UndoneEntry};
 use quorate_proto::FeatureLevels;
 use quorate_service::backup::unknown_writes;
+use quorate_service::operations::unknown_announcements;
 use quorate_statemachine::undone::{UndoneKind, UndoneList};
 use reqwest::Method;
 
@@ -25,8 +27,30 @@ const HEADINGS: [(UndoneKind, &str); 7] = [
     (UndoneKind::Schedule, "Schedules that would fire again"),
 ];
 
+/// What an operator states for the release.
+#[derive(Args)]
+pub(super) struct Consent {
+    /// Release it although the old cluster has run after the restore, or a store of its history is gone. Those writes are lost, and
+    /// calls can be made twice
+    #[arg(long)]
+    accept_data_loss: bool,
+    /// State that the cluster with this id is lost or stopped. Needed if its address gives no clear answer
+    #[arg(long, value_name = "ID")]
+    replaces: Option<String>,
+}
+
 pub(super) async fn show(client: &Client) -> anyhow::Result<()> {
-    client.run(Method::GET, "/restore", "", |status| println!("{}", status_text(status))).await
+    let print = |status: &RestoreStatus| println!("{}\n{}", undone_text(status), hold_text(status));
+    client.run(Method::GET, "/restore", "", print).await?;
+    point_to_checklist(client);
+    Ok(())
+}
+
+/// Ends each command that does a single task after a restore.
+pub(super) fn point_to_checklist(client: &Client) {
+    if !client.json {
+        eprintln!("To see all that is left: {}", suggest("cluster finish-restore"));
+    }
 }
 
 /// Without numbers, skips all that the release would repeat.
@@ -48,7 +72,7 @@ pub(super) async fn skip(client: &Client, mut numbers: Vec<u32>) -> anyhow::Resu
     })
 }
 
-pub(super) async fn release(client: &Client, yes: bool, accepts_data_loss: bool) -> anyhow::Result<()> {
+pub(super) async fn release(client: &Client, yes: bool, consent: &Consent) -> anyhow::Result<()> {
     let status: RestoreStatus = client.get("/restore").await?;
     ensure!(status.held, "the cluster is released already");
     eprintln!("{}\n", consequences(&status));
@@ -60,11 +84,16 @@ pub(super) async fn release(client: &Client, yes: bool, accepts_data_loss: bool)
         );
     }
     confirm("Release the cluster?", yes)?;
+    eprintln!("Releasing the cluster. Taking over its stores can take up to a minute.");
     let print = |deletion: &DeletionStatus| {
         println!("The cluster is released. {}", deletion.paused.as_deref().map(line).unwrap_or_default());
     };
-    let path = if accepts_data_loss { "/restore/take-over" } else { "/retention/resume" };
-    client.run(Method::POST, path, "", print).await
+    let (path, request) = match consent.replaces.clone() {
+        _ if consent.accept_data_loss => ("/restore/take-over", String::new()),
+        Some(replaces) => ("/restore/release", serde_json::to_string(&ReleaseRequest { replaces })?),
+        None => ("/retention/resume", String::new()),
+    };
+    client.run(Method::POST, path, request, print).await
 }
 
 fn repeats(status: &RestoreStatus) -> impl Iterator<Item = &UndoneEntry> {
@@ -80,7 +109,7 @@ fn consequences(status: &RestoreStatus) -> String {
     lines.join("\n")
 }
 
-fn status_text(status: &RestoreStatus) -> String {
+pub(super) fn undone_text(status: &RestoreStatus) -> String {
     let RestoreStatus { at, source, .. } = status;
     let mut lines = vec![match &status.restored_to {
         Some(to) => format!("Restored at {at} from cluster {source}, as of {to}."),
@@ -107,9 +136,11 @@ fn status_text(status: &RestoreStatus) -> String {
     if status.counts.is_empty() {
         lines.push("The backup has no runs, decisions or calls that this cluster lacks. What came after its end cannot be listed.".to_owned());
     }
-    if status.counts.contains_key(UndoneKind::Step.name()) {
-        lines.push(format!("\nOwners confirm the runs that may still write: {}", suggest("runs restored")));
-    }
+    lines.join("\n")
+}
+
+fn hold_text(status: &RestoreStatus) -> String {
+    let mut lines = Vec::new();
     if status.held {
         lines.push(format!("\nThe cluster is held. {}", consequences(status)));
         lines.extend(
@@ -117,7 +148,6 @@ fn status_text(status: &RestoreStatus) -> String {
                 .next()
                 .map(|item| format!("To skip an item: {}", suggest(format!("cluster skip {}", item.number)))),
         );
-        lines.push(format!("To release the cluster: {}", suggest("cluster release")));
     } else {
         lines.push("\nThe cluster is released.".to_owned());
     }
@@ -154,10 +184,9 @@ pub(super) fn print_summary(list: &UndoneList) {
     let unknown = unknown_writes(list.feature_level);
     let waits = if unknown.is_some() { " and deletion" } else { ", deletion and steps with writing tools" };
     println!(
-        "The cluster starts held: schedules, messages{waits} wait. Look at quorate cluster undone, and then run quorate cluster \
-         release."
+        "The cluster starts held: schedules, messages{waits} wait. Start the node, and then run: quorate cluster finish-restore"
     );
-    if let Some(warning) = unknown {
+    if let Some(warning) = unknown.or(unknown_announcements(list.feature_level)) {
         println!("{warning}");
     }
 }

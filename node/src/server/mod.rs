@@ -25,7 +25,7 @@ use quorate_env::live::Live;
 use quorate_http::admin::{self, Admin};
 use quorate_http::auth::Authenticator;
 use quorate_http::auth::health::{IssuerHealth, watch_issuers};
-use quorate_http::http::health::public_health;
+use quorate_http::http::health::{cluster_id, public_health};
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
 use quorate_http::http::serve::{self, ConnectionLimits, Listener};
@@ -108,6 +108,7 @@ impl Server {
             notices: live.map(|live| Arc::clone(&live.delivery) as _),
             webhooks: live.map(|live| Arc::clone(&live.receivers) as _),
             open_store: object_storage::opener(),
+            ask_cluster: quorate_adapters::other_cluster::asker(),
             upload_store: options.upload_store,
             archive: options.archive.map(|archive| Arc::new(archive) as _),
         };
@@ -171,7 +172,7 @@ impl Server {
             metrics,
             tracker: public_tracker,
         });
-        public_router.set(routes.merge(public_health(readiness)));
+        public_router.set(routes.merge(public_health(readiness)).merge(cluster_id(&node.cluster_id)));
         admin_router.set(admin::admin(&administration));
         Ok(Self { mcp_url, admin_url, groups: Arc::clone(&node.groups), node, closing, stop, tasks })
     }

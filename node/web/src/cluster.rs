@@ -1,5 +1,6 @@
 //! The nodes and shards, with the planner's next step, and the limits of the operator's organization.
 
+mod blockers;
 mod overview;
 mod question;
 
@@ -61,7 +62,8 @@ async fn show(State(web): State<Arc<Web>>, visitor: Visitor) -> Result<Response,
     let limits = web.operations.limits(&visitor.auditor()?).await?;
     let overview = match web.operations.status_reader(&visitor.caller) {
         Ok(reader) => {
-            let status = web.operations.cluster_status(&reader).await;
+            let mut status = web.operations.cluster_status(&reader).await;
+            blockers::remove_repeats(&mut status);
             // Without a leader of the catalog, there is no plan, and the status says so.
             let plan = web.operations.cluster_plan(&reader).await.ok();
             Some(Overview::new(&status, plan.as_ref()))

@@ -187,7 +187,7 @@ async fn open(disks: &[Disk]) -> anyhow::Result<Vec<StoppedNode>> {
 }
 
 /// `quorate cluster recover --accept-data-loss`. It refuses if an earlier try has done everything.
-async fn recover(disks: Vec<Disk>, backup: Option<Storage>) -> anyhow::Result<()> {
+pub async fn recover(disks: Vec<Disk>, backup: Option<Storage>) -> anyhow::Result<()> {
     let folders = open(&disks).await?;
     let groups = stored_groups(&folders)?;
     if check_is_needed(&folders, &groups, []).is_ok() {

@@ -2,7 +2,7 @@
 
 mod aimed;
 mod backups;
-mod disasters;
+pub mod disasters;
 mod guide;
 mod hardware;
 mod operations;

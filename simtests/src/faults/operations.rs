@@ -1,6 +1,5 @@
 //! What an operator does to a running cluster, by the guide. Nodes are also killed in the middle of it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -11,7 +10,7 @@ use quorate_raft::groups::Groups as _;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-use super::backups::STORE;
+use super::backups::{STORE, empty_store};
 use super::{Fault, Kind};
 use crate::clients::owner::operate;
 use crate::invariants::{advice, backup, liveness, status};
@@ -135,7 +134,7 @@ impl Fault {
     pub(super) async fn back_up(&mut self, target: &'static Machine) -> Option<()> {
         let _store = STORE.try_lock().ok().filter(|_| world().setup.has_backup)?;
         if self.kind == Kind::EmptyStore {
-            world().services.backups.set(Arc::default());
+            empty_store();
         }
         join(backup::back_up_and_check(self.lasts), self.maybe_kill(target)).await.0.ok();
         Some(())

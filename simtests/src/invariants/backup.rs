@@ -17,7 +17,7 @@ use crate::dice::dice;
 use crate::machine::RunningNode;
 use crate::ports::disk::Disk;
 use crate::ports::services::Service;
-use crate::ports::store::seal;
+use crate::ports::store::{URL, objects, seal};
 use crate::world::{sleep_ms, within, world};
 
 /// Without faults, a backup must succeed.
@@ -54,7 +54,7 @@ pub async fn check_failed_bases(refused: &[String]) {
         let attempts = refused.iter().filter(|other| *other == name).count();
         require!(attempts <= 20, "{name} was tried {attempts} times");
     }
-    let files: Vec<_> = world().services.backups.get().list(None).try_collect().await.expect("a store in memory");
+    let files: Vec<_> = objects(URL).list(None).try_collect().await.expect("a store in memory");
     let mut unfinished = BTreeMap::new();
     for name in refused.iter().filter_map(|name| name.strip_suffix(".json")).collect::<BTreeSet<_>>() {
         let has = |suffix| files.iter().any(|file| file.location.as_ref().strip_prefix(name) == Some(suffix));
@@ -92,7 +92,7 @@ async fn back_up(wait: Duration) -> Result<(Storage, Timestamp), String> {
         ))
     });
     let (through, cluster) = stored.await?;
-    Ok((Storage::new(Arc::new(world().services.backups.get().fork()), seal(), cluster), through))
+    Ok((Storage::new(Arc::new(objects(URL).fork()), seal(), cluster), through))
 }
 
 /// Fails at a damaged file, but accepts other gaps: a shard that was just added has no backup yet.

@@ -1,5 +1,5 @@
 //! However many clusters descend from one backup, the [bank](super::bank) pays no invoice twice, and none whose cancellation was
-//! acknowledged, unless a person has confirmed that afterwards.
+//! acknowledged, unless a person has confirmed that afterwards, or an operator has waived a store.
 //!
 //! For example, a run is cancelled as fraud, and the cluster is restored to the second before. If the new cluster allows the payment
 //! before an owner has confirmed the run there, the seed fails. Clusters are numbered in the order of their birth.
@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_raft::groups::{Authority, Groups as _};
+use quorate_raft::groups::Groups as _;
 
 use crate::machine::Machine;
 use crate::report;
@@ -23,6 +23,8 @@ struct Invoice {
     payments: Vec<(usize, &'static str)>,
     /// How often a person has returned its step although she was warned of an earlier payment. Each allows one more payment.
     returns: usize,
+    /// How many workers are asking a cluster to allow its payment.
+    askers: usize,
 }
 
 #[derive(Debug, Default)]
@@ -36,6 +38,9 @@ struct Decisions {
 static INVOICES: Shared<BTreeMap<u64, Invoice>> = Shared::new(BTreeMap::new());
 /// The last cluster that was released, and the virtual time of that answer.
 static RELEASED: Shared<(usize, Duration)> = Shared::new((0, Duration::ZERO));
+/// The cluster whose release or reclaim has no answer yet.
+static CANDIDATE: Shared<Option<usize>> = Shared::new(None);
+static HAS_WAIVER: Shared<bool> = Shared::new(false);
 /// By run.
 static DECISIONS: Shared<BTreeMap<String, Decisions>> = Shared::new(BTreeMap::new());
 
@@ -43,9 +48,41 @@ fn with_decisions<T>(run: &str, work: impl FnOnce(&mut Decisions) -> T) -> T {
     DECISIONS.with(|runs| work(runs.entry(run.to_owned()).or_default()))
 }
 
-/// After the cluster's answer.
-pub fn release(cluster: usize) {
+/// Before the operator tells the cluster.
+pub fn waive() {
+    HAS_WAIVER.set(true);
+}
+
+pub fn has_waiver() -> bool {
+    HAS_WAIVER.get()
+}
+
+/// Before a release or a reclaim.
+pub fn ask_for_stores(cluster: usize) {
+    CANDIDATE.set(Some(cluster));
+}
+
+/// After the cluster's answer. `is_unasked`: the old cluster runs, and the operator has stated nothing about it.
+pub fn release(cluster: usize, is_unasked: bool) {
+    require!(!is_unasked || has_waiver(), "cluster {cluster} replaces a running cluster without a question");
+    CANDIDATE.set(None);
     RELEASED.set((cluster, elapsed()));
+}
+
+/// After the old cluster's answer.
+pub fn reclaim(old: usize, new: usize, is_undone: bool) {
+    CANDIDATE.set(None);
+    report::count("event", if is_undone { "UndoneTakeover" } else { "FinalTakeover" });
+    if is_undone {
+        require!(!has_paid(new) || has_waiver(), "cluster {old} undoes the takeover of cluster {new}, which has paid");
+        // Not even a call that the new cluster was asked for earlier may begin.
+        RELEASED.set((old, Duration::ZERO));
+    }
+}
+
+/// After a refused reclaim.
+pub fn check_may_be_final(cluster: usize, has_had_worker: bool) {
+    require!(has_had_worker || has_waiver(), "the takeover of cluster {cluster} is final, although nobody has used it");
 }
 
 /// After the cluster's answer.
@@ -71,11 +108,33 @@ pub fn is_paid(invoice: u64) -> bool {
     INVOICES.with(|invoices| invoices.get(&invoice).is_some_and(|invoice| !invoice.payments.is_empty()))
 }
 
+/// Whether the invoice is paid. `None` while a payment may be on its way.
+pub fn statement(invoice: u64) -> Option<bool> {
+    let is_asked = INVOICES.with(|invoices| invoices.entry(invoice).or_default().askers > 0);
+    Some(is_paid(invoice)).filter(|is_paid| *is_paid || !is_asked)
+}
+
+/// A worker asks a cluster to allow a payment.
+pub async fn ask_to_pay<T>(invoice: u64, request: impl Future<Output = T>) -> T {
+    INVOICES.with(|invoices| invoices.entry(invoice).or_default().askers += 1);
+    let answer = request.await;
+    INVOICES.with(|invoices| invoices.entry(invoice).or_default().askers -= 1);
+    answer
+}
+
 /// `asked` is the virtual time at which the agent first asked the cluster to allow it.
 pub fn pay(cluster: usize, run: &'static str, invoice: u64, asked: Duration) {
     report::note(format_args!("the bank pays invoice {invoice} of {run} for cluster {cluster}"));
+    if !has_waiver() {
+        judge(cluster, run, invoice, asked);
+    }
+    INVOICES.with(|invoices| invoices.entry(invoice).or_default().payments.push((cluster, run)));
+}
+
+fn judge(cluster: usize, run: &str, invoice: u64, asked: Duration) {
     let (last, since) = RELEASED.get();
-    require!(cluster >= last || asked <= since, "cluster {cluster} pays {run} after the release of cluster {last}");
+    let may_act = cluster == last || CANDIDATE.get() == Some(cluster);
+    require!(may_act || asked <= since, "cluster {cluster} pays {run} after the release of cluster {last}");
     with_decisions(run, |decisions| {
         for (at, by) in decisions.cancelled.iter().filter(|(at, _)| *at < asked) {
             let is_confirmed = *by < cluster && decisions.confirmed.contains(&cluster);
@@ -86,15 +145,16 @@ pub fn pay(cluster: usize, run: &'static str, invoice: u64, asked: Duration) {
     INVOICES.with(|invoices| {
         let known = invoices.entry(invoice).or_default();
         require!(known.payments.len() <= known.returns, "cluster {cluster} pays {run} again, after {known:?}");
-        known.payments.push((cluster, run));
     });
 }
 
 /// A cluster that was replaced reaches the store again.
 pub async fn check_holds_itself(cluster: usize, machines: &[&Machine]) {
-    let has_learned = |machine: &&Machine| {
-        machine.node().is_some_and(|node| matches!(node.groups.authority(), Authority::Replaced(_)))
-    };
+    if has_waiver() {
+        return;
+    }
+    let has_learned =
+        |machine: &&Machine| machine.node().is_some_and(|node| node.groups.authority().replacement().is_some());
     let all_have = async || machines.iter().all(has_learned).then_some(()).ok_or(format!("cluster {cluster} acts on"));
     within(LEARNING_LIMIT, all_have).await.unwrap_or_else(|why| violated!("{why}"));
     for node in machines.iter().filter_map(|machine| machine.node()) {
@@ -104,9 +164,22 @@ pub async fn check_holds_itself(cluster: usize, machines: &[&Machine]) {
     report::count("event", "ReturnedCluster");
 }
 
+pub fn payments_of(cluster: usize) -> usize {
+    INVOICES.with(|invoices| {
+        invoices.values().flat_map(|invoice| &invoice.payments).filter(|(by, _)| *by == cluster).count()
+    })
+}
+
+pub fn has_paid(cluster: usize) -> bool {
+    payments_of(cluster) > 0
+}
+
+/// After a long time with a store that is only slow, or waived.
+pub fn check_has_paid_more(cluster: usize, before: usize) {
+    require!(payments_of(cluster) > before, "cluster {cluster} pays nothing with a slow or waived store");
+}
+
 /// The last cluster does not just refuse everything.
 pub async fn check_pays(cluster: usize) {
-    let is_own = |invoice: &Invoice| invoice.payments.iter().any(|(by, _)| *by == cluster);
-    let has_paid = || INVOICES.with(|invoices| invoices.values().any(is_own));
-    eventually!(async || has_paid().then_some(()).ok_or(format!("cluster {cluster} pays nothing")));
+    eventually!(async || has_paid(cluster).then_some(()).ok_or(format!("cluster {cluster} pays nothing")));
 }

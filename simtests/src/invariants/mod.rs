@@ -60,6 +60,7 @@ mod placement;
 pub mod progress;
 pub mod queues;
 pub mod raft;
+pub mod reasons;
 mod request_ids;
 mod reservations;
 pub mod restored;

@@ -19,6 +19,7 @@ use crate::invariants::{advice, liveness, one_cluster};
 use crate::ports::disk::Disk;
 use crate::ports::metrics::Metrics;
 use crate::ports::services::Orchestrator;
+use crate::ports::store::URL;
 use crate::report;
 use crate::shared::Shared;
 use crate::world::{elapsed, sleep_ms};
@@ -27,10 +28,15 @@ use crate::world::{elapsed, sleep_ms};
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
+static ALL: Shared<Vec<&Machine>> = Shared::new(Vec::new());
+
 #[derive(Default)]
 pub struct Machine {
     pub number: u16,
     pub disk: Disk,
+    /// The machines of one site have the same `public_url`.
+    pub site: Shared<usize>,
+    pub backup_url: Shared<&'static str>,
     pub clock_ahead_ms: Shared<i64>,
     pub has_other_settings: Shared<bool>,
     pub is_in_other_zone: Shared<bool>,
@@ -51,6 +57,7 @@ pub struct Machine {
 #[derive(Clone)]
 pub struct RunningNode {
     pub machine: &'static Machine,
+    pub cluster_id: String,
     pub since: Duration,
     pub has_other_settings: bool,
     pub api: Arc<Api>,
@@ -72,7 +79,15 @@ impl RunningNode {
         &self,
         request: impl FnOnce(Self) -> F,
     ) -> Result<T, String> {
-        let answer = timeout(ANSWER_TIMEOUT, self.process.spawn(request(self.clone()))).await;
+        self.ask_within(ANSWER_TIMEOUT, request).await
+    }
+
+    pub async fn ask_within<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        &self,
+        limit: Duration,
+        request: impl FnOnce(Self) -> F,
+    ) -> Result<T, String> {
+        let answer = timeout(limit, self.process.spawn(request(self.clone()))).await;
         answer.ok().and_then(Result::ok).ok_or_else(|| format!("m{} does not answer", self.machine.number))
     }
 }
@@ -91,8 +106,15 @@ impl Machine {
         static LAST: Shared<u16> = Shared::new(0);
         LAST.set(LAST.get() + 1);
         let machine: &Self = Box::leak(Box::new(Self { number: LAST.get(), disk, ..Self::default() }));
+        machine.backup_url.set(URL);
+        ALL.with(|all| all.push(machine));
         tokio::task::spawn_local(machine.supervise());
         machine
+    }
+
+    /// Of all clusters.
+    pub fn all() -> Vec<&'static Self> {
+        ALL.get()
     }
 
     pub fn node(&self) -> Option<RunningNode> {
@@ -175,6 +197,7 @@ impl Machine {
         }
         self.node.set(Some(RunningNode {
             machine: self,
+            cluster_id: node.cluster_id.clone(),
             since: elapsed(),
             has_other_settings,
             api: Arc::clone(&node.api),

@@ -29,7 +29,8 @@ use crate::invariants::retention::BACKUP_KEEP;
 use crate::ports::metrics::Metrics;
 use crate::ports::network::{Interface, address, listen};
 use crate::ports::services::Outside;
-use crate::ports::store::{Bucket, URL, seal};
+use crate::ports::sites::{ask_cluster, public_url};
+use crate::ports::store::{opener, seal};
 use crate::shared::Shared;
 use crate::world::world;
 
@@ -44,7 +45,8 @@ impl Machine {
 
     pub(super) fn options(&self, process: NodeHandle) -> NodeOptions {
         let (setup, factor) = (&world().setup, if self.has_other_settings.get() { 3 } else { 1 });
-        let mut settings = Settings { lease: Span(setup.lease_ms * factor), ..Settings::new("https://quorate.test") };
+        let mut settings =
+            Settings { lease: Span(setup.lease_ms * factor), ..Settings::new(public_url(self.site.get())) };
         settings.checks.timeout = Duration::from_secs(2 * factor);
         let members = [DECIDERS, TREASURY, &settings.operators]
             .map(|group| (group.to_owned(), vec![format!("{group}@example.com")]));
@@ -67,7 +69,11 @@ impl Machine {
             token_problems: Live::fixed(Vec::new()),
             compared: Live::fixed(ComparedSettings {
                 digests: [("lease_s".to_owned(), [u8::from(self.has_other_settings.get()); 32])].into(),
-                stores: setup.has_backup.then(|| (BACKUP.to_owned(), URL.to_owned())).into_iter().collect(),
+                stores: setup
+                    .has_backup
+                    .then(|| (BACKUP.to_owned(), self.backup_url.get().to_owned()))
+                    .into_iter()
+                    .collect(),
             }),
             // So each escalation causes a notification.
             has_members: Box::new(|_, _| false),
@@ -81,7 +87,7 @@ impl Machine {
                 Limits { timeout: settings.checks.timeout, concurrent_max: 8 },
             )),
             backup: setup.has_backup.then(|| BackupOptions {
-                url: URL.to_owned(),
+                url: self.backup_url.get().to_owned(),
                 seal: seal(),
                 interval: Duration::from_secs(3 * factor),
                 base_every: Duration::from_secs(12),
@@ -157,7 +163,8 @@ impl Machine {
             notifications: Live::fixed(()).map(|()| Arc::new(Outside) as _),
             notices: Live::fixed(()).map(|()| Arc::new(Outside) as _),
             webhooks: Live::fixed(()).map(|()| Arc::new(Outside) as _),
-            open_store: Arc::new(|_| Box::pin(async { Ok(Arc::new(Bucket(self.number)) as _) })),
+            open_store: opener(self.number),
+            ask_cluster: Arc::new(|url| Box::pin(ask_cluster(url))),
             upload_store: world().setup.has_upload_store.then(|| Arc::new(Outside) as _),
             archive: Some(Arc::new(Outside)),
         }

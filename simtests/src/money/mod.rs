@@ -19,6 +19,7 @@ use tokio::task::spawn_local;
 
 use crate::dice::dice;
 use crate::invariants::{self, acknowledged, digests, homes, indexes, limits, liveness, progress};
+use crate::ports::store::URL;
 use crate::report;
 use crate::succession::cluster::Cluster;
 use crate::world::{sleep_ms, world};
@@ -39,7 +40,7 @@ pub async fn scenario() {
     report::note(format_args!("{:?} {weekend:?}", world().setup));
     jump_to(sunday_begins.plus_ms(-25 * MINUTE_MS)).await;
     spawn_local(world().links.ping());
-    Cluster::boot(0);
+    Cluster::boot(URL);
     liveness::wait_until_healthy().await;
     owner::publish(Policy::generate(weekend)).await;
     world().has_had_fault.set(true);

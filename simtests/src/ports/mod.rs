@@ -6,4 +6,6 @@ pub mod metrics;
 pub mod network;
 pub mod rows;
 pub mod services;
+pub mod sites;
 pub mod store;
+pub mod troubles;

@@ -47,8 +47,9 @@ pub struct Services {
     pub only_counted: Shared<usize>,
     pub archived: Shared<BTreeSet<RunId>>,
     pub uploads: Shared<BTreeMap<FileId, Vec<u8>>>,
-    pub backups: Shared<Arc<InMemory>>,
-    /// The machines that cannot reach the store of the backups.
+    /// By URL.
+    pub backups: Shared<BTreeMap<&'static str, Arc<InMemory>>>,
+    /// The machines that reach no store of backups, and that no other cluster reaches.
     pub cut_off: Shared<BTreeSet<u16>>,
     /// While the store refuses the manifests of bases: their names, one for each attempt.
     pub refused_bases: Shared<Option<Vec<String>>>,

@@ -19,6 +19,7 @@ use tokio::task::spawn_local;
 
 use crate::dice::dice;
 use crate::invariants::{self, counters, exclusions, limits, liveness, progress, unsettled};
+use crate::ports::store::URL;
 use crate::report;
 use crate::succession::cluster::Cluster;
 use crate::world::{sleep_ms, world};
@@ -51,7 +52,7 @@ pub async fn scenario() {
     let world = world();
     report::note(format_args!("{:?}", world.setup));
     spawn_local(world.links.ping());
-    let cluster = Cluster::boot(0);
+    let cluster = Cluster::boot(URL);
     liveness::wait_until_healthy().await;
     let mut owners = policy::publish().await;
     world.has_had_fault.set(true);

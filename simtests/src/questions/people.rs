@@ -136,10 +136,10 @@ fn proper_way(case: &Case, asked: &Asked) -> Way {
     let in_doubt = last_call(case).filter(|call| call.counts() && call.outcome != CallOutcome::Done);
     match (asked.question, in_doubt) {
         (Some(Question::RestoredRun), _) => dice().of(&[Way::Confirm, Way::Confirm, Way::Return]),
-        _ if !is_truthful(case, asked, Way::Return) => Way::Complete,
         (Some(Question::UnknownCall | Question::FailedCall), Some(call)) if ledger::has_paid(case.run, &call) => {
             Way::Settle(CallAnswer::Happened)
         }
+        _ if !is_truthful(case, asked, Way::Return) => Way::Complete,
         (Some(Question::UnknownCall | Question::FailedCall), Some(_)) => {
             Way::Settle(dice().of(&[CallAnswer::NotHappened, CallAnswer::NotHappened, CallAnswer::Skip]))
         }

@@ -11,7 +11,9 @@ use crate::clients::owner::operate;
 use crate::clients::payments::order::Fate;
 use crate::dice::dice;
 use crate::invariants::{backup, exclusions, liveness};
-use crate::succession::cluster::Cluster;
+use crate::ports::store::URL;
+use crate::succession::cluster::{Backup, Cluster};
+use crate::succession::operator;
 use crate::world::{sleep_ms, world};
 
 /// What becomes of the lost calls.
@@ -30,12 +32,12 @@ pub async fn play(old: &Cluster) {
             case.make(&claim, 1, fate).await;
         }
     }
-    let source = backup::wait_for_copy().await.cluster().to_owned();
+    let cluster = backup::wait_for_copy().await.cluster().to_owned();
     world().record.with(|record| record.is_closed = true);
-    let _holds: Vec<_> = old.machines.iter().map(|machine| machine.crash()).collect();
-    let options = RestoreOptions { at: Some(at), accept_data_loss: true, ..RestoreOptions::latest(world().now()) };
-    old.restore(&source, |_| options).await;
-    old.release_successor().await;
+    old.give_up();
+    let options = |_| RestoreOptions { at: Some(at), accept_data_loss: true, ..RestoreOptions::latest(world().now()) };
+    let new = old.restore(&Backup { url: URL, cluster, since: at }, URL, options).await;
+    operator::release(new, old).await;
     liveness::wait_until_healthy().await;
     for case in &cases {
         exclusions::expect(case.run, 1, &[Question::RestoredRun, Question::RestoredCall]);

@@ -2,6 +2,7 @@
 
 use quorate_env::task::AbortOnDropHandle;
 use serde_json::{Value, json};
+use tokio::task::spawn_local;
 
 use super::{Cluster, in_use};
 use crate::clients::call::Call;
@@ -12,7 +13,8 @@ use crate::clients::payments::owner::Owner;
 use crate::clients::payments::{PAYER, TREASURER, refund};
 use crate::clients::{OPERATOR, repeat};
 use crate::dice::dice;
-use crate::invariants::histories;
+use crate::invariants::{histories, reasons};
+use crate::questions::kind::Question;
 use crate::report;
 use crate::rules::{Limit, PAY};
 use crate::shared::Shared;
@@ -22,10 +24,15 @@ pub const PROCESS: &str = "payment-succession";
 const WAITS: &str = "This run waits for an owner";
 /// People choose among this many of the latest runs.
 const CANCELLED: usize = 15;
-const REPEATED: usize = 40;
+const REPEATED: usize = 20;
+const IDLE_MS: u64 = 1500;
 
 /// Each start that was answered, with its run. The input `n` is the number of the invoice.
 static STARTS: Shared<Vec<(&Call, &str)>> = Shared::new(Vec::new());
+/// Approved runs pile up meanwhile.
+pub static WORKERS_REST: Shared<bool> = Shared::new(false);
+/// How many runs the requester still has to start.
+static ORDERED: Shared<u64> = Shared::new(0);
 /// Whether the process has the limit `once_for`.
 static PAYS_ONCE: Shared<bool> = Shared::new(false);
 
@@ -41,25 +48,54 @@ pub async fn publish() {
     }
 }
 
-pub fn start_people() -> [AbortOnDropHandle<()>; 3] {
-    [
-        repeat(900, request),
-        repeat(500, decide),
-        repeat(2500, async || cancel(dice().any(&unpaid_runs(CANCELLED))?).await),
-    ]
+pub fn start_people() -> [AbortOnDropHandle<()>; 2] {
+    [repeat(500, decide), repeat(12_000, async || cancel(dice().any(&unpaid_runs(CANCELLED))?).await)]
 }
 
-/// It is about as fast as the requester, so some approved runs always wait.
-pub fn start_worker(cluster: &'static Cluster) -> AbortOnDropHandle<()> {
-    repeat(1000, async move || {
-        let items = cluster.send(Call::read(PAYER, "get_work", json!({ "limit": 50 }))).await?["items"].as_array()?;
-        let item = dice().any(&Vec::from_iter(items))?;
-        do_step(cluster, item["runId"].as_str()?, item["stepId"].as_str()?).await
-    })
+pub fn start_requester() -> AbortOnDropHandle<()> {
+    repeat(900, request)
+}
+
+/// The requester starts these in the next seconds. At other times she starts few, since each run costs CPU time.
+pub fn order_runs(count: u64) {
+    ORDERED.with(|ordered| *ordered += count);
+}
+
+/// After a restore, ended runs can be open again.
+pub fn watch_all_runs() {
+    for (_, run) in STARTS.get() {
+        reasons::watch(run);
+    }
+}
+
+/// It is about as fast as the requester, so some approved runs wait. A slow call delays no other.
+pub fn start_worker(cluster: &'static Cluster) {
+    spawn_local(async move {
+        while !cluster.is_given_up.get() {
+            if !WORKERS_REST.get()
+                && let Some(item) = any_work(cluster, PAYER).await
+            {
+                spawn_local(async move { do_step(cluster, item["runId"].as_str()?, item["stepId"].as_str()?).await });
+            }
+            sleep_ms(dice().between(1, 1000)).await;
+        }
+    });
+}
+
+async fn any_work(cluster: &Cluster, caller: &str) -> Option<&'static Value> {
+    let items = cluster.send(Call::read(caller, "get_work", json!({ "limit": 20 }))).await?["items"].as_array()?;
+    if items.is_empty() {
+        sleep_ms(IDLE_MS).await;
+    }
+    dice().any(&Vec::from_iter(items))
 }
 
 async fn request() -> Option<()> {
     static LAST: Shared<u64> = Shared::new(0);
+    if ORDERED.get() == 0 && dice().percent(95) {
+        return None;
+    }
+    ORDERED.set(ORDERED.get().saturating_sub(1));
     LAST.set(LAST.get() + 1);
     start(Call::write(TREASURER, "start_run", json!({ "process": PROCESS, "inputs": { "n": LAST.get() } }))).await
 }
@@ -68,6 +104,7 @@ async fn start(call: &'static Call) -> Option<()> {
     let cluster = in_use();
     let run = cluster.send(call).await?["run"]["id"].as_str()?;
     STARTS.with(|starts| starts.push((call, run)));
+    reasons::watch(run);
     do_step(cluster, run, "assess").await
 }
 
@@ -102,8 +139,12 @@ async fn do_step(cluster: &'static Cluster, run: &'static str, step: &str) -> Op
     }
     if claim["extensions"]["tools"]["actions"]["make"].get(0).is_some() {
         let asked = elapsed();
-        let call =
-            write("quorate_begin_action", json!({ "action": 1, "schema": SCHEMAS[0] })).await?["call"].as_u64()?;
+        let request = write("quorate_begin_action", json!({ "action": 1, "schema": SCHEMAS[0] }));
+        let call = histories::ask_to_pay(invoice, request).await?["call"].as_u64()?;
+        // The worker dies, so the call is announced and not made.
+        if dice().percent(4) {
+            return None;
+        }
         histories::pay(cluster.number, run, invoice, asked);
         write("quorate_end_call", json!({ "call": call, "outcome": "done", "result": "paid" })).await?;
     }
@@ -113,11 +154,14 @@ async fn do_step(cluster: &'static Cluster, run: &'static str, step: &str) -> Op
 /// She asks the bank only if an escalation warns her of an earlier payment. Sometimes she wants a second one.
 async fn decide() -> Option<()> {
     let cluster = in_use();
-    let items = cluster.send(Call::read(TREASURER, "get_work", json!({ "limit": 20 }))).await?["items"].as_array()?;
-    let run = dice().any(items)?["runId"].clone();
+    let run = &any_work(cluster, TREASURER).await?["runId"];
     let view = cluster.send(Call::read(TREASURER, "get_run", json!({ "runId": run }))).await?;
     let (run, item, invoice) = (run.as_str()?, view["workItems"].get(0)?, view["data"]["inputs"]["n"].as_u64()?);
     let says = |words| item.to_string().contains(words);
+    // The operator settles those.
+    if item["escalation"]["note"].as_str().and_then(Question::of_note) == Some(Question::UnknownCall) {
+        return None;
+    }
     // She leaves most restored runs to the table.
     if (histories::is_cancelled(run) || says(WAITS)) && dice().percent(80) {
         return None;

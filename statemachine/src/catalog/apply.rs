@@ -113,6 +113,9 @@ pub(super) fn execute(
         CatalogCommand::ChangePauses { org, by, change } => {
             Ok(super::pauses::change(ProcessCommand { store, at, org, process: "", by, client }, change)?)
         }
+        CatalogCommand::ChangeStores { org, by, change } => {
+            Ok(super::stores::change(ProcessCommand { store, at, org, process: "", by, client }, &change.0)?)
+        }
         CatalogCommand::SkipUndone { org, by, items } => {
             super::held::skip(ProcessCommand { store, at, org, process: "", by, client }, items)?
         }

@@ -141,6 +141,8 @@ rows! {
     b'J' SuggestedSource(org: text, process: text, by: text),
     /// `WritePauses`; since feature level 5.
     b'X' WritePauses(org: text),
+    /// `Named<History>`; since feature level 6, and after each restore or recovery.
+    b'e' Stores,
 }
 
 /// All rows under `tag`.

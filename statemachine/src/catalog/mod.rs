@@ -8,6 +8,7 @@ pub mod auditors;
 pub mod bindings;
 mod command;
 pub mod deputies;
+pub mod divergence;
 pub mod held;
 pub mod keys;
 pub mod limits;
@@ -20,6 +21,7 @@ pub mod restore_log;
 pub mod roles;
 pub mod rows;
 pub mod schedules;
+pub mod stores;
 pub mod suggestions;
 #[cfg(test)]
 mod tests;

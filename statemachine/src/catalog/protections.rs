@@ -1,7 +1,8 @@
-//! Compares a restored catalog with its state at the end of the backup, and applies its later protections again.
+//! Compares a restored catalog with its state at the end of the backup, or with that of a relative, and applies their protections again.
 
 use std::collections::BTreeSet;
 
+use agentprocess::time::Timestamp;
 use quorate_proto::bindings::Bindings;
 use quorate_proto::catalog::{CatalogCommand, KeyChange, SetBindings};
 use quorate_proto::pauses::PauseChange;
@@ -10,13 +11,14 @@ use quorate_proto::{ClientInfo, RunId, codec};
 use sha2::{Digest as _, Sha256};
 
 use super::apply::execute;
+use super::divergence::Divergence;
 use super::keys::{self, Key, Tag};
 use super::rows::{AuditAction, AuditRow, HeadRow};
 use super::schedules::{ScheduleEntry, ScheduleEvent};
 use super::{agent_keys, bindings, read, schedules};
 use crate::key_bytes::Reader;
 use crate::store::{Fatal, Read, Store};
-use crate::undone::{Repeat, UndoneItem, UndoneKind, UndoneList};
+use crate::undone::{APPLY_AGAIN, Repeat, UndoneItem, UndoneKind, UndoneList};
 
 /// The actor in the audit log.
 const BY: &str = "restore";
@@ -33,13 +35,16 @@ fn run(store: &mut dyn Store, command: &CatalogCommand) -> Result<(), Fatal> {
 pub fn apply_again(
     store: &mut dyn Store,
     later: &dyn Read,
+    acts: &Divergence,
     stricter: Stricter,
     list: &mut UndoneList,
 ) -> Result<(), Fatal> {
     let mut add =
         |org: &str, process: &str, text| list.add(UndoneItem::new(UndoneKind::Protection, org, process, text));
     for row in agent_keys::all(store)? {
-        if agent_keys::find(later, &row.key.id)?.is_none() {
+        let revokes =
+            |entry: &AuditRow| matches!(&entry.action, AuditAction::AgentKeyRevoked(key) if key.id == row.key.id);
+        if agent_keys::find(later, &row.key.id)?.is_none() && acts.has(&row.org, revokes) {
             add(&row.org, "", format!("revoked the agent key {} ({})", row.key.id, row.key.name));
             run(store, &CatalogCommand::RevokeAgentKey { org: row.org, by: BY.to_owned(), key: row.key.id })?;
         }
@@ -48,16 +53,21 @@ pub fn apply_again(
         if let AuditAction::KeyWithdrawn { key } = row.action
             && store.get(&Key::SigningKey(key).encode())?.is_some()
         {
-            // The newest key cannot be withdrawn.
+            // The newest key cannot be withdrawn. A relative can have other secrets under the same numbers.
+            let newest = read::keys(store)?.into_iter().map(|(number, _)| number).max();
             for (number, secret) in read::keys(later)? {
-                store.put(Key::SigningKey(number).encode(), secret.to_vec());
+                if acts.is_later() || (newest == Some(key) && number > key) {
+                    store.put(Key::SigningKey(number).encode(), secret.to_vec());
+                }
             }
             run(store, &CatalogCommand::ChangeKeys { org, by: BY.to_owned(), change: KeyChange::Withdraw { key } })?;
             add("", "", format!("withdrew the signing key {key}"));
         }
     }
     for (key, at) in later.scan(keys::all(Tag::SessionsEnded), false, usize::MAX)? {
-        if store.get(&key)?.as_ref() != Some(&at) {
+        let own = store.get(&key)?.map(|own| codec::decode::<Timestamp>(&own)).transpose()?;
+        let other = Some(codec::decode(&at)?);
+        if own < other || (own != other && acts.is_later()) {
             add(&Reader(&key[1..]).text().unwrap_or_default(), "", "ended the sessions of a person".to_owned());
             store.put(key, at);
         }
@@ -69,12 +79,14 @@ pub fn apply_again(
         }
         let (own, latest) = (own.unwrap_or_default(), head.unwrap_or_default().latest);
         let (bindings, changes) = stricter(&own.bindings, &row.bindings, latest);
-        if row.number > own.number && bindings != own.bindings {
+        let binds = |entry: &AuditRow| entry.process == process && matches!(entry.action, AuditAction::Bound { .. });
+        let is_changed = if acts.is_later() { row.number > own.number } else { acts.has(&org, binds) };
+        if is_changed && bindings != own.bindings {
             let has_lost_version = read::head(later, &org, &process)?.is_some_and(|head| head.latest > latest);
             let advice = if has_lost_version {
-                ". APPLY THE PROCESS AGAIN: they may need the steps of a lost version"
+                format!("{APPLY_AGAIN}: they may need the steps of a lost version")
             } else {
-                ""
+                String::new()
             };
             add(&org, &process, format!("made the bindings stricter: {}{advice}", changes.join("; ")));
             let mut set = SetBindings { org, process, by: BY.to_owned(), bindings, changes, ..SetBindings::default() };
@@ -85,20 +97,25 @@ pub fn apply_again(
         }
     }
     for row in schedules::all(store)?.into_iter().filter(|row| !row.is_paused) {
-        if schedules::get(later, &row.id)?.is_some_and(|later| later.is_paused) {
+        let pause = AuditAction::SchedulePaused { schedule: row.id.name.clone() };
+        let pauses = |entry: &AuditRow| entry.process == row.id.process && entry.action == pause;
+        if schedules::get(later, &row.id)?.is_some_and(|later| later.is_paused) && acts.has(&row.id.org, pauses) {
             add(&row.id.org, &row.id.process, format!("paused the schedule {}", row.id.name));
             let command = ScheduleCommand::SetPaused { by: BY.to_owned(), is_paused: true };
             run(store, &CatalogCommand::Schedule { id: Box::new(row.id), command })?;
         }
     }
-    retire_again(store, later, list)?;
-    pause_again(store, later, list)
+    retire_again(store, later, acts, list)?;
+    pause_again(store, later, acts, list)
 }
 
-fn pause_again(store: &mut dyn Store, later: &dyn Read, list: &mut UndoneList) -> Result<(), Fatal> {
+fn pause_again(store: &mut dyn Store, later: &dyn Read, acts: &Divergence, list: &mut UndoneList) -> Result<(), Fatal> {
     for (org, row) in super::pauses::all(later)? {
         let own = super::pauses::get(store, &org)?.pauses;
         for (scope, pause) in row.pauses.into_iter().filter(|(scope, _)| !own.contains_key(scope)) {
+            if !acts.has(&org, |entry| entry.at == pause.at) {
+                continue;
+            }
             let text = format!("paused the writes of {scope}");
             list.add(UndoneItem::new(UndoneKind::Protection, &org, scope.process().unwrap_or_default(), text));
             let reason =
@@ -111,7 +128,12 @@ fn pause_again(store: &mut dyn Store, later: &dyn Read, list: &mut UndoneList) -
 }
 
 /// The latest version can be retired only with its process.
-fn retire_again(store: &mut dyn Store, later: &dyn Read, list: &mut UndoneList) -> Result<(), Fatal> {
+fn retire_again(
+    store: &mut dyn Store,
+    later: &dyn Read,
+    acts: &Divergence,
+    list: &mut UndoneList,
+) -> Result<(), Fatal> {
     for (key, row) in store.scan(keys::all(Tag::Head), false, usize::MAX)? {
         let mut names = Reader(&key[1..]);
         let Some((org, process)) = names.text().zip(names.text()) else { continue };
@@ -120,31 +142,43 @@ fn retire_again(store: &mut dyn Store, later: &dyn Read, list: &mut UndoneList) 
             store.get(&Key::RetiredVersion(&org, &process, version).encode()).map(|row| row.is_some())
         };
         let mut add = |text| list.add(UndoneItem::new(UndoneKind::Protection, &org, &process, text));
+        let has_done = |action: AuditAction| acts.has(&org, |entry| entry.process == process && entry.action == action);
+        let has_retired = |version| {
+            is_retired(later, version).map(|is_retired| is_retired && has_done(AuditAction::VersionRetired { version }))
+        };
         for version in 1..own.latest {
-            if is_retired(later, version)? && !is_retired(store, version)? {
+            if has_retired(version)? && !is_retired(store, version)? {
                 let (org, process) = (org.clone(), process.clone());
                 run(store, &CatalogCommand::RetireVersion { org, process, version, retired: true, by: by() })?;
                 add(format!("retired version {version}"));
             }
         }
-        let has_lost_version = is_retired(later, own.latest)?;
-        if !own.retired && (has_lost_version || read::head(later, &org, &process)?.is_some_and(|head| head.retired)) {
+        let has_lost_version = has_retired(own.latest)?;
+        let is_retired_there = read::head(later, &org, &process)?.is_some_and(|head| head.retired);
+        if !own.retired && (has_lost_version || (is_retired_there && has_done(AuditAction::Retired))) {
             run(
                 store,
                 &CatalogCommand::Retire { org: org.clone(), process: process.clone(), retired: true, by: by() },
             )?;
             let why =
-                ", since its latest version was retired. APPLY THE PROCESS AGAIN, and then run quorate process restore";
-            add(format!("retired the process{}", if has_lost_version { why } else { "" }));
+                format!(", since its latest version was retired{APPLY_AGAIN}, and then run quorate process restore");
+            add(format!("retired the process{}", if has_lost_version { why.as_str() } else { "" }));
         }
     }
     Ok(())
 }
 
 /// Lists the agent keys that were created after the restored time.
-pub fn list_lost_keys(store: &dyn Read, later: &dyn Read, list: &mut UndoneList) -> Result<(), Fatal> {
+pub fn list_lost_keys(
+    store: &dyn Read,
+    later: &dyn Read,
+    acts: &Divergence,
+    list: &mut UndoneList,
+) -> Result<(), Fatal> {
     for row in agent_keys::all(later)? {
-        if agent_keys::find(store, &row.key.id)?.is_none() {
+        let creates =
+            |entry: &AuditRow| matches!(&entry.action, AuditAction::AgentKeyCreated(key) if key.id == row.key.id);
+        if agent_keys::find(store, &row.key.id)?.is_none() && acts.has(&row.org, creates) {
             let (id, name) = (row.key.id, row.key.name);
             let text = format!(
                 "created the agent key {id} ({name}), which no longer works. Give its agent a new one: quorate agent-keys create {name}"
@@ -207,11 +241,14 @@ pub fn list_schedules(store: &dyn Read, later: &dyn Read, list: &mut UndoneList)
     Ok(())
 }
 
-/// Adds a signing key that the old cluster lacks, with a number that `later` has not used. The older keys still verify. The key has no
+/// Adds a signing key that the old cluster lacks, with a number that the `others` have not used. The older keys still verify. The key has no
 /// time, so it signs receipts at once.
-pub fn add_own_key(store: &mut dyn Store, later: &dyn Read, secret: [u8; 32]) -> Result<(), Fatal> {
-    let numbers = read::keys(store)?.into_iter().chain(read::keys(later)?).map(|(number, _)| number);
-    if let Some(last) = numbers.max() {
+pub fn add_own_key(store: &mut dyn Store, others: &[&dyn Read], secret: [u8; 32]) -> Result<(), Fatal> {
+    let mut keys = read::keys(store)?;
+    for other in others {
+        keys.extend(read::keys(*other)?);
+    }
+    if let Some(last) = keys.into_iter().map(|(number, _)| number).max() {
         store.put(Key::SigningKey(last + 1).encode(), secret.to_vec());
     }
     Ok(())

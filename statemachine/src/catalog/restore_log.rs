@@ -1,4 +1,4 @@
-//! The entries of the audit log about a restore or a recovery, its skipped items and its release. They concern all organizations.
+//! The entries of the audit log about a restore or a recovery, its skipped items, its release and the stores. They concern all organizations.
 
 use quorate_proto::catalog::AuditNote;
 use quorate_proto::{ClientInfo, FeatureLevels};
@@ -19,7 +19,7 @@ pub const SKIPPED: &str = "repeat_skipped";
 const ITEMS_MAX: usize = 1000;
 
 /// Those with an entry in the audit log, which each import of a process adds.
-fn organizations(store: &dyn Read) -> Result<Vec<String>, Fatal> {
+pub fn organizations(store: &dyn Read) -> Result<Vec<String>, Fatal> {
     let (mut found, mut rest) = (Vec::new(), keys::all(Tag::Audit));
     while let Some((key, _)) = store.scan(rest.clone(), false, 1)?.pop() {
         let org = Reader(&key[1..]).text().ok_or_else(|| Fatal("an audit row without an organization".to_owned()))?;
@@ -64,6 +64,16 @@ pub(super) fn add_release(operator: &mut ProcessCommand, row: &RestoreRow) -> Re
         add(operator, &org, "", AuditNote { what: RELEASED.to_owned(), run: None, details: vec![row.summary()] })?;
     }
     Ok(())
+}
+
+/// Only the operator's organization gets the first detail, which names the store.
+pub(super) fn add_store_change(operator: &mut ProcessCommand, note: &AuditNote) -> Result<(), Fatal> {
+    let own = operator.org;
+    let for_others = AuditNote { details: note.details[1..].to_vec(), ..note.clone() };
+    for org in organizations(operator.store)?.iter().filter(|org| *org != own) {
+        add(operator, org, "", for_others.clone())?;
+    }
+    if own.is_empty() { Ok(()) } else { add(operator, own, "", note.clone()) }
 }
 
 pub(super) fn add_skip(operator: &mut ProcessCommand, item: &UndoneItem) -> Result<(), Fatal> {

@@ -243,6 +243,8 @@ impl Control {
             _ => state.topology.is_removed(node).then(|| LEAVING.to_owned()),
         };
         add(UnfitReason::Removed, removed);
+        let blocked = || "it gives up leadership to the nodes that can use the stores of the backup".to_owned();
+        add(UnfitReason::Blocked, self.groups.authority().has_better_peer.then(blocked));
         add(UnfitReason::Clock, peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock)));
         unfit
     }

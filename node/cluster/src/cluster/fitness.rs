@@ -57,6 +57,8 @@ pub enum UnfitReason {
     Removed,
     /// A file of its store is damaged.
     Damaged,
+    /// It cannot use a store of the backup, and another node can.
+    Blocked,
 }
 
 /// The reasons why a node should not lead, each with an explanation for operators.
@@ -74,8 +76,8 @@ pub enum Candidacy {
 }
 
 impl UnfitReason {
-    pub const ALL: [Self; 7] =
-        [Self::Clock, Self::Store, Self::Space, Self::Slow, Self::Drained, Self::Removed, Self::Damaged];
+    pub const ALL: [Self; 8] =
+        [Self::Clock, Self::Store, Self::Space, Self::Slow, Self::Drained, Self::Removed, Self::Damaged, Self::Blocked];
 
     /// Its name in metrics.
     pub fn name(self) -> &'static str {
@@ -87,6 +89,7 @@ impl UnfitReason {
             Self::Drained => "drained",
             Self::Removed => "removed",
             Self::Damaged => "damaged",
+            Self::Blocked => "blocked",
         }
     }
 
@@ -94,7 +97,7 @@ impl UnfitReason {
         match self {
             Self::Clock | Self::Store => Candidacy::Never,
             Self::Drained | Self::Removed | Self::Damaged => Candidacy::WhenLeaderless,
-            Self::Space | Self::Slow => Candidacy::Always,
+            Self::Space | Self::Slow | Self::Blocked => Candidacy::Always,
         }
     }
 }

@@ -53,6 +53,8 @@ pub enum MetaKey {
     Recovery,
     /// A restored cluster has taken over the stores of this node's cluster.
     Replaced,
+    /// The id of that cluster.
+    Successor,
     FirstEntries(GroupId),
     Vote(GroupId),
     Purged(GroupId),
@@ -78,6 +80,7 @@ impl MetaKey {
             Self::LastScrub => (NO_GROUP, b'y'),
             Self::Recovery => (NO_GROUP, b'R'),
             Self::Replaced => (NO_GROUP, b'r'),
+            Self::Successor => (NO_GROUP, b'U'),
             Self::FirstEntries(group) => (group_bytes(group), b't'),
             Self::Vote(group) => (group_bytes(group), b'v'),
             Self::Purged(group) => (group_bytes(group), b'p'),

@@ -37,6 +37,7 @@ mod runs;
 mod schedules;
 mod search;
 mod stop;
+mod stores;
 #[cfg(test)]
 pub(crate) mod tests;
 mod versions;
@@ -170,8 +171,13 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(diagnostics::show))
         .routes(routes!(backup::status, backup::request))
         .routes(routes!(restore::restore_status))
+        .routes(routes!(restore::restore_checklist))
         .routes(routes!(restore::skip_repeats))
         .routes(routes!(restore::take_over))
+        .routes(routes!(stores::release_replacing))
+        .routes(routes!(stores::reclaim))
+        .routes(routes!(stores::waive_store))
+        .routes(routes!(stores::move_store))
         .routes(routes!(keys::list, keys::rotate))
         .routes(routes!(keys::withdraw))
         .routes(routes!(agent_keys::list_agent_keys, agent_keys::create_agent_key))

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{DeletionStatus, ErrorBody, RestoreStatus, SkipRequest};
-use quorate_service::operations::ServerOperator;
+use quorate_model::admin::{DeletionStatus, ErrorBody, RestoreChecklist, RestoreStatus, SkipRequest};
+use quorate_service::operations::{Inspector, ServerOperator};
 
 use super::Admin;
 use super::error::AdminError;
@@ -25,6 +25,18 @@ pub(super) async fn restore_status(
     Allowed(caller): Allowed<ServerOperator>,
 ) -> Result<Json<RestoreStatus>, AdminError> {
     Ok(Json(admin.operations.restore_status(&caller).await?))
+}
+
+/// Lists all that is left to do after a restore or a recovery, in a safe order. An owner gets the tasks of their processes.
+#[utoipa::path(
+    get, path = "/admin/v1/restore/checklist", tag = "cluster",
+    responses((status = 200, body = RestoreChecklist))
+)]
+pub(super) async fn restore_checklist(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Inspector>,
+) -> Result<Json<RestoreChecklist>, AdminError> {
+    Ok(Json(admin.operations.restore_checklist(&caller).await?))
 }
 
 /// Releases a held cluster although the old one has run after the restore, or the store that the restore has read is gone. The old

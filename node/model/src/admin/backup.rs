@@ -18,6 +18,12 @@ pub struct BackupStatus {
     /// The cluster can be restored as of any time since then (RFC 3339).
     pub since: Option<String>,
     pub groups: Vec<GroupBackup>,
+    /// The other stores that the cluster still needs, since they have announcements of calls.
+    #[serde(default)]
+    pub earlier_stores: Vec<String>,
+    /// Why the node that answers does not act, such as a restored cluster that has replaced this one.
+    #[serde(default)]
+    pub problems: Vec<String>,
 }
 
 /// How far a Raft group is backed up.

@@ -119,6 +119,9 @@ pub struct ListedCall {
     pub outcome: String,
     /// Identity id of the person who said that it happened, or that it did not.
     pub settled_by: Option<String>,
+    /// Only of a call that another cluster, such as this one before a restore, was about to make: when (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced_at: Option<String>,
     /// The first 4 KiB of the tool's answer, or a person's reference.
     pub result: Option<String>,
     /// Why it was refused.

@@ -26,6 +26,9 @@ pub struct RecordedCall {
     pub key: String,
     /// When it began (RFC 3339).
     pub at: String,
+    /// Only of a call that another cluster, such as this one before a restore, was about to make: when (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced_at: Option<String>,
     /// `running`, `unknown`, `not_made` or `failed`. `done`: its result meets the rule of success. `answered`: the tool has answered,
     /// and has no such rule. `happened`: a person has said so. `made_by_hand`: a person has made it herself.
     pub outcome: String,

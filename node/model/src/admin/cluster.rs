@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::size_text;
+use super::{BlockerStatus, size_text};
 
 /// The cluster, as the node that answers the request sees it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -28,6 +28,12 @@ pub struct ClusterStatus {
     /// Whether the cluster was restored with `--copy`, for staging or a rehearsal.
     #[serde(default)]
     pub copy: bool,
+    /// Why the cluster does not act on other systems. Below feature level 6: only according to the node that answers.
+    #[serde(default)]
+    pub blockers: Vec<BlockerStatus>,
+    /// The writes that wait for a person although the cluster is healthy: after a restore, or during a pause.
+    #[serde(default)]
+    pub waiting: Vec<String>,
     /// What is wrong, and what to do about it.
     pub problems: Vec<String>,
 }
@@ -173,6 +179,9 @@ pub struct Gate {
     pub open: bool,
     /// Why the gate is closed: at most 20 reasons.
     pub waiting_for: Vec<String>,
+    /// Why the cluster does not act on other systems, if that does not close the gate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]

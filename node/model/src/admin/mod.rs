@@ -15,11 +15,13 @@ mod figures;
 mod keys;
 mod pauses;
 mod queries;
+mod restore_checklist;
 mod restored;
 mod retention;
 mod rights;
 mod runs;
 mod schedules;
+mod stores;
 mod webhooks;
 mod work;
 
@@ -42,11 +44,13 @@ pub use figures::*;
 pub use keys::*;
 pub use pauses::*;
 pub use queries::read_time;
+pub use restore_checklist::*;
 pub use restored::*;
 pub use retention::*;
 pub use rights::*;
 pub use runs::*;
 pub use schedules::*;
+pub use stores::*;
 pub use webhooks::*;
 pub use work::*;
 

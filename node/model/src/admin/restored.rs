@@ -36,6 +36,9 @@ pub struct RestoredRun {
     pub steps: Vec<WaitingStep>,
     /// What the backup knows of the run beyond its restored state, or of the lost run that it may repeat.
     pub backup: Vec<String>,
+    /// How many of its calls wait for a person, such as those that another cluster has announced. A confirmation settles none.
+    #[serde(default, rename = "unknownCalls")]
+    pub unknown_calls: u32,
     /// Why you may not confirm it. Omitted if you may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,

@@ -78,6 +78,8 @@ pub enum Act {
     CallSettled,
     ActionSkipped,
     MadeByHand,
+    /// Another cluster may have made a call.
+    CallAnnounced,
     /// The first of two people has allowed a call that the server had stopped.
     AllowedFirst,
     /// A person wants a second effect of a call that is done.
@@ -172,6 +174,7 @@ impl Entry {
             Act::CallFreed => "call freed",
             Act::CallSettled => "call settled",
             Act::ActionSkipped => "action skipped",
+            Act::CallAnnounced => "possible call of another cluster found",
             Act::MadeByHand => "action made by hand",
             Act::AllowedFirst => "call allowed, as the first of two people,",
             Act::SecondEffect => "second effect requested",

@@ -32,7 +32,7 @@ pub struct RunContext {
     /// Set while the person who started the run asks to stop it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_request: Option<StopRequest>,
-    /// A sentence for each pause of writes that concerns the open run.
+    /// A sentence for each pause of writes that concerns the open run, and for a blocker of the cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub write_pauses: Vec<String>,
     /// What agents have reported about the present results and the open escalations.

@@ -121,6 +121,10 @@ impl RecordedCall {
             "answered" => "The tool has answered.",
             "happened" => "A person has said that it happened.",
             "made_by_hand" => "A person has made it by hand.",
+            _ if self.announced_at.is_some() => {
+                "Another cluster, such as this one before a restore, may have made it. Look for its arguments, too: a run that the \
+                 restore has lost had another key."
+            }
             _ => "Nobody knows whether it took effect.",
         }
     }

@@ -28,9 +28,8 @@ use super::scrub::ScrubState;
 use super::status::Warnings;
 use super::transport::call_peer;
 use super::type_config::{LogId, Runtime, name};
-use crate::groups::{
-    Authority, Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable, async_trait,
-};
+use crate::blocker::Authority;
+use crate::groups::{Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable, async_trait};
 
 /// Pause before the leader is asked again.
 const RETRY: Duration = Duration::from_millis(10);
@@ -59,7 +58,7 @@ pub struct RaftGroups {
     /// Whether this node shuts down, and accepts no leadership.
     pub(super) stopping: AtomicBool,
     pub(super) health: RwLock<NodeHealth>,
-    pub(super) authority: RwLock<Authority>,
+    pub(super) authority: RwLock<Arc<Authority>>,
     /// See [`Self::why_joining`].
     pub(super) joining: Mutex<Option<String>>,
     /// See [`Self::announce_rejoin`].
@@ -329,7 +328,7 @@ fn unexpected(group: GroupId) -> Unavailable {
 
 #[async_trait]
 impl Groups for RaftGroups {
-    fn authority(&self) -> Authority {
+    fn authority(&self) -> Arc<Authority> {
         self.authority.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -1,6 +1,7 @@
 //! Requests and responses between the replicas of a group. [`Transport`](super::Transport) carries them as bytes.
 
 use agentprocess::time::Timestamp;
+use quorate_proto::codec::Named;
 use quorate_proto::{Command, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +13,7 @@ use super::stored::{LogId, Vote};
 use super::wire::{
     AppendRequest, AppendResponse, SnapshotMeta, TransferError, TransferRequest, VoteRequest, VoteResponse,
 };
+use crate::blocker::Authority;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
@@ -52,6 +54,8 @@ pub(super) enum Request {
     Details,
     /// Asks whether the node rewrites its files now, or is about to. Since feature level 3.
     Scrubs,
+    /// Since feature level 6.
+    Authority,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -74,6 +78,7 @@ pub(super) enum Response {
     Failed(String),
     Details(NodeDetails),
     Scrubs(bool),
+    Authority(Named<Authority>),
 }
 
 /// A request that only the leader can handle.
@@ -118,7 +123,7 @@ pub fn request_kind(request: &[u8]) -> Option<&'static str> {
         Request::Leader(LeaderRequest::Propose(_)) => "propose",
         Request::Leader(LeaderRequest::ReadIndex) => "read",
         Request::Leader(LeaderRequest::Members) => "members",
-        Request::Status | Request::Details => "status",
+        Request::Status | Request::Details | Request::Authority => "status",
         Request::Digest(_) => "digest",
         Request::Acknowledged { .. } => "acknowledged",
         Request::BackUp => "backup",

@@ -80,6 +80,7 @@ mod type_config;
 mod wire;
 
 pub use archive::{ArchivedEntry, StateAtEntry};
+pub use authority::Replacement;
 pub use catch_up::CatchUpLog;
 pub use details::{NodeDetails, SnapshotCopy};
 pub use group::PurgePolicy;

@@ -11,6 +11,7 @@ use super::group::Group;
 use super::groups::RaftGroups;
 use super::message::{Request, Response};
 use super::type_config::name;
+use crate::groups::Groups as _;
 
 impl RaftGroups {
     /// Handles a request to a group. Call this in the order in which the requests of a peer arrive: it passes an append
@@ -94,6 +95,7 @@ impl RaftGroups {
             Request::Leader(request) => Response::Leader(self.handle_as_leader(group, request).await),
             Request::AcceptsLeadership => Response::AcceptsLeadership(self.accepts_leadership(group)),
             Request::Status => Response::Status(self.status().await),
+            Request::Authority => Response::Authority(codec::Named((*self.authority()).clone())),
             Request::Details => Response::Details(self.own_details()),
             Request::Digest(digest) => {
                 self.receive_digest(group, digest).await;

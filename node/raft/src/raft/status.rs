@@ -14,6 +14,8 @@ use super::groups::RaftGroups;
 use super::message::{Request, Response};
 use super::transport::call_peer;
 use super::type_config::{LogId, name};
+use crate::blocker::Waiting;
+use crate::groups::Groups as _;
 
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// An election takes less time. A shard without a leader for longer has lost the majority of its voters.
@@ -152,8 +154,9 @@ impl RaftGroups {
         if self.is_stopping() {
             problems.blocking.push("this node is stopping".to_owned());
         }
-        if let crate::groups::Authority::Replaced(why) = crate::groups::Groups::authority(self) {
-            problems.blocking.push(why);
+        for blocker in &self.authority().blockers {
+            let refuses_writes = blocker.reason.waiting() == Waiting::Writes;
+            if refuses_writes { &mut problems.blocking } else { &mut problems.warnings }.push(blocker.to_string());
         }
         if let Some(why) = health.removed {
             // The others refuse this node, so it knows nothing about the groups.

@@ -258,11 +258,20 @@ impl Api {
 
     fn standing(&self) -> Result<Standing, Refusal> {
         if self.is_in_service.load(Ordering::Relaxed) {
-            return Ok(Standing::default().with(&self.groups.authority()));
+            return Ok(Standing::default().with(self.groups.authority()));
         }
         let standing = Standing::of_catalog(&*self.groups).map_err(|why| retry(&why))?;
         self.is_in_service.store(standing.uses_stores(), Ordering::Relaxed);
-        Ok(standing.with(&self.groups.authority()))
+        Ok(standing.with(self.groups.authority()))
+    }
+
+    /// Before a call or a receipt.
+    fn note_effect(&self) {
+        if let Some(announcer) = &self.announcer
+            && self.standing().is_ok_and(|standing| standing.uses_stores())
+        {
+            announcer.stores.note_effect();
+        }
     }
 
     /// Whether the cluster was restored with `--copy`.

@@ -1,9 +1,10 @@
-//! Brings the pauses of writes to the shards (WRITE-PAUSE).
+//! Brings the pauses of writes to the shards (WRITE-PAUSE), and says what else keeps writes waiting.
 
 use futures_util::future::join_all;
 use quorate_proto::pauses::InstallPauses;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Code, Command, GroupId, Refusal};
+use quorate_raft::blocker::{BlockReason, Waiting};
 use quorate_statemachine::{catalog, shard};
 
 use super::Api;
@@ -38,6 +39,28 @@ impl Api {
             lacking.join(", ")
         );
         Err(Refusal::new(Code::Retry, message))
+    }
+
+    /// The blocker of this node that stops most work. `None` also if another node does that work instead.
+    pub fn block_reason(&self) -> Option<BlockReason> {
+        let standing = self.standing().ok()?;
+        let has_better_peer = self.groups.authority().has_better_peer;
+        let counts =
+            |reason: &BlockReason| !has_better_peer || matches!(reason, BlockReason::Held | BlockReason::Replaced);
+        let reason = standing.blockers().map(|blocker| blocker.reason).filter(counts).min()?;
+        (reason.waiting() > Waiting::Nothing).then_some(reason)
+    }
+
+    /// The same, if it stops steps of this process.
+    pub async fn block_reason_of(&self, org: &str, process: &str) -> Result<Option<BlockReason>, Refusal> {
+        let Some(reason) = self.block_reason() else { return Ok(None) };
+        let tools = self.bindings(org, process).await?.rules.controls.tools;
+        let is_concerned = match reason.waiting() {
+            Waiting::Nothing => false,
+            Waiting::AnnouncedCalls => tools.steps.values().flatten().any(|(_, rule)| rule.effect.announce),
+            Waiting::Effects | Waiting::Writes => true,
+        };
+        Ok(is_concerned.then_some(reason))
     }
 
     /// Before a run starts in a shard with a replica on this node. The shard may have been added after the pause.

@@ -122,6 +122,29 @@ impl Actions {
         Ok(())
     }
 
+    /// For a call that another cluster has announced. An error continues "STEP calls TOOL".
+    pub(super) fn add_announced(&mut self, event: &Object, run: &RunData) -> Result<(), String> {
+        let Some(own) = event.get("action").and_then(Value::as_u64) else { return Ok(()) };
+        let given = Value::from(object(event, "arguments"));
+        // A reference to a lost result stays as it was proposed.
+        let is_proposed = |action: &Action| {
+            action.tool == string(event, "tool")
+                && (action.arguments == given || self.is_equal(&action.arguments, &given))
+        };
+        if !self.all.get(&own).is_some_and(is_proposed) {
+            return Err(format!("as action {own}, but another call was proposed"));
+        }
+        let rule = object(event, "rule");
+        for approval in texts(&rule, "alsoApprovedIn").chain(rule.get("approvedIn").and_then(Value::as_str)) {
+            if run.approver(approval).is_none() || !self.shown.get(approval).is_some_and(|shown| shown.contains(&own)) {
+                return Err(format!("as action {own}, which the approval {approval} has not shown and approved"));
+            }
+        }
+        self.calls.insert((string(event, "step").to_owned(), number(event, "call")), own);
+        self.all.entry(own).and_modify(|action| action.is_begun = true);
+        Ok(())
+    }
+
     fn add_outcome(&mut self, step: &str, event: &Object) {
         let action = self.calls.get(&(step.to_owned(), number(event, "call")));
         let Some(action) = action.and_then(|action| self.all.get_mut(action)) else { return };

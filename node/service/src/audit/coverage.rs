@@ -37,6 +37,7 @@ pub enum Gap {
     Limits,
     Allowed,
     MadeByHand,
+    Announced,
 }
 
 impl Coverage {
@@ -103,6 +104,9 @@ impl Gap {
             Self::NoFourEyes => "An approval had no four-eyes rule, so the requester could give it",
             Self::Limits => "An action had limits across runs, which one record cannot show",
             Self::Allowed => "A person allowed a call that a limit or an announcement had stopped",
+            Self::Announced => {
+                "Another cluster announced a call, so only its lost record could show that the rules held"
+            }
             Self::MadeByHand => "A person made an action by hand, so no rule has checked its arguments",
         }
     }

@@ -81,6 +81,7 @@ impl RuleChecker {
                     self.answers.add_approver(step, first);
                 }
             }
+            "call_begun" if event.get("announcedAt").is_some() => return self.check_announced(step, event),
             "call_begun" => return self.check_call(step, event),
             "call_made_by_hand" => return self.check_made_by_hand(step, by, event),
             "answered" => return self.check_answer(step, by, event),
@@ -198,6 +199,16 @@ impl RuleChecker {
             }
         }
         self.coverage.count(Rule::Answer);
+        Ok(())
+    }
+
+    /// The other cluster has applied the rules, and this record can lack its approvals.
+    fn check_announced(&mut self, step: &str, event: &Object) -> Result<(), String> {
+        let place = format!("{step} calls {}", string(event, "tool"));
+        self.calls.entry(step.to_owned()).or_default().begin(number(event, "call"), event, false);
+        let checked = self.actions.add_announced(event, &self.run);
+        checked.map_err(|how| format!("the run breaks a rule of its actions: {place} {how}"))?;
+        self.coverage.add_gap(Gap::Announced, place);
         Ok(())
     }
 

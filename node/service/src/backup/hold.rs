@@ -1,26 +1,43 @@
-//! The end of a restore and of a recovery: compares the groups with the end of the backup, and holds the cluster.
+//! The end of a restore and of a recovery: compares the groups with the end of the backup and with the relatives, and holds the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use agentprocess::time::Timestamp;
+use quorate_model::bindings::stricter;
 use quorate_proto::{FeatureLevels, GroupId};
 use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::divergence::Divergence;
 use quorate_statemachine::catalog::held::{self, RestoreRow};
 use quorate_statemachine::catalog::restore::{adopt_rules, missing_rules};
 use quorate_statemachine::catalog::{self, protections, restore_log};
 use quorate_statemachine::shard;
+use quorate_statemachine::shard::restored::announcements;
 use quorate_statemachine::shard::restored::compare::Comparison;
 use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read};
 use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
 
+use super::related::Related;
+
 pub(super) type States = BTreeMap<GroupId, GroupState>;
 /// `None` deletes a row.
 pub(super) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
+/// A state that knows more than the restored one: the end of its backup, or that of a relative.
+struct Other<'a> {
+    catalog: &'a dyn Read,
+    /// Without the groups of which it has nothing more.
+    states: &'a States,
+    acts: Divergence,
+    /// Only of a relative.
+    diverged_at: Option<Timestamp>,
+}
 
 /// `own` has all groups of the new cluster, and `later` those of which the backup has more. `row` describes this restore, and gets
 /// what the catalog and the comparison know. Returns the changes of each group, and what was undone.
 pub(super) fn hold(
     own: &States,
     later: &States,
+    related: &Related,
     mut row: RestoreRow,
 ) -> Result<(BTreeMap<GroupId, Changes>, UndoneList), Fatal> {
     let mut changed: BTreeMap<_, _> = own.iter().map(|(group, state)| (*group, Overlay::new(state))).collect();
@@ -33,33 +50,42 @@ pub(super) fn hold(
     for (_, shard) in later.range(GroupId::Shard(0)..) {
         adopt_rules(&mut later_catalog, shard)?;
     }
-
-    let erasures = if later.is_empty() { BTreeSet::new() } else { protections::erasures(&later_catalog)? };
-    let mut comparison = Comparison { keeps_protections: row.keeps_protections, erasures, ..Comparison::default() };
-    if row.keeps_protections && !later.is_empty() {
-        protections::apply_again(
-            &mut catalog,
-            &later_catalog,
-            quorate_model::bindings::stricter,
-            &mut comparison.list,
-        )?;
+    let mut others = vec![Other { catalog: &later_catalog, states: later, acts: Divergence::Later, diverged_at: None }];
+    for relative in &related.relatives {
+        let catalog = &relative.states[&GroupId::Catalog];
+        let acts = Divergence::of_relative(&own[&GroupId::Catalog], catalog)?;
+        others.push(Other { catalog, states: &relative.states, acts, diverged_at: Some(relative.diverged_at) });
     }
-    protections::list_schedules(&catalog, &later_catalog, &mut comparison.list)?;
-    protections::list_lost_keys(&catalog, &later_catalog, &mut comparison.list)?;
+    let other_catalogs: Vec<_> = others.iter().map(|other| other.catalog).collect();
+    let other_shards: Vec<_> = others.iter().flat_map(|other| shards(other.states)).collect();
+
+    let mut comparison = Comparison { keeps_protections: row.keeps_protections, ..Comparison::default() };
     let restored_level = catalog::read::feature_level(&catalog)?;
     if restored_level >= FeatureLevels::CONFIRMATIONS {
         comparison.summary = Some(row.summary());
         changed.values_mut().try_for_each(|shard| shard::raise_feature_level(shard, restored_level))?;
     }
-    compare_shards(&mut comparison, &mut changed, own, later)?;
-    let Comparison { erased, mut list, lost_runs, .. } = comparison;
-    if !erased.is_empty() {
-        protections::record_erasures(&mut catalog, &later_catalog, &erased)?;
+    // First, so that a run that is cancelled again still has the calls that it made before.
+    for (group, shard) in &mut changed {
+        if let Some(runs) = related.announced.get(group) {
+            announcements::record(shard, runs, row.at)?;
+        }
     }
+    for shard in shards(own).chain(other_shards.iter().copied()) {
+        comparison.find_writers(shard)?;
+    }
+    let mut list = UndoneList::default();
+    for other in &others {
+        list.merge(other.compare(&mut comparison, &mut catalog, &mut changed, own)?);
+    }
+    list.waiting_runs = comparison.waiting.len() as u64;
 
     // Only the release that has made the later rules can apply them.
     let has_later_rules = [UndoneKind::Protection, UndoneKind::Step].iter().any(|kind| list.counts.contains_key(kind));
-    let level = if has_later_rules { catalog::read::feature_level(&later_catalog)? } else { 0 };
+    let mut level = 0;
+    for other in other_catalogs.iter().filter(|_| has_later_rules) {
+        level = level.max(catalog::read::feature_level(*other)?);
+    }
     catalog::raise_feature_level(&mut catalog, level)?;
     for shard in changed.values_mut() {
         shard::raise_feature_level(shard, level)?;
@@ -69,11 +95,10 @@ pub(super) fn hold(
         for missing in missing_rules(&catalog, shard)? {
             shard::install_rules(shard, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
         }
-        lost_runs.add_to(shard)?;
+        comparison.lost_runs.add_to(shard)?;
     }
 
-    let later_shards: Vec<_> = later.range(GroupId::Shard(0)..).map(|(_, state)| state as &dyn Read).collect();
-    shard::limits::restore::join(&mut changed.values_mut().collect::<Vec<_>>(), &later_shards)?;
+    shard::limits::restore::join(&mut changed.values_mut().collect::<Vec<_>>(), &other_shards)?;
     // Each shard has the rules of all processes by now.
     for rules in changed.values().take(1).map(|shard| shard::rules::all(shard)) {
         for limited in
@@ -83,51 +108,81 @@ pub(super) fn hold(
         }
     }
 
+    let secret = crate::api::random_bytes().map_err(|error| Fatal(error.0))?;
     if row.copy.is_none() {
-        let secret = crate::api::random_bytes().map_err(|error| Fatal(error.0))?;
-        protections::add_own_key(&mut catalog, &later_catalog, secret)?;
+        protections::add_own_key(&mut catalog, &other_catalogs, secret)?;
+        catalog::stores::put(&mut catalog, &related.history);
+    } else {
+        protections::separate_copy(&mut catalog, secret)?;
     }
-    if row.copy.is_some() {
-        protections::separate_copy(&mut catalog, crate::api::random_bytes().map_err(|error| Fatal(error.0))?)?;
-    }
-    let earlier = held::restore_row(&catalog)?.unwrap_or_default();
-    row.ancestors.splice(0..0, earlier.ancestors);
-    row.copy = row.copy.or(earlier.copy);
-    row.pause = held::operators_pause(if row.keeps_protections { &later_catalog } else { &catalog })?;
-    if row.pause != held::operators_pause(&catalog)? && row.pause.is_some() {
-        list.add(UndoneItem::new(UndoneKind::Protection, "", "", "paused deletion, also after the release".to_owned()));
-    }
-    list.items.sort_by_key(|item| (item.kind, item.at));
-    list.feature_level = catalog::read::feature_level(&catalog)?;
-    row.problems.extend(unknown_writes(list.feature_level).map(str::to_owned));
-    restore_log::add_restore(&mut catalog, &row, &list.items)?;
-    // The release of that cluster would have repeated these items, and so does this one.
-    if held::is_held(&catalog)? {
-        held::items(&catalog)?.into_iter().for_each(|(_, item)| list.add(item));
-    }
-    row.counts.clone_from(&list.counts);
-    list.items.sort_by_key(|item| (item.kind, item.at));
-    held::hold(&mut catalog, &row, &list.items)?;
+    row.problems.extend(related.gaps.iter().chain(&related.problems).cloned());
+    hold_catalog(&mut catalog, &other_catalogs, row, &mut list)?;
     changed.insert(GroupId::Catalog, catalog);
     Ok((changed.into_iter().map(|(group, rows)| (group, rows.into_writes().0)).collect(), list))
 }
 
-fn compare_shards(
-    comparison: &mut Comparison,
-    changed: &mut BTreeMap<GroupId, Overlay>,
-    own: &States,
-    later: &States,
+fn shards(states: &States) -> impl Iterator<Item = &dyn Read> {
+    states.range(GroupId::Shard(0)..).map(|(_, state)| state as &dyn Read)
+}
+
+impl Other<'_> {
+    /// Applies its protections, and notes the doubts that it causes. Returns what the restore undoes of it.
+    fn compare(
+        &self,
+        comparison: &mut Comparison,
+        catalog: &mut Overlay,
+        changed: &mut BTreeMap<GroupId, Overlay>,
+        own: &States,
+    ) -> Result<UndoneList, Fatal> {
+        let has_more = !self.states.is_empty();
+        comparison.diverged_at = self.diverged_at;
+        comparison.erasures = if has_more { protections::erasures(self.catalog)? } else { BTreeSet::new() };
+        if comparison.keeps_protections && has_more {
+            protections::apply_again(catalog, self.catalog, &self.acts, stricter, &mut comparison.list)?;
+        }
+        protections::list_schedules(catalog, self.catalog, &mut comparison.list)?;
+        protections::list_lost_keys(catalog, self.catalog, &self.acts, &mut comparison.list)?;
+        for (group, shard) in changed {
+            comparison.add_shard(shard, &own[group], self.states.get(group).map(|state| state as &dyn Read))?;
+        }
+        for (_, added) in self.states.iter().filter(|(group, _)| !own.contains_key(group)) {
+            comparison.add_shard(&mut MemoryStore::default(), &MemoryStore::default(), Some(added))?;
+        }
+        let erased = std::mem::take(&mut comparison.erased);
+        if !erased.is_empty() {
+            protections::record_erasures(catalog, self.catalog, &erased)?;
+        }
+        Ok(std::mem::take(&mut comparison.list))
+    }
+}
+
+/// Completes the row and the list, and stores both.
+fn hold_catalog(
+    catalog: &mut Overlay,
+    others: &[&dyn Read],
+    mut row: RestoreRow,
+    list: &mut UndoneList,
 ) -> Result<(), Fatal> {
-    for (_, shard) in own.range(GroupId::Shard(0)..).chain(later.range(GroupId::Shard(0)..)) {
-        comparison.find_writers(shard)?;
+    let earlier = held::restore_row(catalog)?.unwrap_or_default();
+    row.ancestors.splice(0..0, earlier.ancestors);
+    row.copy = row.copy.or(earlier.copy);
+    let own_pause = held::operators_pause(catalog)?;
+    let other_pause = others.iter().find_map(|other| held::operators_pause(*other).transpose()).transpose()?;
+    row.pause = if row.keeps_protections { other_pause } else { own_pause.clone() };
+    if row.pause != own_pause && row.pause.is_some() {
+        list.add(UndoneItem::new(UndoneKind::Protection, "", "", "paused deletion, also after the release".to_owned()));
     }
-    for (group, shard) in changed {
-        comparison.add_shard(shard, &own[group], later.get(group).map(|state| state as &dyn Read))?;
+    list.items.sort_by_key(|item| (item.kind, item.at));
+    list.feature_level = catalog::read::feature_level(catalog)?;
+    row.problems.extend(unknown_writes(list.feature_level).map(str::to_owned));
+    restore_log::add_restore(catalog, &row, &list.items)?;
+    // The release of that cluster would have repeated these items, and so does this one.
+    if held::is_held(catalog)? {
+        held::items(catalog)?.into_iter().for_each(|(_, item)| list.add(item));
     }
-    for (_, added) in later.iter().filter(|(group, _)| !own.contains_key(group)) {
-        comparison.add_shard(&mut MemoryStore::default(), &MemoryStore::default(), Some(added))?;
-    }
-    Ok(())
+    row.counts.clone_from(&list.counts);
+    list.items.sort_by_key(|item| (item.kind, item.at));
+    held::hold(catalog, &row, &list.items)
 }
 
 /// What the hold cannot do for data of this feature level.

@@ -160,12 +160,13 @@ impl StoredGroup {
                 GroupId::Shard(_) => usage::all(&state.rows).ok(),
             };
             let used = used.map(|all| all.into_iter().fold(Usage::default(), |sum, (_, used)| sum.plus(used)));
+            // The origin of an added shard is as old as the backup. So is the base of a group that has had no command yet.
+            let has_no_time = oldest.index == 0 || oldest.at == Timestamp::default();
             self.progress = Some(GroupProgress {
                 group: folder(group),
                 index: state.index,
                 through,
-                // The origin of an added shard is as old as the backup.
-                since: if oldest.index == 0 { catalog_since.unwrap_or(through) } else { oldest.at },
+                since: if has_no_time { catalog_since.unwrap_or(through) } else { oldest.at },
                 open_runs: used.map(|used| used.open_runs),
                 stored_bytes: used.map(|used| used.stored_bytes),
             });

@@ -5,12 +5,14 @@
 //! ([`restore`]) takes the last state before a time, and applies the entries up to that time.
 
 mod base;
+pub mod contract;
 mod hold;
 mod log;
 mod monitor;
 mod new_cluster;
 mod ownership;
 pub mod recovery;
+mod related;
 mod repair;
 pub mod restore;
 mod restored_node;
@@ -28,7 +30,7 @@ use agentprocess::time::{Span, Timestamp};
 pub use hold::unknown_writes;
 pub use monitor::BackupMonitor;
 pub use new_cluster::{NewClusterGuard, is_unused};
-pub use ownership::{Stores, Takeover, owner};
+pub use ownership::{Consent, Family, Stores, Takeover, owner};
 pub use restore::RestoreOptions;
 pub use restored_node::RestoredNode;
 pub use run::Backup;

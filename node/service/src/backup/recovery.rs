@@ -20,6 +20,7 @@ use quorate_statemachine::store::Fatal;
 use quorate_statemachine::undone::UndoneList;
 
 use super::hold::{Changes, States, hold};
+use super::related::Related;
 use super::repair::repair;
 use super::restore::{Later, Positions, newer_groups, read_later};
 use super::{Storage, StorageError};
@@ -78,7 +79,7 @@ impl Recovery<'_> {
         for run in repair(self.own.identity.shards, |group| stored_state(&*engine, group), write)? {
             report(format!("Cancelled run {run}: these folders lack its end, but have a newer run with its key."));
         }
-        let undone = hold_cluster(&engine, &*scratch, keeps_protections).await?;
+        let undone = hold_cluster(&engine, &scratch, self.backup.as_ref().ok(), keeps_protections, &report).await?;
         if let Some((key, row)) = source.map(|source| source.encode()) {
             let mut batch = Batch::default();
             rewrite_state(&*engine, GroupId::Catalog, [(key, Some(row))], &mut batch)?;
@@ -120,8 +121,10 @@ impl Recovery<'_> {
 /// Changes all groups in one batch.
 async fn hold_cluster(
     engine: &Arc<dyn Engine>,
-    scratch: &dyn Engine,
+    scratch: &Arc<dyn Engine>,
+    backup: Option<&Storage>,
     keeps_protections: bool,
+    report: impl Fn(String),
 ) -> anyhow::Result<UndoneList> {
     let stored = scratch.get(Table::Meta, &MetaKey::Recovery.encode())?;
     let (row, newer): (RestoreRow, Vec<GroupId>) = codec::decode(&stored.context("the folder latest is damaged")?)?;
@@ -129,7 +132,7 @@ async fn hold_cluster(
         groups.into_iter().map(|group| Ok((group, stored_state(engine, group)?))).collect()
     };
     let groups = stored_replicas(engine).await?.into_keys().collect();
-    let (own, later) = (states(&**engine, groups)?, states(scratch, newer)?);
+    let (own, later) = (states(&**engine, groups)?, states(&**scratch, newer)?);
     // An earlier try was stopped just before its end.
     if let Some(done) = restore_row(&own[&GroupId::Catalog])?.filter(|done| done.ancestors.ends_with(&row.ancestors)) {
         return Ok(UndoneList {
@@ -138,7 +141,15 @@ async fn hold_cluster(
             ..UndoneList::default()
         });
     }
-    let (changes, undone) = hold(&own, &later, RestoreRow { keeps_protections, ..row })?;
+    // After an interruption, the node has the id of the new cluster already.
+    let related = match backup.zip(row.ancestors.last()).map(|(backup, old)| backup.of_cluster(old)) {
+        Some(source) => Box::pin(Related::read(&source, scratch, &own, &later, &row)).await?,
+        None => Related::without_backup(&own, &later)?,
+    };
+    for problem in related.gaps.iter().chain(&related.problems) {
+        report(format!("PROBLEM: {problem}"));
+    }
+    let (changes, undone) = hold(&own, &later, &related, RestoreRow { keeps_protections, ..row })?;
     write_groups(&**engine, changes)?;
     flush(&**engine).await?;
     Ok(undone)

@@ -19,6 +19,7 @@ use quorate_statemachine::undone::UndoneList;
 use super::hold::{States, hold};
 use super::is_in_future;
 use super::log::continuous;
+use super::related::Related;
 use super::repair::repair;
 use super::seal::SealError;
 use super::storage::{Base, GroupProgress, Segment, Storage, StorageError, folder};
@@ -54,7 +55,7 @@ pub struct RestoreOptions {
     pub accept_data_loss: bool,
     /// The present time. Much later ones in the backup are from a wrong clock.
     pub now: Timestamp,
-    /// Whether the protections after `at` are applied again.
+    /// Whether the protections after `at`, and those of relatives, are applied again.
     pub keeps_protections: bool,
     /// Makes a copy that sends only to these destinations.
     pub copy: Option<BTreeSet<String>>,
@@ -83,7 +84,7 @@ pub struct GroupReport {
 pub struct Report {
     pub groups: Vec<GroupReport>,
     pub initial_shards: u16,
-    /// Writes that the backup should have, but lacks.
+    /// Writes that the backup, or that of a relative, should have, but lacks.
     pub gaps: Vec<String>,
     /// Damaged files that the restore did not need, and times in the future.
     pub problems: Vec<String>,
@@ -155,10 +156,14 @@ pub(super) async fn restore(
         problems: [gaps.as_slice(), &later.problems].concat(),
         ..RestoreRow::default()
     };
-    let (own, initial_shards) =
-        (own.into_iter().map(|(group, own)| (group, own.rows())).collect(), base.initial_shards);
+    let own: States = own.into_iter().map(|(group, own)| (group, own.rows())).collect();
+    let initial_shards = base.initial_shards;
+    let related = Box::pin(Related::read(storage, scratch, &own, &later.states, &row)).await;
+    let related = related.map_err(group_error(GroupId::Catalog))?;
+    problems.extend_from_slice(&related.problems);
+    let gaps_of_relatives = related.gaps.clone();
     let finished = run_blocking(move || {
-        let (changes, undone) = hold(&own, &later.states, row)?;
+        let (changes, undone) = hold(&own, &later.states, &related, row)?;
         for (group, changes) in [&catalog].into_iter().chain(&shards).zip(changes.into_values()) {
             group.write(changes)?;
         }
@@ -170,6 +175,9 @@ pub(super) async fn restore(
     if let Some(until) = until.filter(|until| through < *until && report.gaps.is_empty()) {
         report.gaps.push(format!("the backup ends at {through}, which is before {until}"));
     }
+    // A copy replaces no cluster, so nothing is lost by it.
+    let list = if options.copy.is_some() { &mut report.problems } else { &mut report.gaps };
+    list.extend(gaps_of_relatives);
     Ok(report)
 }
 
@@ -205,7 +213,7 @@ pub(super) async fn read_later(
     now: Timestamp,
     own: &Positions,
 ) -> Result<Later, RestoreError> {
-    let source = Source { storage, engine: scratch, until: None, now, progress: storage.progress().await? };
+    let source = Source::latest(storage, scratch, now).await?;
     let mut ends: Vec<_> = storage.credible_progress(now).await?.iter().map(|group| group.through).collect();
     let mut later = Later::default();
     for group in newer_groups(storage, own).await?.into_keys() {
@@ -285,7 +293,7 @@ enum LogEnd {
 }
 
 /// What is restored, and where to.
-struct Source<'a> {
+pub(super) struct Source<'a> {
     storage: &'a Storage,
     engine: &'a Arc<dyn Engine>,
     until: Option<Timestamp>,
@@ -293,15 +301,34 @@ struct Source<'a> {
     progress: Vec<GroupProgress>,
 }
 
-impl Source<'_> {
+impl<'a> Source<'a> {
+    /// The end of the backup.
+    pub(super) async fn latest(
+        storage: &'a Storage,
+        engine: &'a Arc<dyn Engine>,
+        now: Timestamp,
+    ) -> Result<Self, StorageError> {
+        Ok(Self { storage, engine, until: None, now, progress: storage.progress().await? })
+    }
+
     /// Returns `None` if the backup does not have the group.
     async fn restore_group(
         &self,
         group: GroupId,
         problems: &mut Vec<String>,
     ) -> Result<Option<(Restored, Base, GroupReport)>, RestoreError> {
+        self.restore_group_as(group, group, problems).await
+    }
+
+    /// The engine gets the rows as those of the group `place`.
+    pub(super) async fn restore_group_as(
+        &self,
+        group: GroupId,
+        place: GroupId,
+        problems: &mut Vec<String>,
+    ) -> Result<Option<(Restored, Base, GroupReport)>, RestoreError> {
         let Some(base) = choose_base(self.storage, group, self.until, problems).await? else { return Ok(None) };
-        let state = self.read_base(group, &base).await?;
+        let state = self.read_base(group, place, &base).await?;
         let mut times = vec![base.at];
         let (restored, end) = self.apply_log(group, &base, state, &mut times).await?;
         let (mut through, gap) = match end {
@@ -333,8 +360,8 @@ impl Source<'_> {
         Ok(Some((restored, base, report)))
     }
 
-    async fn read_base(&self, group: GroupId, base: &Base) -> Result<Restored, RestoreError> {
-        let mut state = GroupRestore::new(Arc::clone(self.engine), group);
+    async fn read_base(&self, group: GroupId, place: GroupId, base: &Base) -> Result<Restored, RestoreError> {
+        let mut state = GroupRestore::new(Arc::clone(self.engine), place);
         let parts = stream::iter(0..base.parts).map(|part| self.storage.read_base_part(group, base, part));
         let mut parts = parts.buffered(READ_AHEAD);
         while let Some(part) = parts.next().await {

@@ -39,6 +39,8 @@ pub struct Backup {
     pub open_store: OpenStore,
     /// Id of the cluster in the store.
     pub cluster: String,
+    /// The `public_url` of this node.
+    pub address: Option<String>,
     pub monitor: BackupMonitor,
 }
 
@@ -210,7 +212,9 @@ impl Backup {
         let through = |stored: &StoredGroup| stored.progress.as_ref().map(|progress| progress.through);
         self.monitor.set_stored(state.led.iter().map(|(group, stored)| (*group, through(stored))));
         let groups = state.led.values().filter_map(|stored| stored.progress.clone()).collect();
-        storage.write_progress(&NodeProgress { node: self.groups.node(), groups }).await?;
+        storage
+            .write_progress(&NodeProgress { node: self.groups.node(), groups, address: self.address.clone() })
+            .await?;
         for group in std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()) {
             let index = match state.led.get(&group) {
                 Some(stored) => stored.next.map_or(0, |next| next - 1),

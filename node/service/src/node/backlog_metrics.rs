@@ -12,7 +12,7 @@ use quorate_env::clock::Clock;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::shard::ranges::{notices_range, outbox_range};
-use quorate_statemachine::shard::{read, retention};
+use quorate_statemachine::shard::{read, restored, retention};
 use quorate_statemachine::store::{Fatal, Read};
 
 use super::metrics::{encode_gauges, group_name, saturate};
@@ -20,11 +20,13 @@ use crate::jobs::notices::unsent_since;
 
 /// A scrape counts no further.
 const ROWS_MAX: usize = 10_000;
+/// Lower, since each of these runs is opened.
+const RESTORED_RUNS_MAX: usize = 100;
 
 /// Name, help text, and the value for a shard at a time.
 type ShardGauge = (&'static str, &'static str, fn(&dyn Read, Timestamp) -> Result<i64, Fatal>);
 
-const GAUGES: [ShardGauge; 6] = [
+const GAUGES: [ShardGauge; 7] = [
     ("outbox_rows", "Notifications waiting to be sent, by shard that this node leads", |shard, _| {
         Ok(saturate(shard.scan(outbox_range(0), false, ROWS_MAX)?.len() as u64))
     }),
@@ -44,6 +46,9 @@ const GAUGES: [ShardGauge; 6] = [
     ),
     ("runs_with_legal_hold", "Runs with a legal hold, by shard that this node leads", |shard, _| {
         Ok(saturate(retention::legal_holds(shard, ROWS_MAX)? as u64))
+    }),
+    ("restored_runs", "Runs that wait for an owner after a restore, by shard that this node leads", |shard, now| {
+        Ok(saturate(restored::count_waiting(shard, RESTORED_RUNS_MAX, now)? as u64))
     }),
 ];
 
@@ -89,7 +94,7 @@ mod tests {
     fn waiting_work_gets_older_without_its_task() {
         let values = |shard: &MemoryStore, s: i64| GAUGES.map(|(.., value)| value(shard, Timestamp(s * 1000)));
         let mut shard = MemoryStore::default();
-        assert_eq!(values(&shard, 60), [0; 6].map(Ok));
+        assert_eq!(values(&shard, 60), [0; 7].map(Ok));
         let (run, at) = (RunId(ShardedId { shard: 0, random: [1; 10] }), Timestamp(0));
         let [kind, org, process, step] = ["overdue", "demo", "p", "s"].map(str::to_owned);
         shard.put(Key::Ended { org: org.clone(), process: process.clone(), at, run }.encode(), Vec::new());
@@ -99,7 +104,7 @@ mod tests {
         for key in [Key::Outbox { sequence: 0 }, Key::Outbox { sequence: 1 }, Key::Notice { sequence: 2 }] {
             shard.put(key.encode(), codec::encode(&row));
         }
-        assert_eq!(values(&shard, 60), [2, 60, 1, 0, 60, 1].map(Ok), "a notice may wait for the quiet time");
-        assert_eq!(values(&shard, 1000), [2, 1000, 1, 700, 1000, 1].map(Ok));
+        assert_eq!(values(&shard, 60), [2, 60, 1, 0, 60, 1, 0].map(Ok), "a notice may wait for the quiet time");
+        assert_eq!(values(&shard, 1000), [2, 1000, 1, 700, 1000, 1, 0].map(Ok));
     }
 }

@@ -16,8 +16,7 @@ use super::Ports;
 use super::cluster_node::ClusterNode;
 use super::metrics::group_name;
 use super::warnings::BACKUP_KEY;
-use crate::announce::Announcer;
-use crate::backup::{Backup, BackupMonitor, BackupOptions, GroupProgress, Stores, folder};
+use crate::backup::{Backup, BackupMonitor, BackupOptions, GroupProgress, folder};
 use crate::operations::ClusterBackup;
 
 /// Names the cluster in its stores.
@@ -29,25 +28,6 @@ pub(super) async fn cluster_id(groups: &RaftGroups, cluster: Option<&ClusterNode
     Ok(uuid::Uuid::from_bytes(id).to_string())
 }
 
-/// `None` without a backup.
-pub(super) async fn announcer(
-    groups: &RaftGroups,
-    cluster: Option<&ClusterNode>,
-    options: Option<&BackupOptions>,
-    ports: &Ports,
-    stores: Arc<Stores>,
-) -> anyhow::Result<Option<Announcer>> {
-    let Some(options) = options else { return Ok(None) };
-    let announcer =
-        Announcer::new(Arc::clone(&ports.open_store), options.url.clone(), cluster_id(groups, cluster).await?);
-    let announcer = announcer.with_owner_check(Arc::new(move || {
-        let stores = Arc::clone(&stores);
-        Box::pin(async move { stores.owns_backup().await })
-    }));
-    ports.metrics.register(Box::new(announcer.clone()));
-    Ok(Some(announcer))
-}
-
 /// The backup of the cluster, seen from this node.
 pub(super) struct NodeBackup(pub(super) Backup);
 
@@ -57,6 +37,7 @@ impl NodeBackup {
         ports: &Ports,
         cluster: Option<&ClusterNode>,
         id: String,
+        public_url: &str,
         options: BackupOptions,
     ) -> Self {
         let open_store = match cluster.filter(|_| options.seal.key_id().is_none()) {
@@ -66,7 +47,7 @@ impl NodeBackup {
         let monitor = BackupMonitor::new(Arc::clone(&ports.clock), options.interval).with_groups(Arc::clone(groups));
         ports.metrics.register(Box::new(monitor.clone()));
         let (groups, clock) = (Arc::clone(groups), Arc::clone(&ports.clock));
-        Self(Backup { groups, clock, options, open_store, cluster: id, monitor })
+        Self(Backup { groups, clock, options, open_store, cluster: id, address: Some(public_url.to_owned()), monitor })
     }
 
     fn status_of(&self, progress: &[GroupProgress]) -> BackupStatus {
@@ -85,6 +66,8 @@ impl NodeBackup {
             through: all.iter().map(|progress| progress.through).min().map(|through| through.to_string()),
             since: all.iter().map(|progress| progress.since).max().map(|since| since.to_string()),
             groups: groups.iter().map(group).collect(),
+            earlier_stores: Vec::new(),
+            problems: self.0.groups.authority().blockers.iter().map(ToString::to_string).collect(),
         }
     }
 }

@@ -8,22 +8,37 @@ use quorate_model::admin::{Gate, GateQuery};
 use quorate_proto::Code;
 use quorate_raft::raft::RaftGroups;
 
+use super::blockers;
 use crate::operations::{CheckGate, OperationError};
 
 const REASONS_MAX: usize = 20;
+const RESTART_WARNING: &str = "a node that starts without its store must learn from a running node that the cluster may act. So restart \
+    one node at a time, or schedules, messages and all steps with writing tools wait, too";
 
 pub(super) fn gate(groups: Arc<RaftGroups>, is_cluster: bool) -> CheckGate {
     Arc::new(move |query| {
         let groups = Arc::clone(&groups);
         Box::pin(async move {
             let (nodes, stopped) = (query.nodes.map(usize::from), stopped_nodes(&query)?);
+            // First, since the answer about stopping nodes must be as fresh as possible.
+            let blocked = blockers::of_cluster(&groups).await;
+            let stops = stopped.is_some();
             let mut waiting_for = if is_cluster {
                 check_cluster(&groups, nodes, stopped).await?
             } else {
-                check_single_node(&groups, nodes, stopped.is_some()).await?
+                check_single_node(&groups, nodes, stops).await?
             };
+            let mut warnings = Vec::new();
+            for blocked in &blocked {
+                // A restart can be the repair, so a blocker never forbids it.
+                let must_end = blocked.blocker.reason.unsettles() && !stops;
+                if must_end { &mut waiting_for } else { &mut warnings }.push(blocked.text());
+            }
+            if stops && blocked.iter().any(|blocked| blocked.blocker.reason.unsettles()) {
+                warnings.push(RESTART_WARNING.to_owned());
+            }
             waiting_for.truncate(REASONS_MAX);
-            Ok(Gate { open: waiting_for.is_empty(), waiting_for })
+            Ok(Gate { open: waiting_for.is_empty(), waiting_for, warnings })
         })
     })
 }

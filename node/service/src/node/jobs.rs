@@ -79,6 +79,6 @@ pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -
         if let Some(watch) = &node.comparison => |_| settings::CompareSettings(watch),
         if let Some(watch) = &node.comparison => |_| settings::IdentifyStores(watch),
         if let Some(backup) = &node.backup => |_| backup.job(),
-        if let false = node.stores.urls.is_empty() => |_| node.stores.job(),
+        |_| node.stores.job(),
     }
 }

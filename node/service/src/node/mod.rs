@@ -3,6 +3,7 @@
 mod agent_keys;
 mod backlog_metrics;
 mod backup;
+mod blockers;
 mod cluster_node;
 mod gate;
 mod jobs;
@@ -36,6 +37,7 @@ use quorate_raft::raft::{self, ApiHandler, RaftGroups, Warnings};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::announce::Announcer;
 use crate::api::{Api, tools};
 use crate::backup::{NewClusterGuard, Stores, is_unused};
 use crate::evaluator::Evaluator;
@@ -58,6 +60,8 @@ use store::explain;
 
 /// A running node.
 pub struct Node {
+    /// Names the cluster in its stores.
+    pub cluster_id: String,
     pub api: Arc<Api>,
     pub operations: Arc<Operations>,
     pub groups: Arc<RaftGroups>,
@@ -108,14 +112,21 @@ impl Node {
         urls.retain(|name, _| name != ARCHIVE || cluster.is_some());
         let id = backup::cluster_id(&groups, cluster.as_ref()).await?;
         let seal = options.backup.as_ref().map(|backup| Arc::clone(&backup.seal));
-        let stores = Arc::new(Stores::new(Arc::clone(&groups), Arc::clone(&ports.open_store), urls, id.clone(), seal));
+        let stores = Arc::new(Stores::new(
+            Arc::clone(&groups),
+            Arc::clone(&ports.open_store),
+            Arc::clone(&ports.ask_cluster),
+            urls,
+            id.clone(),
+            seal,
+        ));
         stores.ask_at_start().await?;
         let api = Api::new(Arc::clone(&groups) as _, options.settings.clone(), Arc::clone(clock));
         let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
         let api = api.with_organizations(options.organizations.clone());
-        let announcer =
-            backup::announcer(&groups, cluster.as_ref(), options.backup.as_ref(), &ports, Arc::clone(&stores));
-        let api = api.with_announcer(announcer.await?);
+        let announcer = Announcer::with_stores(Arc::clone(&stores) as _, id.clone());
+        metrics.register(Box::new(announcer.clone()));
+        let api = api.with_announcer(Some(announcer));
         let profiles = profiles(options.evaluator.is_some());
         let api = start_api(api, &groups, options.evaluator, metrics);
         if let Some(cluster) = &cluster {
@@ -127,7 +138,16 @@ impl Node {
         let own = NodeMetrics::new(&groups, peers.as_ref(), &unfit, limits.disk_free_bytes_min, problems.clone());
         metrics.register(Box::new(own));
 
-        let new_backup = |backup| Arc::new(NodeBackup::new(&groups, &ports, cluster.as_ref(), id.clone(), backup));
+        let new_backup = |backup| {
+            Arc::new(NodeBackup::new(
+                &groups,
+                &ports,
+                cluster.as_ref(),
+                id.clone(),
+                &options.settings.public_url,
+                backup,
+            ))
+        };
         let backup = options.backup.map(new_backup);
         let comparison = peers.clone().map(|peers| {
             let (build, hellos) =
@@ -178,9 +198,7 @@ impl Node {
         let (runner, stop) = (Runner::new(Arc::clone(&groups) as _), CancellationToken::new());
         register_metrics(&**metrics, &shared, &runner);
         let tasks = jobs::start(shared, &runner, &stop);
-        let owned = Arc::clone(&stores);
-        let problems = problems
-            .map(move |own| Arc::new([&own[..], &options.token_problems.get()[..], &owned.problems()].concat()));
+        let problems = problems.map(move |own| Arc::new([&own[..], &options.token_problems.get()[..]].concat()));
         let backup_monitor = backup.as_ref().map(|backup| backup.0.monitor.clone());
         let warnings = warnings::warnings(peers.clone(), comparison, backup_monitor, runner.clone(), problems);
         groups.set_warnings(&warnings);
@@ -208,6 +226,7 @@ impl Node {
             stores: Some(stores),
         };
         Ok(Self {
+            cluster_id: id,
             _warnings: warnings,
             runner,
             readiness: readiness::readiness(&groups, peers.as_ref(), limits.behind_entries_max, clock),

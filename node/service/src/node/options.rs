@@ -13,6 +13,7 @@ use quorate_env::live::Live;
 use quorate_env::metrics::MetricsRegistry;
 use quorate_env::network::Accept;
 use quorate_env::object_storage::{OpenStore, RecordArchive, UploadStore};
+use quorate_env::other_cluster::AskCluster;
 use quorate_env::volume::Volume;
 
 use crate::api::{HasMembers, Settings};
@@ -83,6 +84,7 @@ pub struct Ports {
     pub notices: Live<dyn NoticeSender>,
     pub webhooks: Live<dyn WebhookSender>,
     pub open_store: OpenStore,
+    pub ask_cluster: AskCluster,
     /// `None`: the shards store uploaded bytes.
     pub upload_store: Option<Arc<dyn UploadStore>>,
     /// `None`: runs are deleted without storing their records.

@@ -1,4 +1,4 @@
-//! Metrics of problems that no call notices: a successor, unequal settings, and deleted data that are still on the disk.
+//! Metrics of problems that no call notices: blockers, unequal settings, and deleted data that are still on the disk.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,13 +6,16 @@ use std::sync::Arc;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::gauge::ConstGauge;
+use quorate_env::metrics::encode_gauges;
 use quorate_proto::GroupId;
-use quorate_raft::groups::{Authority, Groups as _};
+use quorate_raft::blocker::BlockReason;
+use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 
 use super::metrics::{encode_metric, saturate};
 use crate::jobs::retention::Agreement;
 use crate::jobs::settings::SettingsWatch;
+use crate::standing::Standing;
 
 pub(super) struct ProblemMetrics {
     pub(super) groups: Arc<RaftGroups>,
@@ -28,9 +31,12 @@ impl fmt::Debug for ProblemMetrics {
 
 impl Collector for ProblemMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let standing = Standing::of_catalog(&*self.groups).unwrap_or_default().with(self.groups.authority());
+        let has = |reason| i64::from(standing.blockers().any(|blocker| blocker.reason == reason));
+        let reasons = BlockReason::ALL.map(|reason| (reason.name().to_owned(), has(reason)));
+        encode_gauges(&mut encoder, "blocked", "Why this node may not act on other systems", "reason", reasons)?;
         let help = "Whether a restored cluster has taken over the stores of this one";
-        let is_replaced = i64::from(matches!(self.groups.authority(), Authority::Replaced(_)));
-        encode_metric(&mut encoder, "replaced", help, None, &ConstGauge::new(is_replaced))?;
+        encode_metric(&mut encoder, "replaced", help, None, &ConstGauge::new(has(BlockReason::Replaced)))?;
         let help = "Whether deleted data are still in the data folder, although their removal is due";
         let is_overdue = i64::from(self.groups.scrub_problem().is_some());
         encode_metric(&mut encoder, "scrub_overdue", help, None, &ConstGauge::new(is_overdue))?;

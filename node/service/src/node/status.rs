@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::time::Span;
+use futures_util::future::join;
 use quorate_cluster::cluster::members::Members;
 use quorate_cluster::cluster::placement::{self, Move, PlannerInput, PlannerStep};
 use quorate_cluster::cluster::topology::{Report, Topology, reported_leaders};
@@ -19,6 +20,7 @@ use quorate_proto::{GroupId, Release};
 use quorate_raft::groups::{Groups as _, Unavailable};
 use quorate_raft::raft::{NodeDetails, NodeStats, Problems, RaftGroups, ReplicaStats};
 
+use super::blockers::{self, Blocked};
 use super::metrics::group_name;
 use super::problems::problems;
 use super::readiness::after_elections;
@@ -39,7 +41,9 @@ pub(super) fn cluster(
         let (groups, clock, peers) = (Arc::clone(&groups), Arc::clone(&clock), peers.clone());
         let build = build.clone();
         Box::pin(async move {
-            let mut status = ask_all_nodes(Arc::clone(&groups), peers, build, upgrade_after, behind_max).await;
+            let status = ask_all_nodes(Arc::clone(&groups), peers, build, upgrade_after, behind_max);
+            let (mut status, blocked) = join(status, blockers::of_cluster(&groups)).await;
+            status.blockers = blocked.into_iter().map(Blocked::into_status).collect();
             status.request_id_move = crate::jobs::homes::status(&*groups);
             status.copy = crate::standing::is_copy(&*groups);
             status.problems.extend(retention::problems(&groups, &clock));
@@ -205,6 +209,8 @@ fn cluster_status(
         feature_level: None,
         request_id_move: None,
         copy: false,
+        blockers: Vec::new(),
+        waiting: Vec::new(),
         problems: Vec::new(),
     }
 }

@@ -60,12 +60,20 @@ async fn shared(folder: &Folder) -> jobs::Shared {
         options,
         open_store: opener(),
         cluster: "c".to_owned(),
+        address: None,
         monitor: BackupMonitor::new(Arc::clone(&clock), hour),
     };
     let own = Live::fixed(crate::jobs::settings::ComparedSettings::default());
     let comparison = SettingsWatch::new(Arc::clone(&groups), own, String::new(), opener(), Box::new(BTreeMap::new));
     let urls = [("backup.url".to_owned(), url)].into();
-    let stores = crate::backup::Stores::new(Arc::clone(&groups), opener(), urls, "c".to_owned(), None);
+    let stores = crate::backup::Stores::new(
+        Arc::clone(&groups),
+        opener(),
+        quorate_adapters::other_cluster::asker(),
+        urls,
+        "c".to_owned(),
+        None,
+    );
     jobs::Shared {
         retention: Retention {
             api,

@@ -18,9 +18,10 @@ use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use quorate_proto::{Caller, CallerKind, Code, Grant, Refusal};
+use quorate_proto::{Caller, CallerKind, ClientInfo, Code, Grant, Refusal};
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::rights;
+use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::store::Read;
 
 use super::Operations;
@@ -130,6 +131,23 @@ impl Auditor {
     pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
         require(rights::reads_everything(caller), "Only human operators and auditors may do this.")?;
         Ok(Self(Inspector(Viewer { caller: Arc::clone(caller), processes: None })))
+    }
+}
+
+impl Inspector {
+    /// The server itself, to find out whether work waits in an organization. Show nobody the runs that it reads.
+    pub(super) fn server(org: &str) -> Self {
+        let caller = Caller {
+            org: org.to_owned(),
+            kind: CallerKind::Human,
+            id: SERVER.to_owned(),
+            person: None,
+            groups: BTreeSet::new(),
+            operator: true,
+            processes: None,
+            client: ClientInfo::default(),
+        };
+        Self(Viewer { caller: Arc::new(caller), processes: None })
     }
 }
 

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use agentprocess::time::Timestamp;
 use quorate_model::admin::ActionLimits;
 use quorate_model::bindings::limit_usage;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{AnyFormat, Titled};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
+use quorate_proto::tools::ToolRules;
 use quorate_proto::{Code, FeatureLevels};
-use quorate_statemachine::catalog::{limits, read};
+use quorate_statemachine::catalog::{bindings, limits, read};
+use quorate_statemachine::store::{Fatal, Read};
 
 use super::{Inspector, OperationError, Operations, Owner};
 use crate::api::runs::recount::Recount;
@@ -56,10 +59,24 @@ impl Operations {
         if complete && self.api.has_level(FeatureLevels::MONEY).await? {
             complete = Recount { api: &self.api, org, process }.is_running().await.is_ok_and(|is_running| !is_running);
         }
-        let is_in_period =
-            |at| controls.tools.limits().any(|(_, limit, _)| limit.per.is_some() && limit.still_counts(at, now));
-        let restored_at = restored_at.filter(|at| is_in_period(*at));
+        let restored_at = restored_at.filter(|at| is_in_period(&controls.tools, *at, now));
         let items = limit_usage(&controls.tools, &counted, &Titled(format, &controls.titles));
         Ok(ActionLimits { items, complete, restored_at: restored_at.map(|at| at.to_string()) })
     }
+}
+
+fn is_in_period(rules: &ToolRules, restored_at: Timestamp, now: Timestamp) -> bool {
+    rules.limits().any(|(_, limit, _)| limit.per.is_some() && limit.still_counts(restored_at, now))
+}
+
+/// The processes whose limits ask a person because of a restore.
+pub(super) fn unconfirmed_limits(catalog: &dyn Read, org: &str, now: Timestamp) -> Result<Vec<String>, Fatal> {
+    let mut processes = Vec::new();
+    for (process, row) in bindings::of_org(catalog, org)? {
+        let rules = &row.bindings.rules.controls.tools;
+        if limits::restored_at(catalog, org, &process)?.is_some_and(|at| is_in_period(rules, at, now)) {
+            processes.push(process);
+        }
+    }
+    Ok(processes)
 }

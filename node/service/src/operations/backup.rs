@@ -18,7 +18,10 @@ impl Operations {
     /// Shows how far the cluster is backed up.
     pub async fn backup_status(&self, _: &BackupStarter) -> Result<BackupStatus, OperationError> {
         let status = self.backup()?.status().await;
-        status.map_err(|error| OperationError::new(Code::Retry, format!("The backup cannot be read: {error}")))
+        let status =
+            status.map_err(|error| OperationError::new(Code::Retry, format!("The backup cannot be read: {error}")))?;
+        let earlier_stores = self.stores.iter().flat_map(|stores| stores.earlier_urls()).collect();
+        Ok(BackupStatus { earlier_stores, ..status })
     }
 
     /// Asks all nodes to back up their groups now, without waiting for `backup.interval_s`.

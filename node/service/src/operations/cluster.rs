@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use agentprocess::time::Span;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join};
 use quorate_cluster::cluster::topology::Topology;
 use quorate_env::engine::keys::SHARDS_MAX;
 use quorate_model::admin::{
@@ -48,7 +48,8 @@ impl Operations {
 
     /// Shows the status of all nodes and Raft groups, including unreachable nodes.
     pub async fn cluster_status(&self, _: &StatusReader) -> ClusterStatus {
-        (self.status)().await
+        let (status, waiting) = join((self.status)(), Box::pin(self.waiting_writes())).await;
+        ClusterStatus { waiting, ..status }
     }
 
     /// The version of this node, its settings without secrets, and its latest log lines, which are about all organizations.

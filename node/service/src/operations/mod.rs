@@ -39,6 +39,7 @@ mod publish;
 mod reassign;
 mod record;
 mod restore;
+mod restore_checklist;
 mod restored_runs;
 mod retention;
 mod review;
@@ -46,8 +47,10 @@ mod runs;
 mod schedules;
 mod search;
 mod stop;
+mod stores;
 mod take;
 mod versions;
+mod waiting;
 mod webhooks;
 mod work;
 
@@ -75,6 +78,7 @@ pub use directory::Colleague;
 pub use drafts::{PROFILES, profiles};
 pub use error::OperationError;
 pub use people::NewComment;
+pub use restore_checklist::unknown_announcements;
 pub use search::typed;
 
 use crate::api::{Api, Names};

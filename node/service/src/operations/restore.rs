@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_model::admin::{DeletionStatus, RestoreStatus, SkipRequest, UndoneEntry};
+use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRequest, UndoneEntry};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::webhooks::{WebhookCommand, WebhookId};
@@ -12,7 +12,7 @@ use quorate_statemachine::catalog::held;
 use quorate_statemachine::undone::{Repeat, UndoneItem};
 
 use super::{OperationError, Operations, ServerOperator};
-use crate::backup::Takeover;
+use crate::backup::{Consent, Takeover};
 
 const SKIPS_MAX: usize = 500;
 const CONCURRENT_SKIPS: usize = 16;
@@ -82,13 +82,26 @@ impl Operations {
         proposals.buffer_unordered(CONCURRENT_SKIPS).try_collect().await
     }
 
-    /// Releases a held cluster although the old one has run after the restore, or the store that the restore has read is gone.
+    /// Releases a held cluster although the old one has run after the restore, or a store of its history is gone.
     pub async fn take_over(&self, caller: &ServerOperator, id: ChangeId) -> Result<DeletionStatus, OperationError> {
         let later = self.later_backup().await?;
-        if !self.take_over_stores(true).await? {
-            return Err(OperationError::new(Code::Conflict, "The cluster is not held, so it has its stores already."));
+        if !self.take_over_stores(caller, Consent::DataLoss).await? {
+            return Err(released_already());
         }
         self.api.note(caller, "", "data_loss_accepted", Vec::from_iter(later)).await?;
+        self.end_pause(caller, id, true).await
+    }
+
+    /// Releases a held cluster although the address of the old one gives no clear answer.
+    pub async fn release_replacing(
+        &self,
+        caller: &ServerOperator,
+        id: ChangeId,
+        ReleaseRequest { replaces }: ReleaseRequest,
+    ) -> Result<DeletionStatus, OperationError> {
+        if !self.take_over_stores(caller, Consent::Replaces(replaces)).await? {
+            return Err(released_already());
+        }
         self.end_pause(caller, id, true).await
     }
 
@@ -103,18 +116,26 @@ impl Operations {
     }
 
     /// Before the release of a held cluster that is no copy. Returns whether the cluster is held.
-    pub(super) async fn take_over_stores(&self, accepts_data_loss: bool) -> Result<bool, OperationError> {
+    pub(super) async fn take_over_stores(
+        &self,
+        caller: &ServerOperator,
+        consent: Consent,
+    ) -> Result<bool, OperationError> {
         let catalog = self.catalog().await?;
         let row = held::restore_row(&catalog)?.filter(|row| row.copy.is_none());
         let source = row.as_ref().map(|row| held::SourceRow::read(&catalog, row)).transpose()?.flatten();
-        let takeover = row.map(|row| Takeover { ancestors: row.ancestors, source, accepts_data_loss });
+        let takeover = row.map(|_| Takeover { source, consent });
         let is_held = held::is_held(&catalog)?;
         drop(catalog);
         if let Some((stores, takeover)) = self.stores.as_ref().zip(takeover).filter(|_| is_held) {
-            stores.take_over(&takeover).await?;
+            self.record_takeover(caller, stores.take_over(&takeover).await?).await?;
         }
         Ok(is_held)
     }
+}
+
+fn released_already() -> OperationError {
+    OperationError::new(Code::Conflict, "The cluster is not held, so it has its stores already.")
 }
 
 /// What skips an item in its shard. The catalog skips schedules.

@@ -11,6 +11,7 @@ use quorate_statemachine::catalog::held;
 
 use super::runs::check_reason;
 use super::{Auditor, OperationError, Operations, ServerOperator};
+use crate::backup::Consent;
 use crate::jobs::retention::{Agreement, Rules, explain};
 
 const PAUSED: &str = "Deletion is paused on this server. Its operators can say why, and resume it.";
@@ -72,7 +73,7 @@ impl Operations {
         caller: &ServerOperator,
         id: ChangeId,
     ) -> Result<DeletionStatus, OperationError> {
-        let is_held = self.take_over_stores(false).await?;
+        let is_held = self.take_over_stores(caller, Consent::None).await?;
         self.end_pause(caller, id, is_held).await
     }
 

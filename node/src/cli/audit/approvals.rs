@@ -106,6 +106,12 @@ impl Approvals {
                 Verdict::NoApprovalRule => unchecked.add_if(Subject::CallsWithoutApprovalRule, demands.rules),
                 Verdict::LacksData if is_hidden && demands.rules => found.add_breach(call, Breach::Erased),
                 Verdict::LacksData => unchecked.add(Subject::Thresholds, 1),
+                // `--four-eyes` demands proof for each call.
+                Verdict::Broken(Breach::NotApproved { .. } | Breach::AboveThreshold { .. })
+                    if call.details.is_announced() && !demands.four_eyes =>
+                {
+                    unchecked.add(Subject::LostApprovals, 1);
+                }
                 Verdict::Broken(breach) => {
                     unchecked.add_if(Subject::Thresholds, !demands.rules && !breach.is_about_people());
                     found.add_breach(call, breach);

@@ -76,7 +76,7 @@ impl<D: Details> Calls<D> {
     fn begin(&mut self, entry: &Object, details: D) {
         let mut call = Call {
             id: self.id(entry),
-            at: time(entry),
+            at: Timestamp::parse(text(entry, "announcedAt")).unwrap_or_else(|| time(entry)),
             tool: self.share(text(entry, "tool")),
             is_action: entry.get("action").is_some(),
             is_erased: is_set(entry, "erased"),

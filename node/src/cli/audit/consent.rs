@@ -32,9 +32,15 @@ impl Consent {
     /// Whether the server found that a threshold lets it pass without any approval.
     pub(super) fn needed_no_approval(&self) -> bool {
         self.approvers.is_empty()
+            && !self.is_announced()
             && can_have_threshold(&self.rule)
             && self.rule.get("approvedIn").is_none()
             && texts(&self.rule, "neededApprovals").next().is_none()
+    }
+
+    /// Whether another cluster has begun it. A restore can have lost its approvals.
+    pub(super) fn is_announced(&self) -> bool {
+        self.rule.get("announcedAt").is_some()
     }
 
     /// Who has allowed it despite a limit, or despite a possible call of another cluster.
@@ -68,7 +74,9 @@ impl ConsentReader {
         let has_approved = approvers.contains(&requester) && !is_set(entry, "anonymous");
         let has_answered_at =
             |step: &str| self.answered_by_requester.contains(&[text(entry, "run").to_owned(), step.to_owned()]);
-        let has_answered = has_answered_at(text(entry, "step")) || has_answered_at("");
+        // Her answers in this cluster have not caused the call of another one.
+        let has_answered =
+            entry.get("announcedAt").is_none() && (has_answered_at(text(entry, "step")) || has_answered_at(""));
         if has_answered && !approvers.contains(&requester) {
             approvers.push(requester.clone());
         }

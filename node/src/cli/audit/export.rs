@@ -13,7 +13,7 @@ use quorate_service::audit::{Content, Report, read_public_keys, verify_each};
 
 use super::unchecked::{Subject, Unchecked};
 
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(super) struct Trust {
     /// File with the public keys of the cluster, as `quorate audit key` prints them
     #[arg(long, value_name = "FILE")]

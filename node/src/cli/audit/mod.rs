@@ -22,6 +22,7 @@ use quorate_service::audit::pem;
 use quorate_service::operations::{Operations, who};
 use sha2::{Digest, Sha256};
 
+pub(super) use self::reconcile::settlement::settle_by_statements;
 use super::client::{Client, Connection, Invalid};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);
@@ -84,10 +85,7 @@ impl Audit {
                 self.connection.ignore_server();
                 verify.run(self.connection.json)
             }
-            AuditCommand::Reconcile(reconcile) => {
-                self.connection.ignore_server();
-                reconcile.run(self.connection.json)
-            }
+            AuditCommand::Reconcile(reconcile) => reconcile.run(&self.connection).await,
             AuditCommand::Key => {
                 let keys: AuditKeys = client()?.get("/audit/keys").await?;
                 client()?.print(&keys, |keys| keys.keys.iter().for_each(|key| print!("{}", pem(key))))

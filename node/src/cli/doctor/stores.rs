@@ -1,21 +1,20 @@
-//! Writes, reads and deletes a probe object in each store, and checks that a create-only write does not overwrite it.
+//! Tests each store with a probe object, as each node does with the store of its backup.
 //!
 //! The object lies beside the folders of clusters and organizations, and its name is no file id. So nothing takes one that is left
 //! behind for data.
 
 use std::path::PathBuf;
 
+use object_store::ObjectStore;
 use object_store::path::Path;
-use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
 use quorate_adapters::object_storage;
 use quorate_model::outcome::Outcome;
 use quorate_service::backup::clusters;
+use quorate_service::backup::contract::{self, Violation};
 use reqwest::Url;
 
 use super::{Check, with_causes};
 use crate::config::Config;
-
-const CONTENT: &str = "Written by quorate doctor. You can delete this file.\n";
 
 /// What the server does with a store.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -79,50 +78,41 @@ fn folder(url: &str) -> Option<PathBuf> {
     Url::parse(url).ok().filter(|url| url.scheme() == "file")?.to_file_path().ok()
 }
 
+impl Purpose {
+    fn forbids(self, violation: &Violation) -> bool {
+        match violation {
+            Violation::Write(_) => true,
+            // A single node keeps no owner in its archive.
+            Violation::CreateOnly(_) | Violation::Read(_) => self != Self::Archive,
+            Violation::List(_) => self == Self::Backup,
+            Violation::Delete(..) => matches!(self, Self::Backup | Self::Uploads),
+        }
+    }
+}
+
 /// Returns what was done.
 async fn probe(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, String> {
     let path = Path::from(format!("quorate-doctor-{}.tmp", uuid::Uuid::new_v4()));
-    let mode = if purpose == Purpose::Archive { PutMode::Overwrite } else { PutMode::Create };
-    let write = if purpose == Purpose::Archive { "cannot write" } else { "cannot write with a create-only request" };
-    let written = store.put_opts(&path, CONTENT.into(), mode.into()).await;
-    written.map_err(|error| format!("{write}: {}", with_causes(error)))?;
-    // A single node keeps no owner in its archive.
-    let kept = if purpose == Purpose::Archive { Ok(()) } else { refuses_to_overwrite(store, &path).await };
-    let read = kept.and(read_back(store, &path).await);
-    let deleted = store.delete(&path).await;
-    let deleted = deleted.map_err(|error| format!("cannot delete {path}, so it stays: {}", with_causes(error)));
-    let is_enough = purpose == Purpose::Archive || (purpose == Purpose::SharedArchive && read.is_ok());
-    let faults: Vec<String> = [read, deleted].into_iter().filter_map(Result::err).collect();
-    match (purpose, faults.is_empty()) {
-        (Purpose::Backup, true) => {
-            let found = clusters(store).await.map_err(|error| format!("cannot list: {error}"))?;
+    let violations = contract::test(store, &path).await;
+    let faults = violations.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+    if violations.iter().any(|violation| purpose.forbids(violation)) {
+        let reason = violations.iter().find_map(Violation::reason);
+        return Err(match reason.filter(|_| purpose == Purpose::Backup) {
+            Some(reason) => format!("{faults}. {} ({})", reason.waiting().text(), reason.name()),
+            None => faults,
+        });
+    }
+    match purpose {
+        Purpose::Backup => {
+            let found = clusters(store).await.map_err(|error| format!("cannot list: {error}"))?.len();
             Ok(format!(
-                "wrote, read, deleted and listed; create-only writes work; clusters with a backup there: {}",
-                found.len()
+                "wrote, read, deleted and listed; create-only writes work; clusters with a backup there: {found}"
             ))
         }
-        (Purpose::Uploads | Purpose::SharedArchive, true) => {
-            Ok("wrote, read and deleted; create-only writes work".to_owned())
+        Purpose::Uploads | Purpose::SharedArchive | Purpose::Archive if !violations.is_empty() => {
+            Ok(format!("wrote, and the server needs no more; {faults}"))
         }
-        (Purpose::Archive, true) => Ok("wrote, read and deleted".to_owned()),
-        (_, false) if is_enough => Ok(format!("wrote, and the server needs no more; {}", faults.join("; "))),
-        (_, false) => Err(faults.join("; ")),
+        Purpose::Uploads | Purpose::SharedArchive => Ok("wrote, read and deleted; create-only writes work".to_owned()),
+        Purpose::Archive => Ok("wrote, read and deleted".to_owned()),
     }
-}
-
-/// The owner of a store and the announcements of calls rely on this.
-async fn refuses_to_overwrite(store: &dyn ObjectStore, existing: &Path) -> Result<(), String> {
-    const NEED: &str =
-        "so two clusters could make the same call; use a store with conditional writes, or a folder with hard links";
-    match store.put_opts(existing, CONTENT.into(), PutMode::Create.into()).await {
-        Err(Error::AlreadyExists { .. }) => Ok(()),
-        Ok(_) => Err(format!("a create-only write has overwritten an object, {NEED}")),
-        Err(error) => Err(format!("create-only writes fail, {NEED}: {}", with_causes(error))),
-    }
-}
-
-async fn read_back(store: &dyn ObjectStore, path: &Path) -> Result<(), String> {
-    let read = async { store.get(path).await?.bytes().await };
-    let bytes = read.await.map_err(|error| format!("cannot read: {}", with_causes(error)))?;
-    if bytes == CONTENT.as_bytes() { Ok(()) } else { Err("read other bytes than it wrote".to_owned()) }
 }

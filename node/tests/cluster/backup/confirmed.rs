@@ -11,13 +11,13 @@ impl Cluster {
         self.apply(0, REFUND, &bindings).await;
     }
 
-    fn json_of(&self, command: &str) -> Value {
+    pub(super) fn json_of(&self, command: &str) -> Value {
         let output = self.operate(0, &format!("{command} --json")).unwrap();
         serde_json::from_str(&output).unwrap_or_else(|_| panic!("{output}"))
     }
 
     /// The lines of a signed file, which must verify.
-    async fn export(&self, path: &str) -> Vec<Value> {
+    pub(super) async fn export(&self, path: &str) -> Vec<Value> {
         let text = self.admin(0, "GET", path, "").await.as_str().unwrap().to_owned();
         let file = self.folder.file("export.jsonl", &text);
         let (status, output, error) = run(&["audit", "verify", file.to_str().unwrap()]);

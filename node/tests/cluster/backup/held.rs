@@ -69,7 +69,9 @@ impl Cluster {
         }
         let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": { "name": name, "arguments": arguments } });
         let request = quorate_load::client::http(0).unwrap().post(self.mcp_url(index)).bearer_auth(&self.tokens.agent);
-        let request = request.header("quorate-profiles", "quorate-tools-1").header("content-type", "application/json");
+        let request = request
+            .header("quorate-profiles", "quorate-tools-1, quorate-actions-1")
+            .header("content-type", "application/json");
         let response = request.header("accept", "application/json, text/event-stream").body(call.to_string()).send();
         let answer: Value = serde_json::from_str(&response.await.unwrap().text().await.unwrap()).unwrap();
         answer["result"]["structuredContent"].clone()

@@ -1,7 +1,10 @@
 //! Backup and restore of clusters.
 
+mod blockers;
+mod books;
 mod confirmed;
 mod copies;
+mod finish;
 mod held;
 mod keys;
 mod mistakes;

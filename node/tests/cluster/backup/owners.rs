@@ -129,23 +129,6 @@ async fn an_old_cluster_that_returns_holds_itself_for_good() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_without_the_store_learns_of_the_successor_from_its_peers() {
-    let mut cluster = Cluster::with_backup(2, 3600);
-    (0..2).for_each(|index| cluster.mount(index));
-    cluster.unmount(1);
-    for index in 0..2 {
-        cluster.set(index, "backup.start_empty", &json!(true));
-        cluster.start(index);
-    }
-    cluster.wait_for_readiness(1, &["has not answered since this node"]).await;
-    cluster.wait_for_readiness(0, &["ready\n"]).await;
-    let takeover = json!({ "takeover": { "cluster": "next", "replaced": [cluster.backup_id(0).await] } });
-    let link = cluster.folder.file("link", &takeover.to_string());
-    std::fs::rename(link, cluster.folder.0.join("shared/backup/.quorate-owner-1")).unwrap();
-    cluster.wait_for_readiness(1, &[REPLACED]).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_release_compares_with_the_backup_again() {
     let mut cluster = Cluster::old_and_new();
     cluster.start_first(1).await;

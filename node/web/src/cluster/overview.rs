@@ -1,6 +1,6 @@
 //! What the page shows of the cluster.
 
-use quorate_model::admin::{ClusterPlan, ClusterStatus, GroupStatus, NodeStatus, size_text};
+use quorate_model::admin::{BlockerStatus, ClusterPlan, ClusterStatus, GroupStatus, NodeStatus, size_text};
 
 use super::with_commas;
 
@@ -11,6 +11,8 @@ pub(super) struct Overview {
     pub(super) summary: String,
     /// The node that has answered.
     pub(super) answered_by: u64,
+    pub(super) blockers: Vec<BlockerStatus>,
+    pub(super) waiting: Vec<String>,
     pub(super) problems: Vec<String>,
     /// The planner's next step, and its reason.
     pub(super) next: Option<(String, String)>,
@@ -53,6 +55,8 @@ impl Overview {
         Self {
             summary: summary(status),
             answered_by: status.answered_by,
+            blockers: status.blockers.clone(),
+            waiting: status.waiting.clone(),
             problems: status.problems.clone(),
             next: plan.map(|plan| (plan.next.text(), plan.next.why.clone())),
             nodes: status.nodes.iter().map(|node| Node::new(node, is_cluster)).collect(),
@@ -73,6 +77,7 @@ fn summary(status: &ClusterStatus) -> String {
     };
     let lost = match status.groups.iter().map(|group| spare_replicas(group, &status.nodes)).min() {
         _ if status.nodes.len() < 2 => "This is a single node: if it stops, nobody can work.",
+        Some(1..) if !status.blockers.is_empty() => "They stay available if any one node fails.",
         Some(1..) => "Any one node can fail, and everybody can still work.",
         Some(_) | None => "If another node fails now, some work has to wait for it.",
     };
@@ -154,6 +159,7 @@ impl Replica {
 mod tests {
     use super::*;
     use quorate_model::admin::ReplicaStatus;
+    use quorate_raft::blocker::{BlockReason, Blocker};
 
     fn node(number: u64, state: &str) -> NodeStatus {
         NodeStatus {
@@ -205,6 +211,8 @@ mod tests {
             feature_level: None,
             request_id_move: None,
             copy: false,
+            blockers: Vec::new(),
+            waiting: Vec::new(),
             problems: Vec::new(),
         }
     }
@@ -221,6 +229,31 @@ mod tests {
         ] {
             assert!(lost(states).is_some_and(|lost| lost.starts_with(expected)), "{states:?}: {:?}", lost(states));
         }
+    }
+
+    #[test]
+    fn a_blocker_is_shown_once_and_hides_no_other_problem() {
+        let blocker = |error: &str| Blocker::of_store(BlockReason::StoreFails, "s3://b", Some(error.to_owned()));
+        let mut status = cluster(&["ready", "ready"]);
+        let reasons = [blocker("403").to_string(), format!("slow disk; {}; old key", blocker("500; again"))];
+        for (node, reason) in status.nodes.iter_mut().zip(reasons) {
+            status.problems.push(format!("Node {}: {reason}.", node.node));
+            node.reason = Some(reason);
+        }
+        let first = blocker("403");
+        status.blockers.push(BlockerStatus {
+            reason: first.reason.name().to_owned(),
+            nodes: vec![1, 2],
+            cause: first.reason.cause().to_owned(),
+            waiting: first.reason.waiting().text().to_owned(),
+            advice: first.advice().to_owned(),
+            command: first.command(),
+            store: first.store,
+            error: first.error,
+        });
+        super::super::blockers::remove_repeats(&mut status);
+        assert_eq!(status.problems, ["Node 2: slow disk; old key."]);
+        assert_eq!(status.nodes[0].reason, None);
     }
 
     #[test]

@@ -9,6 +9,7 @@ use axum::extract::{Form, Path, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::GroupList;
 use quorate_proto::titles::Titles;
+use quorate_raft::blocker::BlockReason;
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
@@ -44,6 +45,7 @@ struct ProcessPage {
     limits: Limits,
     schedules: Schedules,
     pauses: Vec<String>,
+    blocked: Option<BlockReason>,
     roles: Vec<(String, String)>,
     /// `None`: the operators.
     escalations: Option<String>,
@@ -101,6 +103,7 @@ pub(super) async fn show(
         steps: steps(process, &workflows, &visitor.clock.titles),
         limits,
         schedules,
+        blocked: web.api.block_reason_of(&visitor.caller.org, &name).await?,
         pauses: crate::writes::notices(&web, &visitor, &name, None).await?,
         roles: roles.collect(),
         escalations: row.escalations.clone(),

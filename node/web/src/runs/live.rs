@@ -57,6 +57,8 @@ fn lacks_agent(web: &Web, visitor: &Visitor, run: &FoundRun) -> bool {
     run.open.iter().any(|step| step.state == "ready" && step.fires.is_none())
         && Timestamp::parse(&run.updated_at).is_some_and(|at| at.plus(CLAIM_TIME) <= web.now())
         && !web.api.agent_asked_lately(&visitor.caller.org, &run.process)
+        // Another agent may not help then.
+        && web.api.block_reason().is_none()
 }
 
 fn worker_command(web: &Web, visitor: &Visitor, run: &FoundRun) -> String {

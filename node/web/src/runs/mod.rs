@@ -12,6 +12,7 @@ pub(crate) mod marks;
 mod moves;
 mod reassign;
 mod requests;
+mod restore_checklist;
 mod restored;
 mod row;
 mod run;

@@ -1,4 +1,4 @@
-//! The runs that wait for an owner after a restore, and their confirmation.
+//! What is left after a restore, the runs that wait for an owner, and their confirmation.
 
 use std::sync::Arc;
 
@@ -7,13 +7,14 @@ use axum::Router;
 use axum::extract::{Form, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use quorate_model::admin::{ConfirmRuns, RestoredQuery, RestoredRun, WaitingStep};
+use quorate_model::admin::{ConfirmRuns, RestoreTaskKind, RestoredQuery, RestoredRun, RestoredRuns, WaitingStep};
 use quorate_model::view::allowed::Allowed;
 use quorate_proto::actions::ActionsOf;
 use quorate_service::api::Names;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::restore_checklist::Checklist;
 use super::{name, new_request};
 use crate::Web;
 use crate::error::PageError;
@@ -32,6 +33,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[template(path = "restored.html")]
 struct RestoredPage {
     frame: Frame,
+    checklist: Checklist,
     rows: Vec<Row>,
     /// The cursor of the next page.
     next: Option<String>,
@@ -47,6 +49,7 @@ struct Row {
     requester: String,
     steps: Vec<Step>,
     backup: Vec<String>,
+    unknown_calls: u32,
     /// What the agents would do after a confirmation.
     calls: String,
     /// Why the visitor may not confirm it.
@@ -61,7 +64,11 @@ struct Step {
 }
 
 impl Row {
-    fn new(RestoredRun { run, key, steps, backup, refused }: RestoredRun, calls: String, names: &Names) -> Self {
+    fn new(
+        RestoredRun { run, key, steps, backup, unknown_calls, refused }: RestoredRun,
+        calls: String,
+        names: &Names,
+    ) -> Self {
         let titles = names.titles(&run.process);
         let step = |WaitingStep { id, needs_check }| {
             let item = run.open.iter().find(|open| open.id == id).and_then(|open| open.work_item.clone());
@@ -74,6 +81,7 @@ impl Row {
             requester: names.of(&run.started_by),
             steps: steps.into_iter().map(step).collect(),
             backup,
+            unknown_calls,
             calls,
             refused,
             run: run.id,
@@ -96,7 +104,12 @@ async fn show(
     Query(asked): Query<Asked>,
 ) -> Result<Response, PageError> {
     let query = RestoredQuery { cursor: asked.cursor.clone(), ..RestoredQuery::default() };
-    let found = web.operations.restored_runs(&visitor.inspector().await?, &query).await?;
+    let checklist = Checklist::read(&web, &visitor).await?;
+    let found = match web.operations.restored_runs(&visitor.inspector().await?, &query).await {
+        // The checklist says why.
+        Err(_) if checklist.has(RestoreTaskKind::Unknown) => RestoredRuns::default(),
+        found => found?,
+    };
     let names = web.names(&visitor.caller.org).await;
     let of_run = |item: &RestoredRun| Some(ActionsOf { run: item.run.id.parse().ok()?, item: None });
     let wanted: Vec<_> = found.items.iter().filter_map(of_run).collect();
@@ -106,7 +119,8 @@ async fn show(
         Row::new(item, own.map(|own| Allowed::of_run(own, &visitor.clock).summary()).unwrap_or_default(), &names)
     };
     Ok(html(&RestoredPage {
-        frame: visitor.frame("Restored runs", Section::Runs),
+        frame: visitor.frame("After a restore", Section::Runs),
+        checklist,
         rows: found.items.into_iter().map(row).collect(),
         next: found.next,
         asked,

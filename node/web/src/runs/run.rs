@@ -16,6 +16,7 @@ use quorate_model::admin::{FoundRun, RecordedCall};
 use quorate_model::story::{Act, Story, Wording};
 use quorate_model::view::{Change, RunView};
 use quorate_proto::{Refusal, RunId};
+use quorate_raft::blocker::BlockReason;
 use quorate_service::operations::typed;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::rows::VersionRow;
@@ -91,6 +92,7 @@ struct RunPage {
     possibly_twice: Vec<String>,
     calls: Vec<RecordedCall>,
     pauses: Vec<String>,
+    blocked: Option<BlockReason>,
     actions: Option<CallList>,
     is_printed: bool,
     printed: Moment,
@@ -178,6 +180,7 @@ async fn show(
         note: ended.and_then(|ended| ended.note.clone().or(found.reason.clone())).unwrap_or_default(),
         possibly_twice: found.possibly_twice.iter().map(|step| titles.step(step)).collect(),
         calls: calls.calls,
+        blocked: web.api.block_reason_of(&caller.org, &found.process).await?.filter(|_| is_live),
         pauses: crate::writes::notices(&web, &visitor, &found.process, Some(&view.run.started_by)).await?,
         actions,
         can_withdraw: super::requests::can_withdraw(&found, &controls),

@@ -9,6 +9,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use axum::routing::get;
 use quorate_model::admin::{HeldEvent, StuckCause, StuckStep};
+use quorate_raft::blocker::BlockReason;
 use quorate_service::api::Names;
 use serde::Deserialize;
 
@@ -29,6 +30,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[template(path = "stuck.html")]
 struct StuckPage {
     frame: Frame,
+    blocked: Option<BlockReason>,
     causes: Vec<Cause>,
     count: usize,
     has_more: bool,
@@ -191,6 +193,7 @@ async fn show(State(web): State<Arc<Web>>, visitor: Visitor, Query(done): Query<
     let runs: std::collections::BTreeSet<_> = causes.iter().flat_map(|cause| &cause.rows).map(|row| &row.run).collect();
     Ok(html(&StuckPage {
         frame: visitor.frame("Stuck runs", Section::Runs),
+        blocked: web.api.block_reason(),
         count: runs.len(),
         has_more: causes.iter().any(|cause| cause.has_more),
         done: done

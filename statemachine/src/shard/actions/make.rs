@@ -178,7 +178,8 @@ fn open_call(rule: &ToolRule, calls: &Calls, action: u32, state: State) -> Optio
     }
     if calls.action() == Some(action) {
         let why = format!("It was tried {CALLS_MAX} times.");
-        return (calls.rows.len() >= CALLS_MAX).then_some(Question::ImpossibleAction { action, why });
+        return (calls.of_action(Some(action)).count() >= CALLS_MAX)
+            .then_some(Question::ImpossibleAction { action, why });
     }
     let is_done = |row: &CallRow| row.counts() && row.outcome() == CallOutcome::Done;
     let is_repeated = |row: &CallRow| calls.rows.iter().any(|it| is_done(it) && it.key_parts() == row.key_parts());
@@ -223,7 +224,7 @@ fn doubt(
 }
 
 /// `call` is that of the action, with its references resolved. `by` is the identity id of the agent or the person.
-pub(super) fn new_call(
+pub(crate) fn new_call(
     change: &Change,
     rules: &ToolRules,
     plan: &Plan,

@@ -71,7 +71,8 @@ pub(super) fn of_question(
 ) -> Result<Shown, Fatal> {
     let actions = match question {
         Question::UnknownCall { call, .. } | Question::FailedAction { call, .. } => {
-            Vec::from_iter(Calls::of_call(facts.store(), facts.head.run, position(step)?, *call)?.action())
+            let calls = Calls::with_written(facts, position(step)?)?.or_past(facts.store(), *call)?;
+            Vec::from_iter(calls.get(*call).and_then(|row| row.details.action))
         }
         Question::StoppedCall(_) | Question::MissingResult { .. } | Question::ImpossibleAction { .. } => {
             Vec::from_iter(question.stopped_action())

@@ -20,8 +20,13 @@ pub(crate) enum State {
 impl State {
     pub(crate) fn of(facts: Facts<'_>, row: &ActionRow) -> Result<Self, Fatal> {
         let Some(last) = row.call else { return Ok(if row.is_skipped { Self::Skipped } else { Self::Open }) };
-        let calls = Calls::of_call(facts.store(), facts.head.run, row.made_in, last)?;
-        let counted = calls.numbered().filter(|(_, call)| call.counts());
+        let mut calls = Calls::of_call(facts.store(), facts.head.run, row.made_in, last)?;
+        if calls.get(last).is_none() {
+            // The present change has recorded it.
+            calls = Calls::with_written(facts, row.made_in)?;
+        }
+        let action = calls.get(last).and_then(|call| call.details.action);
+        let counted = calls.of_action(action).filter(|(_, call)| call.counts());
         Ok(match counted.max_by_key(|(number, call)| (call.state().is_done(), *number)) {
             Some((number, call)) => Self::Called(number, Box::new(call.clone())),
             None if row.is_skipped => Self::Skipped,
@@ -38,7 +43,7 @@ impl State {
     }
 
     /// Whether the next action may follow. That never changes back.
-    pub(super) fn is_finished(&self) -> bool {
+    pub(crate) fn is_finished(&self) -> bool {
         self.is_done() || matches!(self, Self::Skipped)
     }
 

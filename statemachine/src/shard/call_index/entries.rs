@@ -83,10 +83,11 @@ impl NewEntry<'_> {
         self.add_details(change, &mut fields)?;
         writes.put(&Key::CallEntry { run: head.run, revision: self.revision }, codec::encode(&fields));
         if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. }) {
+            let agent = self.call.filter(|call| call.is_announced()).map_or(self.by, |call| &call.by);
             let mut facets = vec![
                 CallFacet::Process(head.process.clone()),
                 CallFacet::Tool(tool.clone()),
-                CallFacet::Agent(self.by.to_owned()),
+                CallFacet::Agent(agent.to_owned()),
             ];
             facets.extend(self.approvers.iter().cloned().map(CallFacet::Approver));
             let step = &head.steps[self.step as StepIndex];
@@ -99,12 +100,7 @@ impl NewEntry<'_> {
     fn add_details(&self, change: &Change, fields: &mut Object) -> Result<(), Fatal> {
         let Change { store, head, .. } = change;
         if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = self.event {
-            if let Some(rule) = rule {
-                fields.set("rule", rule.clone());
-            }
-            if let Some(action) = rule.as_ref().and_then(|rule| rule.get("action")) {
-                fields.set("action", action.clone());
-            }
+            view::add_rule(fields, rule.as_ref());
             let requester = four_eyes::requester(*store, head)?;
             let mut is_same_person = false;
             for approver in &self.approvers {

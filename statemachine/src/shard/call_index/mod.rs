@@ -26,8 +26,8 @@ use super::run::gates::Facts;
 use super::run::head::Head;
 use super::storage::keys::{Key, Tag};
 use super::storage::read;
-use super::tools::Calls;
 use super::tools::calls::CallKind;
+use super::tools::{Calls, announced};
 use crate::store::{Fatal, Read, Store};
 
 /// Follows each change of a run. `writes` must have its calls. Returns whether the change is an agent's, and needs a row in the
@@ -110,10 +110,12 @@ fn approvers(change: &Change, step: u32, rule: Option<&Object>) -> Result<Vec<St
         let gate = change.gates()?.get(&facts.process.steps[step as StepIndex].id);
         approvals.extend(gate.into_iter().flatten().flat_map(quorate_proto::controls::Need::ids));
     }
+    let announced_at = rule.and_then(announced::time);
     let mut found = BTreeSet::new();
     for approval in approvals.into_iter().filter_map(|id| facts.process.step_index(id)) {
         if let Some(given) = facts.head.steps[approval].current
             && facts.counts(approval)?
+            && !announced_at.map_or(Ok(false), |at| announced::is_given_after(facts, approval, at))?
         {
             found.extend(people::four_eyes::actor(facts.journal, given.at)?);
         }

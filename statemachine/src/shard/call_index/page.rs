@@ -15,10 +15,12 @@ use super::entries;
 use super::rows::ListedCall;
 use crate::key_bytes::range;
 use crate::shard::access::Sight;
+use crate::shard::run::change::SERVER;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
+use crate::shard::tools::announced::ANNOUNCED_AT;
 use crate::shard::tools::{conceal, view};
 use crate::store::{Fatal, Read};
 
@@ -113,7 +115,9 @@ fn show(store: &dyn Read, CallKey { run, revision, .. }: CallKey) -> Result<Obje
     entries::add_fields(store, run, revision, &journal.row(revision)?, &mut fields)?;
     fields.remove("what");
     fields.remove("rule");
-    let agent = fields.remove("by");
+    let by = fields.remove("by");
+    // The agent that has met an announcement has not made that call.
+    let agent = if fields.get(ANNOUNCED_AT).is_some() { Some(SERVER.into()) } else { by };
     fields.set("agent", agent).set("outcome", standing.outcome.as_str());
     if let Some(recorded) = standing.recorded {
         fields.set("result", conceal::shortened(view::result(&journal, recorded)?).text);

@@ -2,10 +2,10 @@
 
 use agentprocess::json::Value;
 use agentprocess::time::Span;
-use quorate_proto::Reply;
 use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
+use quorate_proto::{FeatureLevels, Reply};
 
 use super::{Call, CommandResult, give_back};
 use crate::shard::catch_up::catch_up;
@@ -14,12 +14,14 @@ use crate::shard::questions::ask::ask;
 use crate::shard::refuse::CommandError;
 use crate::shard::run::change::Change;
 use crate::shard::steps::give_backs;
+use crate::shard::storage::read;
 use crate::shard::tools::NewCall;
 use crate::store::Fatal;
 
 /// While a shard or a store does not answer, each pause is twice as long as the one before.
 const FIRST_PAUSE: Span = Span(2000);
-const DOUBLINGS_MAX: u32 = 5;
+const DOUBLINGS_MAX: u32 = 3;
+const DOUBLINGS_MAX_AT_LEVEL_5: u32 = 5;
 
 /// Records the call if it may begin. `follow` then gets its number, and adds what belongs to it.
 pub(super) fn begin(
@@ -45,10 +47,10 @@ pub(super) fn begin(
             call.finish(change, Reply::CallBegun { number, key })
         }
         CallAdmission::Unprepared(needs) => Err(CommandError::Unprepared(Box::new(needs))),
-        CallAdmission::Ask(stopped) => {
-            ask(&mut change, token.step as usize, Question::StoppedCall(stopped))?;
-            catch_up(&mut change)?;
-            call.finish(change, Reply::CallEnded { is_escalated: true })
+        CallAdmission::Ask(stopped) => escalate(call, change, token, Question::StoppedCall(stopped)),
+        CallAdmission::Announced(foreign) => {
+            let question = foreign.record(&mut change, new)?;
+            escalate(call, change, token, question)
         }
         CallAdmission::Wait(why, pause) => {
             wait(call, &change, token, format!("The call of {} waits. {why}", new.call.tool), pause)
@@ -56,10 +58,18 @@ pub(super) fn begin(
     }
 }
 
+fn escalate(call: &Call, mut change: Change, token: &Token, question: Question) -> CommandResult {
+    ask(&mut change, token.step as usize, question)?;
+    catch_up(&mut change)?;
+    call.finish(change, Reply::CallEnded { is_escalated: true })
+}
+
 /// Ends the claim and pauses the step, as if its holder had given it back. So operators see a step that waits for long.
 fn wait(call: &Call, change: &Change, token: &Token, reason: String, pause: Option<Span>) -> CommandResult {
     let earlier = give_backs::of_step(call.store, &change.head, token.step)?.1.count;
-    let pause = pause.unwrap_or(Span(FIRST_PAUSE.0 << earlier.min(DOUBLINGS_MAX)));
+    let has_stores = read::feature_level(call.store)? >= FeatureLevels::STORES;
+    let doublings = earlier.min(if has_stores { DOUBLINGS_MAX } else { DOUBLINGS_MAX_AT_LEVEL_5 });
+    let pause = pause.unwrap_or(Span(FIRST_PAUSE.0 << doublings));
     let (writes, _) = give_back::execute(call, token, Some(&reason), pause)?;
     Ok((writes, Reply::Waiting { until: call.at.plus(pause), reason }))
 }

@@ -62,7 +62,7 @@ pub(super) fn grant(call: &Call, change: &mut Change, step: StepIndex, key: u32)
     if call.caller().has(Grant::Held)
         && call.rules(&change.head.process)?.controls.tools.may_write(&change.process().steps[step].id)
     {
-        let message = "The cluster is held, or it is a copy. So steps whose tools may write wait. An operator sees why in its status.";
+        let message = "Steps whose tools may write wait, since this cluster may not act on other systems.";
         return Err(refuse::conflict("cluster_held", message).into());
     }
     let (process, paused) = (&change.head.process, pauses::get(call.store, &change.head.org)?);

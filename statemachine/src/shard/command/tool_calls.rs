@@ -76,8 +76,7 @@ pub(super) fn call_refused(reason: &str) -> Refusal {
 }
 
 pub(super) fn check_not_held(call: &Call) -> Result<(), Refusal> {
-    let message =
-        "Do not make this call yet. The cluster is held, or it is a copy. An operator sees why in its status.";
+    let message = "Do not make this call yet, since this cluster may not act on other systems.";
     if call.caller().has(Grant::Held) { Err(Refusal::new(Code::Retry, message)) } else { Ok(()) }
 }
 

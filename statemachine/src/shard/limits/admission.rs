@@ -3,12 +3,13 @@
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{StepIndex, hex};
-use quorate_proto::RunId;
+use quorate_proto::actions::ActionRule;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::forecast::Demand;
 use quorate_proto::limits::{Announcement, Clearance, Full, Hold, Limit, Needs, Obstacle, Reserve, UseId};
 use quorate_proto::question::{Breach, StopCause, StoppedCall};
 use quorate_proto::tools::{ToolRule, ToolRules};
+use quorate_proto::{FeatureLevels, RunId};
 
 use super::counters::anchor;
 use super::demand::{BoundLimit, Demands, short_hash};
@@ -20,6 +21,7 @@ use crate::shard::questions::waivers::{Waiver, Waivers};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
+use crate::shard::tools::announced::{ForeignCall, ForeignObject};
 use crate::shard::tools::{self, NewCall};
 use crate::store::{Fatal, Read};
 
@@ -33,6 +35,8 @@ pub(crate) enum CallAdmission {
     /// The proposer has not seen these needs.
     Unprepared(Needs),
     Ask(StoppedCall),
+    /// Another cluster may have made it.
+    Announced(ForeignCall),
     /// Without a pause, the caller chooses one that grows.
     Wait(String, Option<Span>),
 }
@@ -103,10 +107,15 @@ pub(crate) fn of(
     if judge.needs != clearance.needs {
         return Ok(CallAdmission::Unprepared(judge.needs));
     }
+    let has_stores = read::feature_level(change.store)? >= FeatureLevels::STORES;
     for obstacle in &clearance.obstacles {
-        if let Obstacle::Unreachable(what) = obstacle {
-            return Ok(CallAdmission::Wait(format!("{what} does not answer."), None));
+        if let Obstacle::Unreachable(text) = obstacle {
+            let why = if has_stores { text.clone() } else { format!("{text} does not answer.") };
+            return Ok(CallAdmission::Wait(why, None));
         }
+    }
+    if let Some(foreign) = foreign_call(&judge.causes).filter(|_| has_stores) {
+        return Ok(CallAdmission::Announced(foreign));
     }
     if !judge.causes.is_empty() {
         return Ok(CallAdmission::Ask(StoppedCall {
@@ -124,6 +133,48 @@ pub(crate) fn of(
     }
     debug_assert!(clearance.obstacles.is_empty(), "a call begins despite {:?}", clearance.obstacles);
     Ok(CallAdmission::Begin(judge.allowed_by))
+}
+
+/// `None` unless another cluster has announced this very call. A value of `once_for` alone stands for another call.
+fn foreign_call(causes: &[StopCause]) -> Option<ForeignCall> {
+    let objects = |of_values: bool| {
+        causes.iter().filter_map(move |cause| {
+            let StopCause::Announcement { name, number, at, once_for } = cause else { return None };
+            let announcement = Announcement { name: name.clone(), number: *number };
+            (once_for.is_some() == of_values).then_some(ForeignObject { announcement, at: *at })
+        })
+    };
+    Some(ForeignCall::new(objects(false).next()?, objects(true)))
+}
+
+/// The objects that the next try of a call would create.
+#[derive(Clone, Debug)]
+pub struct CallObjects {
+    pub own: Announcement,
+    /// For its values of `once_for`.
+    pub values: Vec<Announcement>,
+}
+
+/// Ignores `announce` and `unless_approved`, since another cluster can have had other rules and approvals.
+pub(crate) fn objects(
+    change: &Change,
+    rule: &ActionRule,
+    waivers: &Waivers,
+    new: &NewCall,
+) -> Result<CallObjects, Fatal> {
+    let arguments = Value::from(new.call.arguments.clone());
+    let mut values = Vec::new();
+    for bound in BoundLimit::all(rule).filter(|bound| bound.limit.per.is_none()) {
+        for demand in bound.demands(Facts::of(change), &arguments, change.at)?.all {
+            values.push(next_object(&change.head.org, &anchor(&demand.counter), waivers));
+        }
+    }
+    Ok(CallObjects { own: next_object(&change.head.org, &identity(change, new)?, waivers), values })
+}
+
+fn next_object(org: &str, identity: &str, waivers: &Waivers) -> Announcement {
+    let name = hex(&short_hash(&format!("{org} {identity}")));
+    Announcement { number: waivers.last_announcement(&name).map_or(0, |(accepted, _)| accepted + 1), name }
 }
 
 /// What a call has in common with itself in another cluster. A lost run that starts again has a new id, and so new idempotency keys.
@@ -247,9 +298,8 @@ impl Judge<'_> {
 
     /// `once_for` names the limit whose value the object stands for.
     fn add_announcement(&mut self, identity: &str, once_for: Option<&str>) {
-        let name = hex(&short_hash(&format!("{} {identity}", self.facts.head.org)));
-        let (accepted, granted) = self.waivers.last_announcement(&name).unzip();
-        if let Some(granted) = granted.filter(|_| self.allowed_by.is_empty()) {
+        let Announcement { name, number } = next_object(&self.facts.head.org, identity, &self.waivers);
+        if let Some((_, granted)) = self.waivers.last_announcement(&name).filter(|_| self.allowed_by.is_empty()) {
             self.allowed_by.clone_from(&granted.by);
         }
         for obstacle in &self.clearance.obstacles {
@@ -265,7 +315,7 @@ impl Judge<'_> {
                 });
             }
         }
-        self.needs.announcements.push(Announcement { name, number: accepted.map_or(0, |number| number + 1) });
+        self.needs.announcements.push(Announcement { name, number });
     }
 }
 

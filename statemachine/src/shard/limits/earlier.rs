@@ -73,7 +73,7 @@ impl EarlierCalls<'_> {
             return Ok(());
         };
         let calls = Calls::of_call(self.store, run, step, *number)?;
-        let Some(row) = calls.get(*number).filter(|row| row.counts()) else { return Ok(()) };
+        let Some(row) = calls.get(*number).filter(|row| row.counts_for_limits()) else { return Ok(()) };
         // An older version can have called the tool in another step, or without a proposal.
         let of_step = self.rules.rule(&definition.process.steps[step as StepIndex].id, &call.tool);
         let of_tool = self.rules.actions().filter(|bound| bound.tool == call.tool).map(|bound| bound.action);

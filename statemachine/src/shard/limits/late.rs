@@ -38,7 +38,7 @@ struct Counted<'a> {
 
 /// Gives a call the news that the next event has. If it counts again because of that, so do its limits.
 pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, news: CallNews) -> Result<(), Fatal> {
-    let has_counted = row.counts();
+    let has_counted = row.counts_for_limits();
     row.learn(news, change.head.revision + 1);
     if has_counted || !row.counts() || row.details.action.is_none() {
         return Ok(());

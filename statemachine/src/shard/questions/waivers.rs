@@ -23,7 +23,7 @@ use crate::store::Fatal;
 pub(crate) enum Waiver {
     /// The call with this idempotency key may go past the limit.
     Limit { name: String, key: String },
-    /// The call of this object did not happen in another cluster.
+    /// The call of this object did not happen in another cluster. Without people: the run has recorded it as one of its calls.
     Announcement { name: String, number: u32 },
     /// The actions of the step still fit the tool with this schema.
     Schema { step: u32, attempt: usize, tool: String, schema: String },

@@ -1,5 +1,7 @@
 //! Compares a restored shard with its state at the end of the backup. Lists what was undone, and applies cancellations, legal holds,
 //! removals of readers and erasures again. Notes a doubt for each step that may still write.
+//!
+//! It then does the same with each relative. That history has diverged, so it can lack a run or a message without having deleted it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,6 +45,10 @@ pub struct Comparison {
     pub lost_runs: LostRuns,
     /// The ids of the steps that may write, by organization and process.
     pub writers: BTreeMap<(String, String), BTreeSet<String>>,
+    /// Only while a relative is compared: it has nothing that the restored cluster did after this time.
+    pub diverged_at: Option<Timestamp>,
+    /// The open runs with steps in doubt.
+    pub waiting: BTreeSet<RunId>,
 }
 
 /// For all shards, since a lost run can start again in another one.
@@ -134,7 +140,13 @@ impl Comparison {
             })?;
             shard.list_sent_messages()?;
         }
+        self.list.waiting_runs = self.waiting.len() as u64;
         Ok(())
+    }
+
+    /// Whether the other history has had what the restored one did at this time.
+    fn is_shared(&self, at: Timestamp) -> bool {
+        self.diverged_at.is_none_or(|diverged_at| at <= diverged_at)
     }
 
     /// The agent steps of a run's version that may write.
@@ -152,6 +164,12 @@ impl Shard<'_> {
             return Ok(());
         }
         let rows = self.lost_rows(own.as_ref(), later)?;
+        let is_relative = self.all.diverged_at.is_some();
+        if is_relative && (rows.is_empty() || self.is_deleted_here(own.as_ref(), later)?) {
+            return Ok(());
+        }
+        // The comparison with another history can have ended the run, or set its legal hold.
+        let own = if is_relative { read::any_head(self.store, later.run)? } else { own };
         let definition = self.definitions.of(self.later, later)?;
         let writing = self.all.writing_steps(later, &definition.process);
         let sources = Sources { restored: self.restored, later: self.later, head: later, process: &definition.process };
@@ -172,13 +190,24 @@ impl Shard<'_> {
             self.list_reported_end(later)?;
             waits = self.add_doubts(&own, &definition.process, &mut history)?;
         }
-        if waits || !history.acts.is_empty() {
+        if (waits && !is_relative) || !history.acts.is_empty() {
             self.record(own.run, history.acts)?;
+        } else if waits {
+            self.change(own.run, None)?;
         }
         if self.all.keeps_protections {
             self.protect(&own, later, &rows)?;
         }
         cancellation.map_or(Ok(()), |ended| self.cancel_again(later, ended))
+    }
+
+    /// Whether the restored history has had this run of a relative, and has deleted or erased it.
+    fn is_deleted_here(&self, own: Option<&Head>, later: &Head) -> Result<bool, Fatal> {
+        if own.is_some() {
+            return Ok(read::any_head(self.store, later.run)?.is_none());
+        }
+        let restored_to = read::clock(self.restored)?;
+        Ok(later.ended.as_ref().is_some_and(|ended| self.all.is_shared(ended.at) && ended.at < restored_to))
     }
 
     /// A recovered node can have rows that the cluster never committed, so this looks for the last row that both have.
@@ -189,7 +218,11 @@ impl Shard<'_> {
             shared -= 1;
         }
         let journal = Journal::new(self.later, later.run);
-        (shared + 1..=later.revision).map(|revision| journal.row(revision)).collect()
+        let mut rows =
+            (shared + 1..=later.revision).map(|revision| journal.row(revision)).collect::<Result<Vec<_>, _>>()?;
+        // The restore of a relative has written such a row for each run that waited.
+        rows.retain(|row| !matches!(row.events.first(), Some(Event::Restored { .. })));
+        Ok(rows)
     }
 
     fn protect(&mut self, own: &Head, later: &Head, rows: &[JournalRow]) -> Result<(), Fatal> {
@@ -228,14 +261,17 @@ impl Shard<'_> {
 
     /// The backup no longer knows what this run did.
     fn compare_deleted_run(&mut self, own: &Head) -> Result<(), Fatal> {
-        if self.all.keeps_protections && self.all.erasures.contains(&own.run) {
+        let Some(own) = &read::any_head(self.store, own.run)? else { return Ok(()) };
+        // A relative may never have seen the legal hold.
+        let is_kept = own.legal_hold && self.all.diverged_at.is_some();
+        if self.all.keeps_protections && self.all.erasures.contains(&own.run) && !is_kept {
             if own.ended.is_none() {
                 self.change(own.run, Some(Event::Ended { outcome: None, by: SERVER.to_owned(), note: None }))?;
             }
             retention::erase_restored(self.store, &self.definitions, own.run)?;
             self.all.erased.insert(own.run);
             self.all.list.add(item(UndoneKind::Protection, own, None, "erased the run".to_owned()));
-        } else if own.ended.is_none() {
+        } else if own.ended.is_none() && self.all.is_shared(own.started_at) {
             let (definition, mut history) = (self.definitions.of(self.restored, own)?, History::default());
             for step in self.all.writing_steps(own, &definition.process) {
                 history.doubt(step, "may have been done, since the run has ended and was deleted");
@@ -306,7 +342,7 @@ impl Shard<'_> {
             return Ok(false);
         }
         self.store.put(Key::Doubts { run: own.run }.encode(), codec::encode(&doubts));
-        self.all.list.waiting_runs += 1;
+        self.all.waiting.insert(own.run);
         Ok(true)
     }
 
@@ -330,6 +366,9 @@ impl Shard<'_> {
             Some(event) => change.emit(event)?,
             None if is_due(&change)? => {}
             None => return Ok(()),
+        }
+        if change.head.ended.is_some() {
+            self.all.waiting.remove(&run);
         }
         finish(change, SERVER)?.apply(self.store);
         Ok(())
@@ -384,6 +423,7 @@ impl Shard<'_> {
         }
         for (key, run, at, text, repeat) in sent {
             if self.later.get(&key.encode())?.is_none()
+                && self.all.is_shared(at)
                 && let Some(head) = read::any_head(self.store, run)?
             {
                 let sent = item(UndoneKind::Message, &head, Some(at), format!("{text}; it is sent again"));

@@ -5,7 +5,9 @@
 //! run in the [`table`], and cancels it again or confirms it. A confirmation ends the doubts.
 //!
 //! If the backup knows that a step has acted, its doubt *needs a check*. No confirmation ends it: a person answers that step's work item.
+//! The calls that [`announcements`] finds are asked about first. If they happened, and the step has no other action, it goes on.
 
+pub mod announcements;
 pub mod compare;
 mod doubt;
 mod history;
@@ -15,20 +17,26 @@ pub(crate) mod table;
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::StepIndex;
+use quorate_proto::call_state::CallState;
 use quorate_proto::question::{Answer, QuestionKind};
 use quorate_proto::{FeatureLevels, Refusal, RunId, codec};
 use serde::{Deserialize, Serialize};
 
 pub use self::doubt::Doubt;
+pub use self::table::count_waiting;
+use super::actions::plan::{ActionRow, Plan};
+use super::actions::state::State;
 use super::questions::ask::ask;
 use super::questions::released::subjects;
 use super::refuse;
 use super::run::advance::position;
 use super::run::change::Change;
 use super::run::event::Event;
+use super::run::gates::Facts;
 use super::run::head::{StepHead, StepState};
 use super::storage::keys::Key;
 use super::storage::read;
+use super::tools::{self, Calls, announced};
 use crate::store::{Fatal, Read, Store};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,7 +128,7 @@ pub(super) fn escalate_doubts(change: &mut Change, is_new: bool) -> Result<(), F
         }
         if is_with_agents(&change.head.steps[index]) {
             if has_questions(change.store)? {
-                ask(change, index, doubt.question())?;
+                ask_about(change, index, &doubt)?;
             } else {
                 subjects::escalate(change, index, doubt.note.clone())?;
             }
@@ -137,6 +145,34 @@ pub(super) fn escalate_doubts(change: &mut Change, is_new: bool) -> Result<(), F
         change.rows.delete(&key);
     }
     Ok(())
+}
+
+fn ask_about(change: &mut Change, step: StepIndex, doubt: &Doubt) -> Result<(), Fatal> {
+    match announced::open_question(&Calls::in_change(change, step)?) {
+        Some(question) => ask(change, step, question),
+        None if is_settled(change, step)? => Ok(()),
+        None => ask(change, step, doubt.question()),
+    }
+}
+
+/// Whether a person has said that a call of the step happened, and the step has nothing left to write. Its doubt stays, since a rework
+/// can give it new actions.
+fn is_settled(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
+    let calls = Calls::in_change(change, step)?;
+    if calls.rows.iter().all(|row| row.state() != CallState::Happened) || !has_questions(change.store)? {
+        return Ok(false);
+    }
+    let facts = Facts::of(change);
+    let queue = Plan::of(facts)?.queue(facts, step);
+    for number in &queue {
+        // The state of an action lacks the answer of the present change.
+        let is_done = calls.of_action(Some(*number)).any(|(_, row)| row.state().is_done());
+        if !is_done && !ActionRow::of(facts, *number)?.is_skipped && !State::of_number(facts, *number)?.is_finished() {
+            return Ok(false);
+        }
+    }
+    let rules = tools::rules(change.store, &change.head.org, &change.head.process)?;
+    Ok(!queue.is_empty() && !rules.receipts.contains_key(&facts.process.steps[step].id))
 }
 
 fn is_answered(change: &Change, step: u32, doubt: &Doubt) -> Result<bool, Fatal> {

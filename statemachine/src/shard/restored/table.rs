@@ -5,7 +5,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::question::Answer;
 use quorate_proto::{Caller, Page, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
 
-use super::{Doubts, confirmed_steps, lost};
+use super::{Doubts, confirmed_steps, is_settled, lost};
 use crate::digest::key_after;
 use crate::shard::access::Sight;
 use crate::shard::lists::search;
@@ -19,9 +19,12 @@ use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
+use crate::shard::tools::unsettled;
 use crate::store::{Fatal, Read};
 
 const ROWS_PER_SCAN: usize = 256;
+/// A count passes over at most this many runs that no longer wait.
+const PASSED_ROWS_MAX: usize = 2000;
 
 /// In the order of the runs' ids. It passes over any number of other runs, so that the cursor names none of them. Only a restore
 /// leaves many of these rows.
@@ -52,30 +55,56 @@ pub(crate) fn page(
             let Some(Key::Doubts { run }) = Key::decode(key) else {
                 return Err(Fatal("doubts without a key of them".to_owned()));
             };
-            let doubts: Doubts = codec::decode(row)?;
-            let Some(head) = read::head(store, org, run)?.filter(|head| is_listed(head) && !doubts.steps.is_empty())
-            else {
+            let Some(head) = read::head(store, org, run)?.filter(is_listed) else { continue };
+            let change = Change::open(store, definitions, head, at)?;
+            let doubts = without_settled_steps(&change, codec::decode(row)?)?;
+            if doubts.steps.is_empty() {
                 continue;
-            };
+            }
             if rows.len() == limit {
                 return Ok(Page { more: rows.last().map(|(place, _)| *place), rows });
             }
             rows.push((
                 WorkKey { since: Timestamp(0), run, position: 0 },
-                item(store, definitions, &head, &doubts, reader, at)?,
+                item(&change, definitions, &doubts, reader)?,
             ));
         }
     }
 }
 
+/// The runs that the tables of all organizations list, up to `limit`.
+pub fn count_waiting(store: &dyn Read, limit: usize, at: Timestamp) -> Result<usize, Fatal> {
+    let definitions = Definitions::default();
+    let mut count = 0;
+    for (key, row) in store.scan(Tag::Doubts.all(), false, limit + PASSED_ROWS_MAX)? {
+        let Some(Key::Doubts { run }) = Key::decode(&key) else { continue };
+        let Some(head) = read::any_head(store, run)? else { continue };
+        let change = Change::open(store, &definitions, head, at)?;
+        count += usize::from(!without_settled_steps(&change, codec::decode(&row)?)?.steps.is_empty());
+        if count == limit {
+            break;
+        }
+    }
+    Ok(count)
+}
+
+fn without_settled_steps(change: &Change, mut doubts: Doubts) -> Result<Doubts, Fatal> {
+    for (index, step) in change.process().steps.iter().enumerate() {
+        if doubts.steps.contains_key(&step.id) && change.head.steps[index].item.is_none() && is_settled(change, index)?
+        {
+            doubts.steps.remove(&step.id);
+        }
+    }
+    Ok(doubts)
+}
+
 fn item(
-    store: &dyn Read,
+    change: &Change,
     definitions: &Definitions,
-    head: &Head,
     doubts: &Doubts,
     reader: Option<&Caller>,
-    at: Timestamp,
 ) -> Result<WorkListItem, Fatal> {
+    let Change { store, ref head, at, .. } = *change;
     let steps = doubts.steps.iter().map(|(id, doubt)| {
         let mut step = Object::new();
         step.set("id", id.as_str()).set("needsCheck", doubt.needs_check());
@@ -85,9 +114,10 @@ fn item(
     fields.set("run", search::item(store, definitions, head, at)?.item);
     fields.set("key", lost::business_key(store, head, &Journal::new(store, head.run))?);
     fields.set("steps", steps.collect::<Vec<_>>());
+    fields.set("unknownCalls", unsettled::keys(store, head)?.len() as u64);
     fields.set("backup", doubts.facts().into_iter().map(Value::from).collect::<Vec<_>>());
     if let Some(reader) = reader {
-        fields.set("refused", refusal(&Change::open(store, definitions, head.clone(), at)?, doubts, reader)?);
+        fields.set("refused", refusal(change, doubts, reader)?);
     }
     let item = Value::from(fields);
     Ok(WorkListItem { bytes: data::value_bytes(&item), item })

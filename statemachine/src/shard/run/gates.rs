@@ -52,8 +52,12 @@ impl<'a> Facts<'a> {
         self.journal.store
     }
 
+    pub(crate) fn written(self, key: &Key) -> Option<&'a [u8]> {
+        self.written?.get(key)
+    }
+
     pub(crate) fn row<T: DeserializeOwned>(self, key: &Key) -> Result<Option<T>, Fatal> {
-        match self.written.and_then(|written| written.get(key)) {
+        match self.written(key) {
             Some(bytes) => Ok(Some(codec::decode(bytes)?)),
             None => read::row(self.store(), key),
         }

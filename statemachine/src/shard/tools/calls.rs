@@ -1,7 +1,8 @@
 //! The row that lists the writing calls of a step, so that a decision about a call reads no journal.
 //!
 //! No action depends on the calls of another one. So a step that makes actions keeps only the calls of its present action in that row,
-//! and moves the earlier ones to rows of their own. Its thousandth call then costs as much as its first.
+//! and moves the earlier ones to rows of their own. Its thousandth call then costs as much as its first. Only
+//! [announced calls](super::announced) join those of other actions, since several of them can wait for a person at once.
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
@@ -13,6 +14,7 @@ use super::conceal;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
+use crate::shard::run::gates::Facts;
 use crate::shard::run::head::{Pointer, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
@@ -30,7 +32,7 @@ pub struct CallRow {
     pub(crate) identity: String,
     /// Tells the idempotency keys of such calls apart.
     pub(crate) effect: u32,
-    /// Identity id of the agent, or of the person who has made it by hand.
+    /// Identity id of the agent, or of the person who has made it by hand. `server` if another cluster has announced it.
     pub(crate) by: String,
     pub(crate) begun: u64,
     /// Read this and the next field through [`Self::state`].
@@ -240,16 +242,19 @@ impl Calls {
 
     /// With what the change has stored so far. The calls have their details exactly from feature level 5 on.
     pub(crate) fn in_change(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
-        let run = change.head.run;
-        let position = position(step)?;
-        let mut calls = match change.rows.get(&Key::ToolCalls { run, position }) {
-            Some(bytes) => Self::decode(run, position, Some(bytes))?,
-            None => Self::of_step(change.store, run, position)?,
-        };
+        let mut calls = Self::with_written(Facts::of(change), position(step)?)?;
         if !calls.has_details && read::feature_level(change.store)? >= FeatureLevels::OUTCOMES {
             calls.add_details(&change.journal, &change.head.steps[step])?;
         }
         Ok(calls)
+    }
+
+    pub(crate) fn with_written(facts: Facts<'_>, position: u32) -> Result<Self, Fatal> {
+        let run = facts.head.run;
+        match facts.written(&Key::ToolCalls { run, position }) {
+            Some(bytes) => Self::decode(run, position, Some(bytes)),
+            None => Self::of_step(facts.store(), run, position),
+        }
     }
 
     pub(crate) fn decode(run: RunId, position: u32, bytes: Option<&[u8]>) -> Result<Self, Fatal> {
@@ -310,9 +315,13 @@ impl Calls {
         self.offset + u32::try_from(self.rows.len()).unwrap_or(0)
     }
 
-    /// The action that these calls make.
+    /// The action that the last of these calls makes.
     pub(crate) fn action(&self) -> Option<u32> {
         self.rows.last()?.details.action
+    }
+
+    pub(crate) fn of_action(&self, action: Option<u32>) -> impl Iterator<Item = (u32, &CallRow)> {
+        self.numbered().filter(move |(_, row)| row.details.action == action)
     }
 
     pub(crate) fn key(&self) -> Key {
@@ -337,6 +346,7 @@ impl Calls {
 
     fn assert_consistent(&self, revision: u64) {
         assert!(self.rows.is_sorted_by(|one, next| one.begun < next.begun), "calls are out of order");
+        let is_shared = self.rows.iter().any(CallRow::is_announced);
         for row in &self.rows {
             assert!(row.begun <= revision, "a call has no event: {row:?}");
             let events =
@@ -344,7 +354,7 @@ impl Calls {
             for later in events.into_iter().flatten() {
                 assert!(row.begun < later && later <= revision, "the events of a call are out of order: {row:?}");
             }
-            assert_eq!(row.details.action, self.action(), "the calls of two actions share a row");
+            assert!(is_shared || row.details.action == self.action(), "the calls of two actions share a row");
             assert!(!self.has_details || !row.details.digest.is_empty(), "a call has no details: {row:?}");
         }
     }

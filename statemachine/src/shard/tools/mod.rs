@@ -6,6 +6,7 @@
 //! For example, a worker records a refund, pays, and is killed. Its lease ends while the call has no outcome, so a person gets the
 //! step. She finds the payment, and says that it happened. The next worker asks for the refund again, and gets her reference as its result.
 
+pub mod announced;
 pub mod backfill;
 pub(crate) mod calls;
 pub(crate) mod check;

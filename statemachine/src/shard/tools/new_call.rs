@@ -23,7 +23,8 @@ impl NewCall {
     /// Returns its number. With a `reference`, a person has made it already.
     pub(crate) fn record(self, change: &mut Change, reference: Option<String>) -> Result<u32, Fatal> {
         let Self { mut calls, mut row, call, rule, is_approved: _ } = self;
-        if row.details.action.is_some() && !calls.rows.is_empty() && calls.action() != row.details.action {
+        let is_next_action = row.details.action.is_some() && calls.of_action(row.details.action).next().is_none();
+        if is_next_action && !calls.rows.is_empty() && !row.is_announced() {
             calls = calls.close(change);
         }
         let (key, number) = (row.key(), calls.last_number() + 1);

@@ -9,6 +9,7 @@ use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallOutcome, CallResult, Settlement, ToolCall, ToolRule, ToolRules};
 use quorate_proto::{Caller, Claim, EventName, Refusal, RunId};
 
+use super::announced::ANNOUNCED_AT;
 use super::{CallRow, Calls, conceal, receipts};
 use crate::rights;
 use crate::shard::run::data::value_bytes;
@@ -50,12 +51,7 @@ pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
     match event {
         ToolEvent::Begun { number, call, key, rule } | ToolEvent::MadeByHand { number, call, key, rule, .. } => {
             add_call(fields.set("call", u64::from(*number)), call).set("key", key.as_str());
-            if let Some(rule) = rule {
-                fields.set("rule", rule.clone());
-            }
-            if let Some(action) = rule.as_ref().and_then(|rule| rule.get("action")) {
-                fields.set("action", action.clone());
-            }
+            add_rule(fields, rule.as_ref());
             if let ToolEvent::MadeByHand { reference, .. } = event {
                 fields.set("result", reference.as_str());
             }
@@ -94,6 +90,17 @@ pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
             let receipts = shown.rules.receipts.iter().map(|(step, of)| (step, of.to_json("values"))).collect();
             fields.set("item", u64::from(shown.item)).set("actions", numbers(&shown.actions));
             fields.set("tools", object(&tools)).set("receipts", object(&receipts));
+        }
+    }
+}
+
+/// Lists leave the recorded rule out, so its facts about the call get fields of their own.
+pub(crate) fn add_rule(fields: &mut Object, rule: Option<&Object>) {
+    let Some(rule) = rule else { return };
+    fields.set("rule", rule.clone());
+    for name in ["action", ANNOUNCED_AT] {
+        if let Some(value) = rule.get(name) {
+            fields.set(name, value.clone());
         }
     }
 }

@@ -60,6 +60,8 @@ pub(crate) fn operations(api: &Arc<Api>) -> Operations {
         feature_level: None,
         request_id_move: None,
         copy: false,
+        blockers: Vec::new(),
+        waiting: Vec::new(),
         problems: Vec::new(),
     };
     Operations {

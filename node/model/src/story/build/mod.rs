@@ -243,6 +243,9 @@ impl Builder<'_> {
                 let approvals: Vec<_> = lacking.iter().map(|approval| wording.time.titles().step(approval)).collect();
                 self.push(change, event, Act::Blocked, SERVER).line("Its gate needs", approvals.join(", "));
             }
+            EventKind::CallBegun(call) if call.rule.get("announcedAt").is_some() => {
+                self.add_announced(change, event, call);
+            }
             EventKind::CallBegun(call) => self.add_call(change, step, call),
             EventKind::CallEnded(call) => self.end_call(change, event, call),
             EventKind::ToolRead(call) => self.open_try(change, step).add_read(call),

@@ -65,6 +65,12 @@ impl Builder<'_> {
         }
     }
 
+    pub(super) fn add_announced(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+        self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::Unknown);
+        let text = format!("{}. {}{NO_OUTCOME}", call.call, actions::call_text(call));
+        self.push(change, event, Act::CallAnnounced, &change.by).line(CALL, text);
+    }
+
     pub(super) fn add_made_by_hand(&mut self, change: &Change, event: &Event, call: &ToolCall) {
         self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::MadeByHand);
         let text = format!("{}. {}", call.call, actions::call_text(call));

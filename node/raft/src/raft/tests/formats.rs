@@ -54,6 +54,7 @@ fn requests() -> Vec<(&'static str, Request)> {
         ("BackUp", Request::BackUp),
         ("Details", Request::Details),
         ("Scrubs", Request::Scrubs),
+        ("Authority", Request::Authority),
     ]
 }
 
@@ -92,6 +93,7 @@ fn responses() -> Vec<(&'static str, Response)> {
         ("Failed", Response::Failed("why".to_owned())),
         ("Details", Response::Details(NodeDetails { rejoins: true, copies: vec![copy] })),
         ("Scrubs", Response::Scrubs(true)),
+        ("Authority", Response::Authority(quorate_proto::codec::Named::default())),
     ]
 }
 

@@ -79,7 +79,8 @@ kinds! {
     CatalogCommand: AddKey ImportDraft Publish MapRoles Retire Node NodeByOperator Once ChangeKeys RememberPerson
         ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
         RetireVersion SetDeputy ReserveChange ReportSettings CreateAgentKey RevokeAgentKey RecordKeyUse
-        Schedule SetBindings AdoptRules ProposeBindings Note EndSessions SkipUndone ConfirmLimits Suggest MarkAuditor ChangePauses;
+        Schedule SetBindings AdoptRules ProposeBindings Note EndSessions SkipUndone ConfirmLimits Suggest MarkAuditor ChangePauses
+        ChangeStores;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
         RaiseFeatureLevel RemoveChecked SetKey RemoveFinally;
     KeyChange: Rotate Withdraw;

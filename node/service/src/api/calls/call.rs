@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use quorate_proto::{Caller, CallerKind, Code, Grant, GroupId, Refusal, WorkKey, codec};
-use quorate_raft::groups::{Authority, Changes, LateAnswer, Leader, Unavailable};
+use quorate_raft::blocker::Waiting;
+use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -215,14 +216,14 @@ impl Api {
         decode_response(node, &self.groups.ask(node, group, request).await?)
     }
 
-    /// Tells the shard that the cluster is held, for the calls that depend on it. A replaced cluster would lose each write, so it records
+    /// Tells the shard that the cluster may not act, for the calls that depend on it. A replaced cluster would lose each write, so it records
     /// only the outcomes of running calls.
     fn with_hold<'a>(&self, call: &'a Call) -> Result<Cow<'a, Call>, Refusal> {
-        if let Authority::Replaced(why) = self.groups.authority()
+        if let Some(blocker) = self.groups.authority().stops(Waiting::Writes)
             && call.tool.tool().writes
             && call.tool != ToolId::EndCall
         {
-            return Err(retry(&why));
+            return Err(retry(&blocker.to_string()));
         }
         let mut call = Cow::Borrowed(call);
         if matches!(
@@ -241,7 +242,22 @@ impl Api {
     }
 
     pub(crate) fn is_held_for(&self, caller: &Caller) -> Result<bool, Refusal> {
-        Ok(caller.kind == CallerKind::Agent && self.has_tools_profile() && self.standing()?.is_held)
+        Ok(caller.kind == CallerKind::Agent && self.has_tools_profile() && self.standing()?.stops_effects().is_some())
+    }
+
+    /// The shard knows only that the cluster may not act. This adds the reason to its refusal.
+    fn with_blocker(&self, call: &Call, mut refusal: Refusal) -> Refusal {
+        let is_blocked = refusal.code == Code::Retry || refusal.issues == ["cluster_held"];
+        if is_blocked
+            && call.caller.has(Grant::Held)
+            && let Ok(standing) = self.standing()
+        {
+            let reason = standing.stops_effects().map(|blocker| blocker.reason.for_agents());
+            if let Some(reason) = reason.or_else(|| standing.copy.map(|_| "It is a copy.".to_owned())) {
+                refusal.message = format!("{} {reason}", refusal.message);
+            }
+        }
+        refusal
     }
 
     async fn execute(&self, call: &Call) -> CallResponse {
@@ -289,7 +305,9 @@ impl Api {
             Err(ToolError::Refused(Refusal { code: Code::Retry, .. })) if let Some(Leader::Node(node)) = leader() => {
                 CallResponse::NotLeader(Some(node))
             }
-            Err(ToolError::Refused(refusal)) => CallResponse::Done(envelope::refused(&refusal)),
+            Err(ToolError::Refused(refusal)) => {
+                CallResponse::Done(envelope::refused(&self.with_blocker(call, refusal)))
+            }
         }
     }
 }

@@ -13,6 +13,7 @@ use quorate_proto::pauses::PauseScope;
 use quorate_proto::question::Offer;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
 use quorate_statemachine::catalog::read as catalog;
@@ -187,7 +188,8 @@ impl Api {
         }
         let starter = Some(run.started_by.as_str());
         let scopes = self.read(GroupId::Catalog, |state| pauses::concerning(state, org, &run.process, starter)).await?;
-        Ok(scopes.iter().map(PauseScope::sentence).collect())
+        let blocked = self.block_reason_of(org, &run.process).await?.map(BlockReason::sentence);
+        Ok(scopes.iter().map(PauseScope::sentence).chain(blocked).collect())
     }
 
     async fn open_run(&self, reader: &Caller, run: &Run) -> Result<OpenRun, Refusal> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
-use quorate_proto::limits::{Clearance, CounterId, CounterPlace, LimitUse, Obstacle, Reserve, limit_name};
+use quorate_proto::limits::{Clearance, CounterId, CounterPlace, LimitUse, Needs, Obstacle, Reserve, limit_name};
 use quorate_proto::shard::{Action, ShardCommand, Token};
 use quorate_proto::tools::CallEntry;
 use quorate_proto::{Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, Reply};
@@ -23,7 +23,7 @@ use crate::api::envelope::{retry, storage_error};
 use crate::api::lists::query::QUERY_LIMIT;
 
 /// Longer than an election, and short enough to answer the call in its own time limit.
-const CLEARANCE_TIME: Duration = Duration::from_secs(5);
+const RESERVATION_TIME: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 pub(super) const UNEXPECTED: &str = "unexpected answer of the shard";
 
@@ -38,7 +38,10 @@ impl Api {
     ) -> Result<CallEntry, Refusal> {
         let is_action = matches!(entry, CallEntry::BeginAction { .. });
         let is_call = matches!(entry, CallEntry::Begin(_) | CallEntry::BeginInTry(..) | CallEntry::BeginWithSchema(..));
-        let announcer = self.announcer.as_ref();
+        if is_action || is_call {
+            self.note_effect();
+        }
+        let announcer = self.announcer.as_ref().filter(|announcer| announcer.stores.exist());
         if !(is_action || (is_call && announcer.is_some())) || self.groups.feature_level() < FeatureLevels::LIMITS {
             return Ok(entry);
         }
@@ -64,18 +67,24 @@ impl Api {
         let level = feature_level(&state).map_err(|e| storage_error(&e))?;
         drop(state);
 
-        let (now, deadline) = (self.clock.now(), Instant::now() + CLEARANCE_TIME);
-        let reservations = clearance.needs.reservations.iter().map(|wanted| self.reserve(wanted, level, deadline));
-        let announcements = announcer.into_iter().flat_map(|announcer| {
-            clearance.needs.announcements.iter().map(move |wanted| announcer.announce(wanted, now, deadline))
-        });
-        let (reservations, announcements): (Vec<_>, Vec<_>) = (reservations.collect(), announcements.collect());
-        let (in_counters, in_store) = join(join_all(reservations), join_all(announcements)).await;
-        clearance.obstacles = in_counters.into_iter().chain(in_store).flatten().collect();
-        // The claim of an action has no work to lose, but that of another call may.
-        if !is_action && clearance.obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::Unreachable(_))) {
-            return Err(retry("the call cannot be announced, since the store of the backup does not answer"));
-        }
+        let Needs { reservations, announcements } = &clearance.needs;
+        let deadline = Instant::now() + RESERVATION_TIME;
+        let reserved: Vec<_> = reservations.iter().map(|wanted| self.reserve(wanted, level, deadline)).collect();
+        let stored = async {
+            let Some(announcer) = announcer else { return Ok(Vec::new()) };
+            announcer.announce(announcements, self.clock.now()).await
+        };
+        let (in_counters, in_stores) = join(join_all(reserved), stored).await;
+        let in_stores = match in_stores {
+            Ok(foreign) => foreign,
+            // The claim of an action has no work to lose, but that of another call may.
+            Err(reason) if !is_action => {
+                return Err(retry(&format!("the call cannot be announced, since {}", reason.cause())));
+            }
+            Err(reason) if level >= FeatureLevels::STORES => vec![Obstacle::Unreachable(reason.for_agents())],
+            Err(_) => vec![Obstacle::Unreachable("The store of the backup".to_owned())],
+        };
+        clearance.obstacles = in_counters.into_iter().flatten().chain(in_stores).collect();
         Ok(wrap(&clearance))
     }
 
@@ -99,6 +108,9 @@ impl Api {
                 Some(Obstacle::FullCounter(wanted.id.counter.clone(), full))
             }
             Ok(Reply::CounterFull(full)) => Some(Obstacle::Full(name.to_owned(), full)),
+            Ok(_) | Err(_) if level >= FeatureLevels::STORES => {
+                Some(Obstacle::Unreachable(format!("The shard that counts the limit {name} does not answer.")))
+            }
             Ok(_) | Err(_) => Some(Obstacle::Unreachable(format!("The shard that counts the limit {name}"))),
         }
     }

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
 use quorate_proto::Refusal;
-use quorate_raft::groups::Authority;
+use quorate_raft::blocker::Waiting;
 
 use super::keys::{Key, KeyUse};
 use crate::api::Api;
@@ -35,9 +35,10 @@ impl Api {
         at: Timestamp,
         lease_end: Timestamp,
     ) -> Result<String, Refusal> {
-        if self.groups.authority() != Authority::Confirmed && !self.is_copy() {
-            return Err(retry("this node signs no receipts, since another cluster may have replaced its own"));
+        if let Some(blocker) = self.groups.authority().stops(Waiting::Effects) {
+            return Err(retry(&format!("this node signs no receipts, since {}", blocker.reason.cause())));
         }
+        self.note_effect();
         // The node has read the key ring for the claim's token.
         let key = signing_key(&self.key_ring.of_age(KEY_AGE_MIN, at).ok_or_else(|| retry("no signing key"))?);
         let expires = lease_end.min(at.plus(LIFE_MAX));

@@ -3,32 +3,29 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
-use agentprocess::time::Timestamp;
 use futures_util::StreamExt as _;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
-use object_store::throttle::{ThrottleConfig, ThrottledStore};
 use quorate_env::object_storage::OpenStore;
 use quorate_proto::GroupId;
-use quorate_proto::limits::Announcement;
+use quorate_proto::tools::CallAnswer;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
-use tokio::time::Instant;
 
 use super::action_limits::{ONCE, Payouts, assert_has};
 use super::action_skips::{PROTECTED, requester};
 use super::actions::{ABOVE_100, amount, rule, start};
-use super::server::{TestServer, at, caller, text, wait};
+use super::outcomes::settle;
+use super::server::{TestServer, at, text, wait};
 use super::tool_calls::{RIGHT, Refund, assert_refused, tools};
 use crate::announce::Announcer;
 
-const FOREIGN: &str = "Another cluster, such as this one before a restore, was about to make";
+pub(super) const UNKNOWN: &str = "The outcome of a call of shop/refund is unknown.";
 
 #[derive(Default)]
 pub(super) struct Store {
-    objects: Arc<InMemory>,
+    pub(super) objects: Arc<InMemory>,
     is_down: Arc<AtomicBool>,
 }
 
@@ -46,7 +43,7 @@ impl Store {
         TestServer { api: Arc::new(api), ..server }
     }
 
-    fn count(&self) -> usize {
+    pub(super) fn count(&self) -> usize {
         wait(self.objects.list(None).count())
     }
 }
@@ -70,14 +67,14 @@ fn only_one_history_makes_a_call_unasked() {
     assert_eq!((run.attempt("not_made").as_str(), store.count()), ("begins", 1));
 
     for other in [&in_new, &in_third] {
-        assert_has(&other.attempt("done"), &format!("{FOREIGN} this call at"));
-        assert_eq!(other.allow_as(&caller("olga")), "");
+        assert_has(&other.attempt("done"), UNKNOWN);
+        settle(other, "olga", 1, CallAnswer::NotHappened).unwrap();
     }
     assert_eq!(in_new.attempt("done"), "begins");
     // Neither the other person nor the old cluster knew of that call.
-    assert_has(&in_third.attempt("done"), FOREIGN);
+    assert_has(&in_third.attempt("done"), UNKNOWN);
     old.advance(60);
-    assert_has(&run.attempt("done"), FOREIGN);
+    assert_has(&run.attempt("done"), UNKNOWN);
 }
 
 #[test]
@@ -91,9 +88,9 @@ fn the_requester_of_a_protected_run_cannot_have_an_announced_call_repeated() {
     let in_new = restored(&run, &new);
     run.make(&run.claim("pay"), 1, "done", "");
 
-    assert_has(&in_new.stopped_at(&in_new.claim("pay"), 1), FOREIGN);
+    assert_has(&in_new.stopped_at(&in_new.claim("pay"), 1), UNKNOWN);
     assert_has(&in_new.allow_as(&requester()), "its process is protected");
-    assert_eq!(in_new.skip_as(&caller("olga")), "");
+    settle(&in_new, "olga", 1, CallAnswer::Skip).unwrap();
     in_new.make(&in_new.claim("pay"), 2, "done", "");
     assert_eq!(in_new.states(), ["skipped", "done"]);
 }
@@ -114,7 +111,7 @@ fn an_action_waits_while_the_store_is_down_unless_its_rule_opts_out() {
     let [server, other] = ["one", "other"].map(|id| store.cluster(id));
     store.is_down.store(true, Relaxed);
     let run = Payouts::new(&server, "receipt: false").via("pay", r#""amount":48"#);
-    assert_eq!(run.attempt("done"), "The call of shop/refund waits. The store of the backup does not answer.");
+    assert_has(&run.attempt("done"), "The call of shop/refund waits. The reason is store_fails: ");
     assert_eq!(run.states(), ["open"]);
     assert_eq!(Payouts::new(&other, "announce: false").pay(r#""amount":48"#), "begins");
     store.is_down.store(false, Relaxed);
@@ -139,28 +136,8 @@ fn older_rules_opt_in() {
         assert_eq!(store.count(), objects);
         if objects > 0 {
             assert_refused(&other.pay(&other.claim("pay"), RIGHT), "Another cluster has announced it");
-            assert_eq!(other.allow_as(&caller("olga")), "");
+            settle(&other, "olga", 1, CallAnswer::NotHappened).unwrap();
         }
         assert!(at(&other.pay(&other.claim("pay"), RIGHT), "data.key").is_some());
-    }
-}
-
-/// Each request takes a second of the paused clock.
-#[tokio::test(start_paused = true)]
-async fn a_new_call_takes_one_request() {
-    let second = Duration::from_secs(1);
-    let config = ThrottleConfig {
-        wait_get_per_call: second,
-        wait_put_per_call: second,
-        wait_list_per_call: second,
-        ..ThrottleConfig::default()
-    };
-    let store: Arc<dyn ObjectStore> = Arc::new(ThrottledStore::new(InMemory::new(), config));
-    let open: OpenStore = Arc::new(move |_| Box::pin(std::future::ready(Ok(Arc::clone(&store)))));
-    let announcer = Announcer::new(open, "s3://backup".to_owned(), "one".to_owned());
-    for (name, requests) in [("a1", 1), ("b2", 1), ("a1", 3)] {
-        let (wanted, start) = (Announcement { name: name.to_owned(), number: 0 }, Instant::now());
-        assert_eq!(announcer.announce(&wanted, Timestamp(0), start + 10 * second).await, None);
-        assert_eq!(start.elapsed().as_secs(), requests, "{name}");
     }
 }

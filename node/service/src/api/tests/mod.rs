@@ -7,6 +7,7 @@ mod action_notices;
 mod action_record;
 mod action_skips;
 mod actions;
+mod announced_calls;
 mod announcements;
 mod arguments;
 mod audit;

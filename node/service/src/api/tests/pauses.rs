@@ -9,6 +9,7 @@ use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Caller, FeatureLevels, GroupId, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
+use quorate_statemachine::catalog::divergence::Divergence;
 use quorate_statemachine::catalog::{self, protections};
 use quorate_statemachine::shard::keys::Tag;
 use quorate_statemachine::shard::pauses::install::{self, WOKEN_PER_ENTRY_MAX};
@@ -302,10 +303,33 @@ fn a_restore_pauses_again_and_resumes_nothing() {
     server.pause(&PauseScope::Organization);
 
     let (later, mut list) = (server.groups.store(GroupId::Catalog), UndoneList::default());
-    protections::apply_again(&mut restored, &later, quorate_model::bindings::stricter, &mut list).unwrap();
+    protections::apply_again(&mut restored, &later, &Divergence::Later, quorate_model::bindings::stricter, &mut list)
+        .unwrap();
     assert_eq!(list.items[0].text, "paused the writes of the organization");
     for missing in catalog::pauses::missing(&restored, &shard).unwrap() {
         install::store_copy(&mut shard, &missing).unwrap();
     }
     assert_eq!(shard::pauses::get(&shard, "demo").unwrap().scopes, [PauseScope::Organization, agent("a1")].into());
+}
+
+#[test]
+fn a_restore_repeats_only_the_pauses_that_a_relative_has_added() {
+    let server = TestServer::new();
+    server.pause(&agent("a1"));
+    let groups = server.groups.shards().groups().chain([GroupId::Catalog]);
+    let shared: Vec<_> = groups.map(|group| (group, server.groups.store(group))).collect();
+    server.advance(1);
+    server.resume(&agent("a1"));
+    let mut restored = server.groups.store(GroupId::Catalog);
+    for (group, rows) in shared {
+        server.groups.set_store(group, rows);
+    }
+    server.pause(&agent("a2"));
+    let sibling = server.groups.store(GroupId::Catalog);
+
+    let acts = Divergence::of_relative(&restored, &sibling).unwrap();
+    let mut list = UndoneList::default();
+    protections::apply_again(&mut restored, &sibling, &acts, quorate_model::bindings::stricter, &mut list).unwrap();
+    let texts: Vec<_> = list.items.into_iter().map(|item| item.text).collect();
+    assert_eq!(texts, [format!("paused the writes of {}", agent("a2"))]);
 }

@@ -42,7 +42,7 @@ pub(super) fn restore(server: &TestServer, early: &[MemoryStore], keeps_protecti
     comparison
 }
 
-fn table(server: &TestServer, who: &str) -> Vec<RestoredRun> {
+pub(super) fn table(server: &TestServer, who: &str) -> Vec<RestoredRun> {
     let (mut query, mut runs) = (RestoredQuery { limit: Some(2), ..RestoredQuery::default() }, Vec::new());
     loop {
         let page = wait(server.api.restored_runs(&caller(who), &query)).unwrap();
@@ -54,7 +54,7 @@ fn table(server: &TestServer, who: &str) -> Vec<RestoredRun> {
     }
 }
 
-fn confirm<G: TestGroups>(refund: &Refund<'_, G>, who: &str) -> Result<(), Refusal> {
+pub(super) fn confirm<G: TestGroups>(refund: &Refund<'_, G>, who: &str) -> Result<(), Refusal> {
     let (run, id) = (refund.run.parse().unwrap(), ChangeId { request: [refund.next_request(); 16], body: [81; 16] });
     wait(refund.server.api.repair_run(&caller(who), id, run, Action::Confirm { run, note: "Checked.".to_owned() }))
 }

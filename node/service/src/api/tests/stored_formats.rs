@@ -437,6 +437,12 @@ fn write_restore_samples(server: &RaftServer) {
     }
     let (webhook, command) = (WebhookId::new(&org, "gated", "erp"), Box::new(WebhookCommand::SkipEnd { run }));
     propose(GROUPS[1], Command::Shard(ShardCommand::Webhook { webhook, command }));
+    let used = quorate_proto::stores::StoreChange::Use { url: "s3://backup".to_owned(), mark: "5f".to_owned() };
+    let change = Box::new(quorate_proto::codec::Named(used));
+    propose(
+        GROUPS[0],
+        Command::Catalog(CatalogCommand::ChangeStores { org: String::new(), by: String::new(), change }),
+    );
     propose(GROUPS[0], Command::Catalog(CatalogCommand::SkipUndone { org, by: "olga".to_owned(), items: [1].into() }));
 }
 

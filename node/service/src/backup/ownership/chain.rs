@@ -4,6 +4,9 @@
 //! .quorate-owner      the first cluster; release 0.3.0 knows only this object, and overwrites it
 //! .quorate-owner-1    {"challenge": {"cluster": "B", "replaced": ["A"]}}    B was restored from A, and asks whether A runs
 //! .quorate-owner-2    {"takeover": {"cluster": "B", "replaced": ["A"]}}     or {"answer": {"cluster": "A"}}, whichever is first
+//! .quorate-owner-3    {"uses": {"cluster": "B", "url": "s3://new", …}}      B announces its calls in another store
+//! .quorate-owner-4    {"acted": {"cluster": "B"}}                           or {"undo": {"cluster": "A", …}}, whichever is first
+//! calls/mark          a random text, which is lost together with the announcements
 //! ```
 //!
 //! The numbered objects are the *links*. Each is created only if it does not exist, and never changes. So all clusters see the same
@@ -12,14 +15,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context as _, anyhow};
+use futures_util::future::try_join3;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload};
+use quorate_env::object_storage::{OpenStore, promptly, read_small};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
+use crate::backup::contract::may_lack_create_only;
+
+pub(super) const MARK: &str = "calls/mark";
+const MARK_BYTES: usize = 16;
 const FIRST: &str = ".quorate-owner";
-const OVERWRITE_TIMEOUT: Duration = Duration::from_secs(2);
+const OVERWRITE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The content of [`FIRST`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -43,6 +53,22 @@ pub(super) enum Link {
     Takeover {
         cluster: String,
         replaced: Vec<String>,
+        /// Whether the cluster creates [`Self::Acted`] before it acts. Release 0.4.0 does not.
+        #[serde(default, rename = "canBeUndone")]
+        can_be_undone: bool,
+    },
+    Uses {
+        cluster: String,
+        url: String,
+        mark: Option<String>,
+    },
+    Acted {
+        cluster: String,
+    },
+    /// The takeovers of the clusters in `replaced` no longer count.
+    Undo {
+        cluster: String,
+        replaced: Vec<String>,
     },
     /// It is damaged, or from a later release.
     #[default]
@@ -50,27 +76,46 @@ pub(super) enum Link {
 }
 
 /// What was read of one store.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Chain {
     pub(super) first: Option<OwnerFile>,
     pub(super) links: Vec<Link>,
+    /// Only a store with announcements has a mark.
+    pub(super) reads_mark: bool,
+    pub(super) mark: Option<String>,
 }
 
 pub(super) type Store = Arc<dyn ObjectStore>;
 
 impl Chain {
-    /// Reads the links that are new. Keeps them if it is cancelled.
+    /// Reads the links that are new. Without any, its requests are all sent at once.
     pub(super) async fn update(&mut self, store: &dyn ObjectStore) -> Result<(), Error> {
-        let first = read(store, &FIRST.into()).await?;
-        if first.is_none() && self.first.is_some() {
-            // Somebody has emptied the store.
-            self.links.clear();
-        }
+        let mark = async { if self.reads_mark { read_mark(store).await } else { Ok(None) } };
+        let (first, mark, mut next) =
+            try_join3(read(store, &FIRST.into()), mark, read(store, &self.next_path())).await?;
+        let is_emptied = (self.first.is_some() && first.is_none()) || (self.mark.is_some() && self.mark != mark);
         self.first = first;
-        while let Some(link) = read(store, &self.next_path()).await? {
+        self.mark = mark;
+        if is_emptied {
+            self.links.clear();
+            next = read(store, &self.next_path()).await?;
+        }
+        while let Some(link) = next {
             self.links.push(link);
+            next = read(store, &self.next_path()).await?;
         }
         Ok(())
+    }
+
+    /// Gives the store a mark if it has none.
+    pub(super) async fn ensure_mark(&mut self, store: &dyn ObjectStore) -> anyhow::Result<String> {
+        if self.mark.is_none() {
+            let mut random = [0; MARK_BYTES];
+            quorate_env::random::fill(&mut random).map_err(|error| anyhow!(error))?;
+            create(store, &MARK.into(), agentprocess::hex(&random).into()).await?;
+            self.mark = read_mark(store).await?;
+        }
+        self.mark.clone().with_context(|| format!("it does not keep {MARK}"))
     }
 
     fn next_path(&self) -> Path {
@@ -85,12 +130,38 @@ impl Chain {
 
     /// Each cluster that has owned the store, with those that it has replaced.
     fn owners(&self) -> impl Iterator<Item = (&String, &Vec<String>)> {
-        let takeovers = self.links.iter().filter_map(|link| match link {
-            Link::Takeover { cluster, replaced } => Some((cluster, replaced)),
-            Link::Challenge { .. } | Link::Answer { .. } | Link::Unreadable => None,
+        let takeovers = self.links.iter().filter_map(|link| {
+            let (Link::Takeover { cluster, replaced, .. } | Link::Undo { cluster, replaced }) = link else {
+                return None;
+            };
+            Some((cluster, replaced))
         });
         let first = self.first.iter().filter(|first| !first.cluster.is_empty());
-        first.map(|first| (&first.cluster, &first.replaced)).chain(takeovers)
+        let all = first.map(|first| (&first.cluster, &first.replaced)).chain(takeovers);
+        all.filter(|(cluster, _)| !self.is_undone(cluster))
+    }
+
+    pub(super) fn is_undone(&self, id: &str) -> bool {
+        self.links
+            .iter()
+            .any(|link| matches!(link, Link::Undo { replaced, .. } if replaced.iter().any(|own| own == id)))
+    }
+
+    pub(super) fn has_acted(&self, id: &str) -> bool {
+        self.links.iter().any(|link| matches!(link, Link::Acted { cluster } if cluster == id))
+    }
+
+    pub(super) fn can_undo(&self, id: &str) -> bool {
+        let is_own = |link: &Link| matches!(link, Link::Takeover { cluster, can_be_undone: true, .. } if cluster == id);
+        self.links.iter().any(is_own) && !self.has_acted(id)
+    }
+
+    /// The other stores in which these clusters announce calls, each with its mark. An undone cluster has made no call.
+    pub(super) fn stores_of<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = (&'a String, Option<&'a String>)> {
+        self.links.iter().filter_map(|link| {
+            let Link::Uses { cluster, url, mark } = link else { return None };
+            (ids.contains(cluster) && !self.is_undone(cluster)).then_some((url, mark.as_ref()))
+        })
     }
 
     /// The first cluster, or its last successor. Unrelated clusters can share the store.
@@ -103,8 +174,8 @@ impl Chain {
         self.owners().any(|(owner, _)| owner == cluster)
     }
 
-    pub(super) fn successor_of(&self, cluster: &str) -> Option<&String> {
-        self.owners().find(|(_, replaced)| replaced.iter().any(|id| id == cluster)).map(|(owner, _)| owner)
+    pub(super) fn successors_of<'a>(&'a self, cluster: &'a str) -> impl Iterator<Item = &'a String> {
+        self.owners().filter(move |(_, replaced)| replaced.iter().any(|id| id == cluster)).map(|(owner, _)| owner)
     }
 
     /// The cluster that waits for an answer of `cluster`.
@@ -132,32 +203,36 @@ impl Chain {
     pub(super) fn answer_to(&self, challenger: &str) -> Option<&String> {
         let is_own = |link: &Link| matches!(link, Link::Challenge { cluster, .. } if cluster == challenger);
         let since = self.links.iter().position(is_own)?;
-        self.links[since..].iter().rev().find_map(|link| match link {
-            Link::Answer { cluster } => Some(cluster),
-            Link::Challenge { .. } | Link::Takeover { .. } | Link::Unreadable => None,
+        self.links[since..].iter().rev().find_map(|link| {
+            let Link::Answer { cluster } = link else { return None };
+            Some(cluster)
         })
     }
 }
 
+pub(super) async fn open(open_store: &OpenStore, url: &str) -> anyhow::Result<Store> {
+    promptly(async { Ok(open_store(url.to_owned()).await) }).await?
+}
+
+pub(super) async fn read_mark(store: &dyn ObjectStore) -> Result<Option<String>, Error> {
+    let content = read_small(store, &MARK.into()).await?;
+    Ok(content.map(|bytes| bytes.into_iter().take(2 * MARK_BYTES).map(char::from).collect()))
+}
+
 /// An object that cannot be parsed has the default value.
 async fn read<T: DeserializeOwned + Default>(store: &dyn ObjectStore, path: &Path) -> Result<Option<T>, Error> {
-    match async { store.get(path).await?.bytes().await }.await {
-        Err(Error::NotFound { .. }) => Ok(None),
-        bytes => Ok(Some(serde_json::from_slice(&bytes?).unwrap_or_default())),
-    }
+    Ok(read_small(store, path).await?.map(|bytes| serde_json::from_slice(&bytes).unwrap_or_default()))
 }
 
 /// Does nothing if the object exists.
 async fn create(store: &dyn ObjectStore, path: &Path, content: PutPayload) -> Result<(), Error> {
-    match store.put_opts(path, content.clone(), PutMode::Create.into()).await {
+    match promptly(store.put_opts(path, content.clone(), PutMode::Create.into())).await {
         Ok(_) | Err(Error::AlreadyExists { .. }) => Ok(()),
-        // The store has no create-only writes, or the folder has no hard links. `quorate doctor` reports that.
-        Err(Error::NotImplemented { .. } | Error::Generic { store: "LocalFileSystem", .. }) => {
-            match store.head(path).await {
-                Err(Error::NotFound { .. }) => store.put(path, content).await.map(drop),
-                found => found.map(drop),
-            }
-        }
+        // The test of the store reports that.
+        Err(error) if may_lack_create_only(&error) => match read_small(store, path).await? {
+            None => promptly(store.put(path, content)).await.map(drop),
+            Some(_) => Ok(()),
+        },
         Err(error) => Err(error),
     }
 }

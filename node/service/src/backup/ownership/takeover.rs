@@ -1,36 +1,51 @@
-//! The release of a restored cluster takes over its stores, and the store that it was restored from.
+//! The release of a restored cluster takes over the stores of its settings and of its history.
 //!
-//! The takeover link is what ends the old cluster's right to act, whether that cluster runs or not. The challenge before it only protects
-//! a running cluster from a mistake, such as a forgotten `--copy`. Its silence proves nothing, so it never outweighs a sign that the old
-//! cluster has run after the restore: only an operator can accept that.
+//! The takeover link is what ends the old cluster's right to act, whether that cluster runs or not. Two questions before it protect a
+//! running cluster from a mistake, such as a forgotten `--copy`: a challenge in the store, and a request to its address. Silence proves
+//! nothing, so an operator must then name the cluster.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all, try_join};
+use quorate_env::object_storage::error_text;
+use quorate_env::other_cluster::Presence;
+use quorate_proto::stores::{History, KnownStore, StoreChange, store_key};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::catalog::held::SourceRow;
 use tokio::time::{sleep, timeout};
 
 use super::chain::{Chain, Link, OwnerFile, Store, create_first, overwrite_first};
-use super::{CHECK_TIMEOUT, Stores};
-use crate::backup::{Storage, StorageError};
+use super::family::learn;
+use super::{Role, Stores};
+use crate::backup::{GroupProgress, Storage};
 
-/// More than the interval and the time-out of a check.
+/// More than the lease of a running cluster.
 const CHALLENGE_TIME: Duration = Duration::from_secs(6);
-/// For each of the three steps. All of them end before the 30 seconds of a client.
-const STEP_TIMEOUT: Duration = Duration::from_secs(7);
+/// For each of the four steps. All of them end within the minute that a command waits.
+const STEP_TIMEOUT: Duration = Duration::from_secs(13);
+const COMPARE_TIMEOUT: Duration = Duration::from_secs(4);
 const ACCEPT: &str = "quorate cluster release --accept-data-loss";
 
 pub struct Takeover {
-    pub ancestors: Vec<String>,
     pub source: Option<SourceRow>,
-    /// Goes on although the old cluster has run after the restore, or a source outside the settings fails.
-    pub accepts_data_loss: bool,
+    pub consent: Consent,
 }
 
-/// An old cluster runs, or has run. Other errors are those of a store.
+/// What the operator has stated.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Consent {
+    #[default]
+    None,
+    /// The cluster with this id is stopped, although its address does not prove that.
+    Replaces(String),
+    /// Goes on although an old cluster is silent or has run after the restore. Also [waives](Attempt::may_waive) stores.
+    DataLoss,
+}
+
+/// Other errors are those of a store.
 #[derive(Debug, thiserror::Error)]
 enum Objection {
     #[error(
@@ -43,6 +58,16 @@ enum Objection {
          restore again. To give up those writes: {ACCEPT}"
     )]
     HasRun(String),
+    #[error(
+        "cluster {cluster} may still run, since {address} gives no clear answer ({error}). The release would stop it. For a rehearsal, \
+         restore again with --copy. If it is lost or stopped, repeat the command with: --replaces {cluster}"
+    )]
+    Silent { cluster: String, address: String, error: String },
+    #[error(
+        "it was emptied or exchanged, so calls of the old cluster could be made a second time. Bring its objects back. To accept \
+         that: {ACCEPT}"
+    )]
+    Emptied,
     #[error("cluster {0} has taken it over from this one")]
     Replaced(String),
     #[error("another restored cluster is taking it over, too; stop one of them, and try again")]
@@ -53,95 +78,151 @@ enum Objection {
 struct Attempt<'a> {
     stores: &'a Stores,
     takeover: &'a Takeover,
-    url: &'a str,
-    /// `None` for a source that is in no setting.
-    setting: Option<&'a str>,
-    /// `None` if there is nothing left to do.
+    url: String,
+    role: Role,
+    /// `None` if it is left out.
     store: Option<Store>,
     chain: Chain,
+    has_answered: bool,
+    is_waived: bool,
     /// Whether a cluster of release 0.3.0 can see the challenge.
     has_challenged_first: bool,
 }
 
 #[derive(Clone, Copy)]
 enum Step {
+    Read,
     Challenge,
     Check,
     Commit,
 }
 
 impl Stores {
-    /// Changes no owner while an old cluster objects in any store.
-    pub async fn take_over(&self, takeover: &Takeover) -> Result<(), Refusal> {
-        let own = self.urls.iter().map(|(setting, url)| (url.as_str(), Some(setting.as_str())));
-        let source = takeover.source.iter().filter(|source| self.urls.values().all(|url| *url != source.url));
-        let attempt = |(url, setting)| Attempt {
-            stores: self,
-            takeover,
-            url,
-            setting,
-            store: None,
-            chain: Chain::default(),
-            has_challenged_first: false,
-        };
-        let mut attempts: Vec<_> = own.chain(source.map(|source| (source.url.as_str(), None))).map(attempt).collect();
-        run_all(&mut attempts, Step::Challenge).await?;
+    /// Changes no owner while an old cluster objects in any store. Returns what the history must have before the cluster acts.
+    pub async fn take_over(&self, takeover: &Takeover) -> Result<Vec<StoreChange>, Refusal> {
+        let mut history = self.refresh();
+        // A restore by an earlier release has left no history.
+        if let Some(source) = &takeover.source {
+            history.stores.entry(store_key(&source.url)).or_insert(KnownStore::Needed { mark: None });
+        }
+        let mut attempts = self.read_all(takeover, &mut history).await?;
+        run_all(&mut attempts, Step::Challenge, &history).await?;
         // Only release 0.2.0 and earlier ones leave a store without an owner, and they answer no challenge.
-        if attempts.iter().any(|attempt| attempt.store.is_some() && attempt.chain.owner().is_some()) {
+        if attempts.iter().any(|attempt| attempt.is_open() && (attempt.chain.owner().is_some() || attempt.is_waived)) {
             sleep(CHALLENGE_TIME).await;
         }
-        run_all(&mut attempts, Step::Check).await?;
-        run_all(&mut attempts, Step::Commit).await
+        run_all(&mut attempts, Step::Check, &history).await?;
+        run_all(&mut attempts, Step::Commit, &history).await?;
+        let mut changes = vec![StoreChange::Replace { clusters: history.replaced.clone() }];
+        changes.extend(attempts.iter().flat_map(|attempt| attempt.changes(&history)));
+        Ok(changes)
+    }
+
+    /// Also reads the stores that a chain names, and adds them to the history.
+    async fn read_all<'a>(
+        &'a self,
+        takeover: &'a Takeover,
+        history: &mut History,
+    ) -> Result<Vec<Attempt<'a>>, Refusal> {
+        let mut attempts: Vec<Attempt> = Vec::new();
+        loop {
+            let mut roles = self.roles(history);
+            roles.retain(|url, _| attempts.iter().all(|attempt| attempt.url != *url));
+            if roles.is_empty() {
+                return Ok(attempts);
+            }
+            let mut more: Vec<_> =
+                roles.into_iter().map(|(url, role)| Attempt::new(self, takeover, url, role)).collect();
+            run_all(&mut more, Step::Read, history).await?;
+            for attempt in more {
+                learn(history, &attempt.chain);
+                attempts.push(attempt);
+            }
+            history.replaced.remove(&self.cluster);
+        }
     }
 
     /// Says so if the backup of the old cluster has more than the restore has seen. `None` also if its store does not answer.
     pub async fn later_backup(&self, source: &SourceRow) -> Option<String> {
-        let compared = async { self.compare((self.open_store)(source.url.clone()).await.ok()?, source).await.ok()? };
-        timeout(CHECK_TIMEOUT, compared).await.ok()?
+        let progress = async {
+            let store = (self.open_store)(source.url.clone()).await.ok()?;
+            self.backup_of(&source.cluster, &store).progress().await.ok()
+        };
+        later_than(source, &timeout(COMPARE_TIMEOUT, progress).await.ok()??)
     }
 
-    async fn compare(&self, store: Store, source: &SourceRow) -> Result<Option<String>, StorageError> {
-        let progress = Storage::new(store, Arc::clone(&self.seal), source.cluster.clone()).progress().await?;
-        let later = progress.iter().filter(|now| source.stored.get(&now.group) < Some(&(now.index, now.through)));
-        let until = later.map(|group| group.through).max();
-        Ok(until.map(|until| format!("cluster {} has run after the restore, at least until {until}", source.cluster)))
+    fn backup_of(&self, cluster: &str, store: &Store) -> Storage {
+        Storage::new(Arc::clone(store), Arc::clone(&self.seal), cluster.to_owned())
     }
 }
 
-async fn run_all(attempts: &mut [Attempt<'_>], step: Step) -> Result<(), Refusal> {
-    let failures = join_all(attempts.iter_mut().map(|attempt| attempt.run(step))).await;
+fn later_than(source: &SourceRow, progress: &[GroupProgress]) -> Option<String> {
+    let later = progress.iter().filter(|now| source.stored.get(&now.group) < Some(&(now.index, now.through)));
+    let until = later.map(|group| group.through).max()?;
+    Some(format!("cluster {} has run after the restore, at least until {until}", source.cluster))
+}
+
+async fn run_all(attempts: &mut [Attempt<'_>], step: Step, history: &History) -> Result<(), Refusal> {
+    let failures = join_all(attempts.iter_mut().map(|attempt| attempt.run(step, history))).await;
     let Some(why) = failures.into_iter().find_map(Result::err) else { return Ok(()) };
     Err(Refusal::new(Code::Conflict, format!("The cluster stays held, because it cannot take over {why}.")))
 }
 
-impl Attempt<'_> {
-    async fn run(&mut self, step: Step) -> Result<(), String> {
+impl<'a> Attempt<'a> {
+    fn new(stores: &'a Stores, takeover: &'a Takeover, url: String, role: Role) -> Self {
+        let chain = stores.known_chain(&url, role);
+        Self {
+            stores,
+            takeover,
+            url,
+            role,
+            store: None,
+            chain,
+            has_answered: false,
+            is_waived: false,
+            has_challenged_first: false,
+        }
+    }
+
+    async fn run(&mut self, step: Step, history: &History) -> Result<(), String> {
+        let replaced = Vec::from_iter(history.replaced.iter().cloned());
         let done = timeout(STEP_TIMEOUT, async {
             match (step, self.store.clone()) {
-                (Step::Challenge, _) => self.challenge().await,
-                (Step::Check, Some(store)) => self.check(store).await,
-                (Step::Commit, Some(store)) => self.commit(store).await,
-                (Step::Check | Step::Commit, None) => Ok(()),
+                (Step::Read, _) => self.read(history).await,
+                (Step::Challenge, Some(store)) if self.is_open() => self.challenge(store, replaced).await,
+                (Step::Check, Some(store)) if self.is_open() => self.check(store, &replaced).await,
+                (Step::Commit, Some(store)) => self.commit(store, replaced).await,
+                (Step::Challenge | Step::Check | Step::Commit, _) => Ok(()),
             }
         });
         let silent = |_| Err(anyhow!("it does not answer"));
         let Err(error) = done.await.unwrap_or_else(silent) else { return Ok(()) };
-        let url = self.url;
-        match (self.setting, error.is::<Objection>()) {
-            (Some(setting), true) => Err(format!("the store in {setting}: {error}")),
-            (Some(setting), false) => {
-                Err(format!("the store in {setting}: {error:#}. Repair it, or correct the settings"))
-            }
-            (None, true) => Err(format!("{url}, which it was restored from: {error}")),
-            (None, false) if self.takeover.accepts_data_loss => {
-                tracing::warn!(url, error = format!("{error:#}"), "left out the store that the restore has read");
-                self.store = None;
-                Ok(())
-            }
-            (None, false) => Err(format!(
-                "{url}, which it was restored from: {error:#}. Let this node read and write there. For staging, restore again with \
-                 --copy. If that store is gone, and its cluster cannot come back: {ACCEPT}"
-            )),
+        let is_in_settings = self.stores.setting_of(&self.url).is_some();
+        if error.is::<Objection>() {
+            return Err(format!("{}: {error}", self.name()));
+        }
+        if history.is_waived(&self.url) || (!is_in_settings && self.may_waive()) {
+            tracing::warn!(url = self.url, error = error_text(error), "the release leaves out a store");
+            self.store = None;
+            self.is_waived = true;
+            return Ok(());
+        }
+        let advice = if is_in_settings {
+            "Repair it, or correct the settings".to_owned()
+        } else {
+            format!(
+                "Let this node read and write there. For staging, restore again with --copy. If that store is gone, the calls that it \
+                 has announced can be made a second time. To accept that: {ACCEPT}"
+            )
+        };
+        Err(format!("{}: {}. {advice}", self.name(), error_text(error)))
+    }
+
+    fn name(&self) -> String {
+        match (self.stores.setting_of(&self.url), self.source()) {
+            (Some(setting), _) => format!("the store in {setting}"),
+            (None, Some(_)) => format!("{}, which it was restored from", self.url),
+            (None, None) => format!("{}, which a related cluster has used", self.url),
         }
     }
 
@@ -149,88 +230,170 @@ impl Attempt<'_> {
         &self.stores.cluster
     }
 
+    fn source(&self) -> Option<&'a SourceRow> {
+        self.takeover.source.as_ref().filter(|source| store_key(&source.url) == self.url)
+    }
+
+    fn accepts_data_loss(&self) -> bool {
+        self.takeover.consent == Consent::DataLoss
+    }
+
+    /// Whether it still needs the takeover link.
+    fn is_open(&self) -> bool {
+        self.store.is_some() && !self.chain.was_owned_by(self.cluster())
+    }
+
     fn has_last_word(&self) -> bool {
         matches!(self.chain.links.last(), Some(Link::Challenge { cluster, .. }) if cluster == self.cluster())
     }
 
     /// The first owner, if this cluster replaces it.
-    fn related_first(&self) -> Option<&OwnerFile> {
-        self.chain.first.as_ref().filter(|first| self.replaced().contains(&first.cluster))
+    fn related_first(&self, replaced: &[String]) -> Option<&OwnerFile> {
+        self.chain.first.as_ref().filter(|first| replaced.contains(&first.cluster))
     }
 
-    fn replaced(&self) -> Vec<String> {
-        let mut replaced = self.chain.relatives(&self.takeover.ancestors);
-        replaced.retain(|id| id != self.cluster());
-        replaced
+    /// An operator who gives up the old cluster's writes has not given up a store that fails just now. So the store must have been
+    /// gone since the start, or have stopped a release before. Otherwise it stops this one.
+    fn may_waive(&self) -> bool {
+        let mut findings = self.stores.findings();
+        let has_stopped_release = !findings.stopped_a_release.insert(self.url.clone());
+        let is_gone = !self.has_answered && !findings.of(&self.url).has_answered;
+        self.accepts_data_loss() && (has_stopped_release || is_gone)
     }
 
-    async fn challenge(&mut self) -> anyhow::Result<()> {
-        let store = (self.stores.open_store)(self.url.to_owned()).await?;
+    fn waive_emptied(&mut self, is_allowed: bool) -> Result<(), Objection> {
+        self.is_waived = true;
+        if is_allowed { Ok(()) } else { Err(Objection::Emptied) }
+    }
+
+    async fn read(&mut self, history: &History) -> anyhow::Result<()> {
+        let store = self.stores.open(&self.url).await?;
         self.chain.update(&*store).await?;
-        if let Some(successor) = self.chain.successor_of(self.cluster()) {
+        self.store = Some(store);
+        if let Some(successor) = self.chain.successors_of(self.cluster()).next() {
             bail!(Objection::Replaced(successor.clone()));
         }
-        if self.chain.was_owned_by(self.cluster()) {
+        if history.is_emptied(&self.url, self.chain.mark.as_ref()) {
+            self.waive_emptied(self.may_waive())?;
+        }
+        self.has_answered = true;
+        if self.accepts_data_loss() || !self.is_open() {
             return Ok(());
         }
-        if let Some(old) = self.chain.answer_to(self.cluster()).filter(|_| !self.takeover.accepts_data_loss) {
+        let known = Vec::from_iter(history.replaced.iter().cloned());
+        let relatives = self.chain.relatives(&known);
+        let unseen = relatives.iter().find(|id| !known.contains(id) && self.chain.has_acted(id));
+        if let Some(old) = self.chain.answer_to(self.cluster()).or(unseen) {
             bail!(Objection::HasRun(format!("cluster {old} has run after the restore, and may still run")));
         }
-        if !self.has_last_word() {
-            let challenge = Link::Challenge { cluster: self.cluster().to_owned(), replaced: self.replaced() };
-            self.chain.append(&*store, &challenge).await?;
-        }
-        if let Some(first) = self.related_first() {
-            let challenged = OwnerFile { challenger: Some(self.cluster().to_owned()), ..first.clone() };
-            self.has_challenged_first = overwrite_first(&*store, &challenged).await;
-        }
-        self.store = Some(store);
         Ok(())
     }
 
-    async fn check(&mut self, store: Store) -> anyhow::Result<()> {
+    async fn challenge(&mut self, store: Store, replaced: Vec<String>) -> anyhow::Result<()> {
+        let cluster = self.cluster().to_owned();
+        if !self.has_last_word() {
+            let challenge = Link::Challenge { cluster: cluster.clone(), replaced: replaced.clone() };
+            self.chain.append(&*store, &challenge).await?;
+        }
+        if let Some(first) = self.related_first(&replaced) {
+            let challenged = OwnerFile { challenger: Some(cluster), ..first.clone() };
+            self.has_challenged_first = overwrite_first(&*store, &challenged).await;
+        }
+        Ok(())
+    }
+
+    async fn check(&mut self, store: Store, replaced: &[String]) -> anyhow::Result<()> {
         self.chain.update(&*store).await?;
         if !self.has_last_word() {
             bail!(self.objection());
         }
-        if let Some(first) =
-            self.related_first().filter(|first| self.has_challenged_first && first.challenger.is_none())
-        {
+        let first = self.related_first(replaced).filter(|_| self.has_challenged_first);
+        if let Some(OwnerFile { cluster, challenger: None, .. }) = first.cloned() {
             // Release 0.3.0 answers in this way. The link keeps its answer for the next attempt.
-            let cluster = first.cluster.clone();
             self.chain.append(&*store, &Link::Answer { cluster: cluster.clone() }).await?;
             bail!(Objection::Runs(cluster));
         }
-        let source = self.takeover.source.as_ref().filter(|source| source.url == self.url);
-        if let Some(source) = source.filter(|_| !self.takeover.accepts_data_loss)
-            && let Some(later) = self.stores.compare(store, source).await?
-        {
+        let (silence, is_gone) = try_join(self.ask_old_nodes(&store, replaced), self.compare_source(&store)).await?;
+        if is_gone {
+            self.waive_emptied(self.accepts_data_loss())?;
+        }
+        silence.map_or(Ok(()), |silence| Err(silence.into()))
+    }
+
+    /// Returns whether the backup that the restore has read is gone. That shows an emptied store of a release without marks.
+    async fn compare_source(&self, store: &Store) -> anyhow::Result<bool> {
+        let Some(source) = self.source() else { return Ok(false) };
+        let progress = self.stores.backup_of(&source.cluster, store).progress().await?;
+        if let Some(later) = later_than(source, &progress).filter(|_| !self.accepts_data_loss()) {
             bail!(Objection::HasRun(later));
         }
-        Ok(())
+        Ok(self.chain.first.is_none() && progress.is_empty() && !source.stored.is_empty())
+    }
+
+    /// Fails if a cluster without a successor answers at its address. Returns the objection if the address is silent.
+    async fn ask_old_nodes(&self, store: &Store, replaced: &[String]) -> anyhow::Result<Option<Objection>> {
+        let mut addresses = BTreeSet::new();
+        for cluster in replaced.iter().filter(|_| self.role != Role::Files) {
+            if self.chain.successors_of(cluster).next().is_none() {
+                let of_nodes = self.stores.backup_of(cluster, store).addresses().await?;
+                addresses.extend(of_nodes.into_iter().map(|address| (cluster.clone(), address)));
+            }
+        }
+        let asked: Vec<_> = addresses.iter().map(|(_, address)| (self.stores.ask_cluster)(address.clone())).collect();
+        let mut silence = None;
+        let mut is_named = self.accepts_data_loss();
+        for ((cluster, address), presence) in addresses.into_iter().zip(join_all(asked).await) {
+            is_named |= self.takeover.consent == Consent::Replaces(cluster.clone());
+            match presence {
+                Presence::Cluster(id) if id == cluster => bail!(Objection::Runs(cluster)),
+                Presence::Cluster(_) | Presence::Nobody => {}
+                Presence::Unknown(error) => silence = Some(Objection::Silent { cluster, address, error }),
+            }
+        }
+        Ok(silence.filter(|_| !is_named))
     }
 
     /// After another cluster has created a link.
     fn objection(&self) -> Objection {
-        if let Some(Link::Answer { cluster }) = self.chain.links.last() {
-            return Objection::Runs(cluster.clone());
+        match self.chain.links.last() {
+            Some(Link::Answer { cluster } | Link::Acted { cluster }) => Objection::Runs(cluster.clone()),
+            Some(_) | None => Objection::Rival,
         }
-        Objection::Rival
     }
 
-    async fn commit(&mut self, store: Store) -> anyhow::Result<()> {
-        let (cluster, replaced) = (self.cluster().to_owned(), self.replaced());
-        self.chain.append(&*store, &Link::Takeover { cluster: cluster.clone(), replaced: replaced.clone() }).await?;
-        if !self.chain.was_owned_by(&cluster) {
-            bail!(self.objection());
+    async fn commit(&mut self, store: Store, replaced: Vec<String>) -> anyhow::Result<()> {
+        let cluster = self.cluster().to_owned();
+        if self.is_open() {
+            let takeover = Link::Takeover { cluster: cluster.clone(), replaced: replaced.clone(), can_be_undone: true };
+            self.chain.append(&*store, &takeover).await?;
+            if !self.chain.was_owned_by(&cluster) {
+                bail!(self.objection());
+            }
+            tracing::warn!(store = self.url, ?replaced, "took over a store");
         }
-        tracing::warn!(store = self.setting.unwrap_or(self.url), ?replaced, "took over a store");
+        let is_new = self.chain.first.is_none();
+        let replaces_first = self.related_first(&replaced).is_some();
         let own = OwnerFile { cluster, replaced, challenger: None };
-        if self.chain.first.is_none() {
-            create_first(&*store, &own).await?;
-        } else if self.related_first().is_some() {
-            overwrite_first(&*store, &own).await;
+        let first = async {
+            if replaces_first {
+                overwrite_first(&*store, &own).await;
+            }
+            if is_new { create_first(&*store, &own).await } else { Ok(()) }
+        };
+        if self.role == Role::Files {
+            return first.await;
         }
-        Ok(())
+        let (first, mark) = join(first, self.chain.ensure_mark(&*store)).await;
+        first.and(mark.map(drop))
+    }
+
+    /// After its waiver, an emptied `backup.url` counts again with a new mark.
+    fn changes(&self, history: &History) -> Vec<StoreChange> {
+        let url = || self.url.clone();
+        let is_used =
+            self.store.is_some() && !history.is_waived(&self.url) && (self.role == Role::Own || !self.is_waived);
+        let mark = self.chain.mark.clone().filter(|_| is_used);
+        let waiver = self.is_waived.then(|| StoreChange::Waive { url: url() });
+        waiver.into_iter().chain(mark.map(|mark| StoreChange::Use { url: url(), mark })).collect()
     }
 }

@@ -62,9 +62,11 @@ impl Storage {
     pub async fn restorable_since(&self) -> Result<Option<Timestamp>, StorageError> {
         let (progress, mut since) = (self.progress().await?, None);
         let groups = std::iter::once(GroupId::Catalog).chain((0..u16::MAX).map(GroupId::Shard));
-        for group in groups.take_while(|group| progress.iter().any(|of| of.group == folder(*group))) {
+        for group in groups {
+            let Some(reported) = progress.iter().find(|of| of.group == folder(group)) else { break };
             let Some(oldest) = self.whole_bases(group).await?.into_iter().next() else { return Ok(None) };
-            since = since.max(Some(oldest.at));
+            // A group has no time before its first command.
+            since = since.max(Some(if oldest.at == Timestamp::default() { reported.since } else { oldest.at }));
         }
         Ok(since)
     }

@@ -20,7 +20,7 @@ use agentprocess::time::{Span, Timestamp};
 use futures_util::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
-use quorate_env::object_storage::{in_time, listed_in_time};
+use quorate_env::object_storage::{OpenStore, in_time, listed_in_time};
 use quorate_proto::{GroupId, codec};
 use quorate_raft::raft::ArchivedEntry;
 use quorate_statemachine::catalog::held::SourceRow;
@@ -71,6 +71,8 @@ pub struct Segment {
 pub struct NodeProgress {
     pub node: u64,
     pub groups: Vec<GroupProgress>,
+    /// Its `public_url`. A restored cluster asks there whether this one still runs. Release 0.4.0 does not store it.
+    pub address: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +110,8 @@ pub struct Storage {
     cluster: String,
     /// See [`Self::with_url`].
     url: Option<String>,
+    /// See [`Self::with_opener`].
+    opener: Option<OpenStore>,
 }
 
 pub fn folder(group: GroupId) -> String {
@@ -143,13 +147,41 @@ pub async fn clusters(store: &dyn ObjectStore) -> Result<Vec<String>, StorageErr
 
 impl Storage {
     pub fn new(store: Arc<dyn ObjectStore>, seal: Arc<Seal>, cluster: String) -> Self {
-        Self { store, seal, cluster, url: None }
+        Self { store, seal, cluster, url: None, opener: None }
     }
 
     /// For a restore or a recovery. The new cluster looks there again before its release.
     #[must_use]
     pub fn with_url(self, url: &str) -> Self {
         Self { url: Some(url.to_owned()), ..self }
+    }
+
+    /// For a restore or a recovery, which also reads the other stores of the cluster's history.
+    #[must_use]
+    pub fn with_opener(self, opener: OpenStore) -> Self {
+        Self { opener: Some(opener), ..self }
+    }
+
+    pub fn url(&self) -> Option<&str> {
+        self.url.as_deref()
+    }
+
+    pub(super) fn opener(&self) -> Option<&OpenStore> {
+        self.opener.as_ref()
+    }
+
+    pub(super) fn store(&self) -> Arc<dyn ObjectStore> {
+        Arc::clone(&self.store)
+    }
+
+    /// Another backup in the same store.
+    pub(super) fn of_cluster(&self, cluster: &str) -> Self {
+        Self { cluster: cluster.to_owned(), ..self.clone() }
+    }
+
+    /// Another backup with the same keys.
+    pub(super) fn relative(&self, store: &Arc<dyn ObjectStore>, url: &str, cluster: &str) -> Self {
+        Self { store: Arc::clone(store), url: Some(url.to_owned()), cluster: cluster.to_owned(), ..self.clone() }
     }
 
     /// Where the backup is, and how far it goes now. `None` without a URL.
@@ -291,23 +323,34 @@ impl Storage {
         self.progress_until(now.plus(SKEW_MAX)).await
     }
 
-    async fn progress_until(&self, end: Timestamp) -> Result<Vec<GroupProgress>, StorageError> {
-        let mut latest: Vec<GroupProgress> = Vec::new();
-        for file in listed_in_time(self.store.list_with_delimiter(Some(&self.path("")))).await?.objects {
-            let name = file.location.filename().unwrap_or_default();
-            if !name.starts_with("node-") || file.location.extension() != Some("json") {
-                continue;
-            }
-            let groups = match self.read_readable::<NodeProgress>(name).await {
-                Ok(progress) => progress.groups,
+    /// The `public_url` of each node.
+    pub async fn addresses(&self) -> Result<Vec<String>, StorageError> {
+        Ok(self.progress_of_nodes().await?.into_iter().filter_map(|node| node.address).collect())
+    }
+
+    async fn progress_of_nodes(&self) -> Result<Vec<NodeProgress>, StorageError> {
+        let mut files = listed_in_time(self.store.list_with_delimiter(Some(&self.path("")))).await?.objects;
+        files.retain(|file| file.location.extension() == Some("json"));
+        let names = files.iter().filter_map(|file| file.location.filename()).filter(|name| name.starts_with("node-"));
+        let reads: Vec<_> = names.map(|name| self.read_readable::<NodeProgress>(name)).collect();
+        let mut nodes = Vec::new();
+        for read in futures_util::future::join_all(reads).await {
+            match read {
+                Ok(progress) => nodes.push(progress),
                 // Deleted since it was listed.
-                Err(StorageError::Store(object_store::Error::NotFound { .. })) => continue,
+                Err(StorageError::Store(object_store::Error::NotFound { .. })) => {}
                 Err(error @ StorageError::Store(_)) => return Err(error),
                 Err(StorageError::Seal(error)) => {
-                    tracing::debug!(%error, "cannot read the progress of a node's backup");
-                    continue;
+                    tracing::debug!(%error, "cannot read the progress of a node's backup")
                 }
-            };
+            }
+        }
+        Ok(nodes)
+    }
+
+    async fn progress_until(&self, end: Timestamp) -> Result<Vec<GroupProgress>, StorageError> {
+        let mut latest: Vec<GroupProgress> = Vec::new();
+        for NodeProgress { groups, .. } in self.progress_of_nodes().await? {
             for group in groups.into_iter().filter(|group| group.through <= end) {
                 match latest.iter_mut().find(|other| other.group == group.group) {
                     Some(other) if (other.index, other.through) < (group.index, group.through) => *other = group,

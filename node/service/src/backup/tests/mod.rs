@@ -93,6 +93,7 @@ impl TestNode {
             clock: Arc::clone(&clock),
             options,
             cluster: CLUSTER.to_owned(),
+            address: None,
             monitor: monitor.clone(),
         };
         let runner = crate::runner::Runner::new(Arc::clone(&groups) as _);

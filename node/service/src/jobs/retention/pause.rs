@@ -3,6 +3,7 @@
 use agentprocess::time::{Span, Timestamp};
 use quorate_env::clock::Clock;
 use quorate_proto::{FeatureLevels, GroupId};
+use quorate_raft::blocker::Blocker;
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::catalog::held::is_held;
@@ -29,15 +30,13 @@ pub async fn may_delete(groups: &dyn Groups, clock: &Clock, at: Timestamp) -> bo
     read::deletion(&catalog).is_ok_and(|row| allows(&row, clock, at))
 }
 
-const HELD: &str = "Deletion is paused after a restore or a recovery, and the cluster is held: schedules, messages and steps with \
-    writing tools wait, too. Look at quorate cluster undone. Then release the cluster, which takes over its stores, with quorate \
-    cluster release or quorate retention resume";
-
 /// Why deletion is paused, and what to do. `None` if it is not.
 pub fn explain(catalog: &dyn Read) -> Result<Option<String>, Fatal> {
     let why = match read::deletion(catalog)?.pause {
         None => return Ok(None),
-        Some(_) if is_held(catalog)? => return Ok(Some(HELD.to_owned())),
+        Some(_) if is_held(catalog)? => {
+            return Ok(Some(format!("Deletion is paused after a restore, and {}", Blocker::HELD)));
+        }
         Some(Pause::Restore) => {
             "after a restore. Repeat the legal holds, erasures and withdrawals of keys that it has undone".to_owned()
         }

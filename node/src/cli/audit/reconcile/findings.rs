@@ -1,5 +1,6 @@
 //! What the comparison reports about one line or call.
 
+use quorate_model::admin::CallAnswer;
 use serde::Serialize;
 
 use super::money::digits;
@@ -41,6 +42,9 @@ pub(super) struct Finding {
     pub(super) remark: String,
     /// Gives the suggested answer.
     pub(super) command: Option<String>,
+    /// The same answer with its note, unless a person should check it first.
+    #[serde(skip)]
+    pub(super) answer: Option<(CallAnswer, String)>,
 }
 
 impl Kind {
@@ -69,6 +73,7 @@ impl Finding {
             text: line.texts.iter().collect::<Vec<_>>().join(" | "),
             remark: remark.to_owned(),
             command: None,
+            answer: None,
         }
     }
 
@@ -86,6 +91,7 @@ impl Finding {
             text: texts.collect::<Vec<_>>().join(" | "),
             remark: remark.to_owned(),
             command: None,
+            answer: None,
         }
     }
 

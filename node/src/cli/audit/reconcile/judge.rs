@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use jiff::ToSpan as _;
+use quorate_model::admin::CallAnswer;
 use quorate_model::sentence::quantity;
 
 use super::findings::{Finding, Kind};
@@ -155,13 +156,26 @@ impl Judge<'_> {
         if payment.call.outcome != Outcome::Done {
             let remark = if is_named { "" } else { "only the amount and the date agree, so check it first" };
             let file = self.ledger.file_of(line).unwrap_or("the statement");
-            let note = quote(&format!("Booked on {}, in line {} of {file}", line.date, line.number));
-            return finding(Kind::Happened, remark).map(|found| found.answered(&format!("happened --note {note}")));
+            let note = format!("Booked on {}, in line {} of {file}", line.date, line.number);
+            let found = finding(Kind::Happened, remark)?.answered(&format!("happened --note {}", quote(&note)));
+            return Some(Finding {
+                answer: self.is_certain(position).then_some((CallAnswer::Happened, note)),
+                ..found
+            });
         }
         if payment.amount().is_none() {
             return finding(Kind::NotCompared, "the call is booked, but the log lacks its amount");
         }
         if is_named { None } else { finding(Kind::WithoutReference, "") }
+    }
+
+    /// Whether the line names its payment, and fits no other that lacks a line.
+    fn is_certain(&self, line: usize) -> bool {
+        let is_rival = |payment: &usize| {
+            self.pairs.line_of[*payment].is_none()
+                && differences(&self.payments[*payment], &self.ledger.lines[line]).is_empty()
+        };
+        !self.pairs.named[line].is_empty() && !self.pairs.named[line].iter().any(is_rival)
     }
 
     fn of_payment(&self, payment: &Payment<'_>, unchecked: &mut Unchecked) -> Option<Finding> {
@@ -185,7 +199,12 @@ impl Judge<'_> {
                 open(Subject::Outcomes, Kind::NotCompared, remark)
             }
             (Outcome::Unknown | Outcome::Failed, Due::Here) => {
-                open(Subject::Outcomes, Kind::NotHappened, "").map(|found| found.answered("not-happened"))
+                let found = open(Subject::Outcomes, Kind::NotHappened, "")?.answered("not-happened");
+                let Periods { statement_start, statement_end, .. } = self.periods;
+                let note = format!("Not in the statement from {statement_start} to {statement_end}");
+                // A call that has failed would fail again.
+                let answer = (payment.call.outcome == Outcome::Unknown).then_some((CallAnswer::NotHappened, note));
+                Some(Finding { answer, ..found })
             }
         }
     }

@@ -15,6 +15,7 @@ mod options;
 mod payments;
 mod periods;
 mod report;
+pub(super) mod settlement;
 mod statement;
 mod terms;
 mod words;
@@ -29,6 +30,7 @@ use quorate_service::audit::Content;
 use super::calls::{Calls, Outcome};
 use super::export::{Export, Trust};
 use super::unchecked::Subject;
+use crate::cli::client::Connection;
 use judge::Judge;
 use ledger::Ledger;
 use matching::Pairs;
@@ -44,6 +46,12 @@ pub(super) struct Reconcile {
     /// Files from the bank or the shop: CSV, CAMT.053 or MT940. Add the previous statement, so that the calls between both are checked
     #[arg(required = true, value_name = "STATEMENT")]
     statements: Vec<PathBuf>,
+    /// Also settle the calls of unknown outcome that the statements decide. This needs the server. --json then prints only the answers
+    #[arg(long)]
+    settle: bool,
+    /// Do not ask
+    #[arg(long, requires = "settle")]
+    yes: bool,
     #[command(flatten)]
     trust: Trust,
     #[command(flatten)]
@@ -55,12 +63,18 @@ pub(super) struct Reconcile {
 }
 
 impl Reconcile {
-    pub(super) fn run(&self, as_json: bool) -> anyhow::Result<()> {
+    pub(super) async fn run(&self, connection: &Connection) -> anyhow::Result<()> {
+        if !self.settle {
+            connection.ignore_server();
+        }
         let (report, export) = self.compare()?;
-        if as_json {
-            println!("{}", serde_json::to_string(&report)?);
-        } else {
+        if !connection.json {
             report.print(&export.signer());
+        } else if !self.settle {
+            println!("{}", serde_json::to_string(&report)?);
+        }
+        if self.settle {
+            settlement::settle(&connection.open()?, &report, self.yes).await?;
         }
         ensure!(report.differences == 0, "found {}", quantity(report.differences as u64, "difference"));
         Ok(())

@@ -11,6 +11,8 @@ use quorate_model::input::DateOrder;
 
 use super::money::Currency;
 
+pub(super) const BOOKING_DAYS: u16 = 4;
+
 /// Which calls are payments, and what their arguments mean.
 #[derive(Args, Default)]
 #[command(next_help_heading = "The calls")]
@@ -90,7 +92,7 @@ pub(super) struct MatchOptions {
     #[arg(long, value_name = "DATE")]
     pub(super) until: Option<Date>,
     /// How many days the other system may take to book a call
-    #[arg(long, value_name = "DAYS", default_value_t = 4, value_parser = clap::value_parser!(u16).range(..=366))]
+    #[arg(long, value_name = "DAYS", default_value_t = BOOKING_DAYS, value_parser = clap::value_parser!(u16).range(..=366))]
     pub(super) booking_days: u16,
 }
 

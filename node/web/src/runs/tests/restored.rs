@@ -1,6 +1,7 @@
 //! The page of the runs that wait after a restore.
 
 use quorate_proto::{Command, GroupId, RunId, StateRow, codec};
+use quorate_statemachine::catalog::held::{RestoreRow, hold};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::restored::{Doubt, Doubts};
 
@@ -42,4 +43,22 @@ async fn an_owner_confirms_restored_runs_in_one_table() {
         &browser.show(Operator, &format!("/runs/{open}")).await,
         &["onfirmed after a restore", "Asked the bank"],
     );
+}
+
+#[tokio::test]
+async fn the_page_lists_what_is_left_for_each_person() {
+    let browser = Browser::new().await;
+    let run = browser.start("Lumen").await;
+    browser.doubt(&run, "This run waits for an owner after a restore.").await;
+    let mut catalog = browser.server.groups.store(GroupId::Catalog);
+    let row = RestoreRow { problems: vec!["s3://secret cannot be read".to_owned()], ..RestoreRow::default() };
+    hold(&mut catalog, &row, &[]).unwrap();
+    browser.server.groups.set_store(GroupId::Catalog, catalog);
+
+    let page = browser.show(Operator, "/restored").await;
+    let tasks = ["2 tasks are left.", "s3://secret", "1. Release", "2. Cancel or confirm 1 run", "Do task 1 first."];
+    assert_in_order(&page, &tasks);
+    let page = browser.show(OtherOperator, "/restored").await;
+    assert_in_order(&page, &["1 task is left in your organization.", "1. Release", "may manage this server"]);
+    assert!(!page.contains("s3://secret") && !page.contains("<pre"), "{page}");
 }

@@ -67,7 +67,9 @@ pub(crate) fn restore(test: &mut Test) -> Result<(), Error> {
     }
     test.restored_through = Some(through);
     test.apply()?;
-    expect(&test.operate(&["retention", "resume", "--yes"])?, "Deletion is not paused")
+    // The old address is that of the new Service, which may have no endpoints yet.
+    let finish = ["cluster", "finish-restore", "--release", "--replaces", &cluster];
+    expect(&test.operate(&finish)?, "Nothing is left to do")
 }
 
 fn expect(output: &str, text: &str) -> Result<(), Error> {

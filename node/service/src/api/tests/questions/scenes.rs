@@ -10,7 +10,7 @@ use quorate_raft::memory::MemoryGroups;
 use super::ways::Way;
 use crate::api::tests::action_calls::{SEND, approved};
 use crate::api::tests::actions::{ABOVE_100, amount, rule};
-use crate::api::tests::announcements::{Store, restored};
+use crate::api::tests::announcements::Store;
 use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestServer, at, caller, text, wait};
 use crate::api::tests::tool_calls::{Refund, refusal};
@@ -60,10 +60,11 @@ impl Stage {
         let options = match question {
             QuestionKind::Limit => ", limits: { daily: { sum: /amount, at_most: 100, per: 1d } }",
             QuestionKind::ExpiredApproval => ", valid_for: 7d",
+            QuestionKind::Announcement => ", limits: { once: { once_for: /amount } }",
             _ => "",
         };
         let bind = |options: &str| bindings(options, rules);
-        let server = if question == QuestionKind::Announcement { &self.old } else { &self.new };
+        let server = &self.new;
         let run = start(server, &bind(&format!("{ABOVE_100}{options}")));
         let payments = [396, 1].map(amount);
         match question {
@@ -98,11 +99,9 @@ impl Stage {
             }
             QuestionKind::Limit => drop(run.stopped_at(&approved(&run, &payments), 1)),
             QuestionKind::Announcement => {
-                approve(&run, &payments);
-                let copy = restored(&run, &self.new);
-                run.make(&run.claim("pay"), 1, "done", "");
-                copy.stopped_at(&copy.claim("pay"), 1);
-                return copy;
+                let other = start(&self.old, &bind(&format!("{ABOVE_100}{options}")));
+                other.make(&approved(&other, &[r#"{"amount":396,"note":"Other"}"#]), 1, "done", "");
+                run.stopped_at(&approved(&run, &payments), 1);
             }
             QuestionKind::ChangedTool => {
                 run.with(&approved(&run, &payments), "quorate_begin_action", r#""action":1,"schema":"s2""#);

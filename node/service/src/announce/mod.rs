@@ -1,0 +1,147 @@
+//! Announces calls in the backup's store before they are made (`docs/contributors/adr/action-limits.md`).
+//!
+//! Only one cluster can create an object. For example, cluster A creates `calls/3f/3f….0`, pays, and is lost. Its restored successor B
+//! finds the object, and asks a person. If she says that the call has not happened, B creates `3f….1`. If B has another `backup.url`, it
+//! looks in both stores, and creates its objects in the new one.
+
+pub mod objects;
+#[cfg(test)]
+mod one_store;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentprocess::time::Timestamp;
+use futures_util::future::try_join_all;
+use object_store::{ObjectStore, PutMode};
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use quorate_proto::limits::{Announcement, Obstacle};
+use quorate_raft::blocker::BlockReason;
+use quorate_raft::groups::async_trait;
+use tokio::time::timeout;
+
+use objects::Announced;
+
+/// For five requests in a row to a slow store. Workers wait 30 seconds for the answer to their call.
+const ANNOUNCE_TIME: Duration = Duration::from_secs(16);
+
+pub struct Place {
+    pub url: String,
+    pub store: Arc<dyn ObjectStore>,
+    /// Its failure does not stop the call.
+    pub is_waived: bool,
+}
+
+#[derive(Default)]
+pub struct Places {
+    /// Gets the new objects.
+    pub own: Option<Place>,
+    /// Are read first, since they can have objects of other clusters.
+    pub searched: Vec<Place>,
+}
+
+/// The stores of a cluster's history, and its right to use them.
+#[async_trait]
+pub trait CallStores: Send + Sync {
+    fn exist(&self) -> bool;
+    async fn places(&self) -> Result<Places, BlockReason>;
+    /// After the announcement: checks that no store has lost its objects, and that the cluster has no successor.
+    async fn confirm(&self) -> Result<(), BlockReason>;
+    /// Puts a failure into the status. Without a URL, it is not known which store is too slow.
+    fn report(&self, url: Option<&str>, error: anyhow::Error) -> BlockReason;
+    /// The cluster is about to act on another system, so its takeover can no longer be undone.
+    fn note_effect(&self);
+}
+
+/// Clones share the metrics.
+#[derive(Clone)]
+pub struct Announcer {
+    pub(crate) stores: Arc<dyn CallStores>,
+    cluster: String,
+    outcomes: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+impl Announcer {
+    pub fn with_stores(stores: Arc<dyn CallStores>, cluster: String) -> Self {
+        let announcer = Self { stores, cluster, outcomes: Family::default() };
+        // All series exist from the start, so that Prometheus sees their first increase.
+        for outcome in ["own", "foreign", "failed"] {
+            announcer.count(outcome, 0);
+        }
+        announcer
+    }
+
+    fn count(&self, outcome: &'static str, announcements: usize) {
+        self.outcomes.get_or_create(&[("outcome", outcome)]).inc_by(announcements as u64);
+    }
+
+    /// Takes all announcements of one call, and returns those of other clusters. Without any, the call may begin.
+    pub(crate) async fn announce(&self, wanted: &[Announcement], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let late = |_| Err(self.stores.report(None, anyhow::anyhow!("no announcement within {ANNOUNCE_TIME:?}")));
+        let result = timeout(ANNOUNCE_TIME, self.announce_all(wanted, at)).await.unwrap_or_else(late);
+        match &result {
+            Ok(foreign) => {
+                self.count("foreign", foreign.len());
+                self.count("own", wanted.len() - foreign.len());
+            }
+            Err(_) => self.count("failed", wanted.len()),
+        }
+        result
+    }
+
+    async fn announce_all(&self, wanted: &[Announcement], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
+        let places = self.stores.places().await?;
+        let each: Vec<_> = wanted.iter().map(|wanted| self.announce_one(&places, wanted, at)).collect();
+        let foreign = try_join_all(each).await?;
+        self.stores.confirm().await?;
+        Ok(foreign.into_iter().flatten().collect())
+    }
+
+    async fn announce_one(
+        &self,
+        places: &Places,
+        wanted: &Announcement,
+        at: Timestamp,
+    ) -> Result<Option<Obstacle>, BlockReason> {
+        let searches: Vec<_> =
+            places.searched.iter().map(|place| self.ask(place, objects::find(&*place.store, wanted))).collect();
+        let mut found = try_join_all(searches).await?.concat();
+        if let Some(own) = places.own.as_ref().filter(|_| found.is_empty()) {
+            let mode = if own.is_waived { PutMode::Overwrite } else { PutMode::Create };
+            found = self.ask(own, objects::create(&*own.store, wanted, &self.cluster, at, mode)).await?;
+        }
+        found.retain(|object| object.cluster.as_ref() != Some(&self.cluster));
+        let last = found.into_iter().max_by_key(|object| object.number);
+        Ok(last.map(|last| Obstacle::Announced(Announcement { number: last.number, ..wanted.clone() }, last.at)))
+    }
+
+    async fn ask(
+        &self,
+        place: &Place,
+        request: impl Future<Output = anyhow::Result<Vec<Announced>>>,
+    ) -> Result<Vec<Announced>, BlockReason> {
+        request.await.or_else(|error| {
+            let reason = self.stores.report(Some(&place.url), error);
+            if place.is_waived { Ok(Vec::new()) } else { Err(reason) }
+        })
+    }
+}
+
+impl std::fmt::Debug for Announcer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Announcer").finish_non_exhaustive()
+    }
+}
+
+impl Collector for Announcer {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
+        let help = "Announcements of calls in the backup's store, by their outcome";
+        self.outcomes.encode(encoder.encode_descriptor("announcements", help, None, self.outcomes.metric_type())?)
+    }
+}

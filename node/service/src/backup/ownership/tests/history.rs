@@ -1,0 +1,167 @@
+//! The guarantee follows the cluster through other stores, and through emptied ones.
+
+use super::*;
+
+#[tokio::test(start_paused = true)]
+async fn the_announcements_of_each_store_of_the_family_count() {
+    let world = World::new();
+    assert_eq!(world.first().await.call("a1").await, Call::Made);
+    let second = world.successor("b", NEW).await;
+    assert_eq!([second.call("a1").await, second.call("b2").await], [Call::GoesToPerson, Call::Made]);
+    let second = second.stop();
+
+    let third = world.successor("c", THIRD).await;
+    assert_eq!([third.call("a1").await, third.call("b2").await], [Call::GoesToPerson, Call::GoesToPerson]);
+    assert_eq!(second.start().await.reasons(), [BlockReason::Replaced]);
+    assert_eq!(third.start_at(None).await.call("b2").await, Call::GoesToPerson, "without any backup");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_relative_that_has_acted_since_the_restore_stops_the_release() {
+    let world = World::new();
+    drop(world.first().await);
+    let late = world.restore("c", THIRD).await;
+    assert_eq!(world.successor("b", NEW).await.call("b2").await, Call::Made);
+    assert_refused(late.release(Consent::None).await, "cluster b has run after the restore");
+    late.release(Consent::DataLoss).await.unwrap();
+    assert_eq!(late.start().await.call("b2").await, Call::GoesToPerson);
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_url_does_not_hide_a_successor() {
+    let world = World::new();
+    let old = world.first().await.stop();
+    drop(world.successor("b", OLD).await);
+    old.set(OLD, Behaviour::Throttled);
+    let old = old.start_at(Some(NEW)).await;
+    assert_eq!(old.reasons(), [BlockReason::Unconfirmed]);
+    old.set(OLD, Behaviour::Works);
+    sleep(ROUND).await;
+    assert_eq!(old.call("a1").await, Call::Waits(BlockReason::Replaced));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_earlier_store_that_fails_is_not_taken_for_empty() {
+    let world = World::new();
+    assert_eq!(world.first().await.call("a1").await, Call::Made);
+    let new = world.successor("b", NEW).await;
+    new.set(OLD, Behaviour::Throttled);
+    assert_eq!(new.call("a1").await, Call::Waits(BlockReason::EarlierStore));
+    assert_eq!(new.reasons(), [BlockReason::EarlierStore]);
+    new.waive(OLD).await;
+    assert_eq!((new.call("a1").await, new.reasons()), (Call::Made, vec![]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_move_the_earlier_store_can_go() {
+    let world = World::new();
+    let old = world.first().await;
+    let names: Vec<_> = (0..80).map(|number| format!("{:02}{number}", number % 2)).collect();
+    for name in &names {
+        assert_eq!(old.call(name).await, Call::Made);
+    }
+    assert!(old.stores.copy_announcements(OLD, "").await.unwrap_err().message.contains("set the new backup.url"));
+    let old = old.stop();
+    let new = world.successor("b", NEW).await;
+    new.set(OLD, Behaviour::Slow(2000));
+    let mut parts = vec![new.stores.copy_announcements(OLD, "").await.unwrap()];
+    while let Some(after) = parts.last().unwrap().next.clone() {
+        parts.push(new.stores.copy_announcements(OLD, &after).await.unwrap());
+    }
+    assert!(parts.len() > 2 && parts.iter().map(|part| part.copied).sum::<u64>() == 80, "{parts:?}");
+    new.change(StoreChange::Move { url: OLD.to_owned() }).await;
+    sleep(ROUND).await;
+    world.delete(OLD, "").await;
+
+    let new = new.start().await;
+    for name in &names {
+        assert_eq!(new.call(name).await, Call::GoesToPerson);
+    }
+    assert!(!old.start().await.acts());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_emptied_store_is_reported_and_gets_the_takeover_again() {
+    for prefix in ["", "calls"] {
+        let world = World::new();
+        let old = world.first().await;
+        assert_eq!(old.call("a1").await, Call::Made);
+        let old = old.stop();
+        let new = world.successor("b", OLD).await;
+        assert_eq!(new.call("b2").await, Call::Made);
+        world.delete(OLD, prefix).await;
+        assert_eq!(new.call("a1").await, Call::Waits(BlockReason::StoreEmptied), "before the next check");
+        assert_eq!(old.start().await.reasons(), [BlockReason::Replaced]);
+        assert_eq!(new.reasons(), [BlockReason::StoreEmptied]);
+
+        new.waive(OLD).await;
+        sleep(ROUND).await;
+        assert_eq!((new.call("c3").await, new.reasons()), (Call::Made, vec![]));
+        world.delete(OLD, prefix).await;
+        sleep(ROUND).await;
+        assert_eq!(new.reasons(), [BlockReason::StoreEmptied], "the waiver covers only the first loss");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_cluster_does_not_act_at_an_emptied_store_while_its_successor_is_down() {
+    let world = World::new();
+    let old = world.first().await.stop();
+    let new = world.successor("b", OLD).await.stop();
+    world.delete(OLD, "").await;
+    let old = old.start().await;
+    assert_eq!(old.reasons(), [BlockReason::Unconfirmed, BlockReason::StoreEmptied]);
+    let _running = new.start().await;
+    assert_eq!(old.reasons(), [BlockReason::Replaced]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_release_notices_a_store_that_was_emptied_after_the_restore() {
+    for url in [OLD, NEW] {
+        let world = World::new();
+        drop(world.first().await);
+        let new = world.restore("b", url).await;
+        world.delete(OLD, "").await;
+        assert_refused(new.release(Consent::None).await, "it was emptied or exchanged");
+        new.release(Consent::DataLoss).await.unwrap();
+        assert_eq!(new.start().await.call("a1").await, Call::Made);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_call_is_announced_in_an_exchanged_store() {
+    let world = World::new();
+    let cluster = world.first().await;
+    world.delete(OLD, "").await;
+    assert_eq!(cluster.call("a1").await, Call::Waits(BlockReason::StoreEmptied));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_that_has_dropped_its_backup_still_announces() {
+    let world = World::new();
+    assert_eq!(world.first().await.start_at(None).await.call("a1").await, Call::Made);
+    assert_eq!(world.successor("b", NEW).await.call("a1").await, Call::GoesToPerson);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_store_that_was_left_counts_again_if_a_relative_has_used_it() {
+    let world = World::new();
+    drop(world.first().await);
+    assert_eq!(world.successor("b", NEW).await.call("b2").await, Call::Made);
+    let mut known = History::default();
+    known.apply(&StoreChange::Move { url: NEW.to_owned() });
+    let family = Family::find(&world.backup(), known).await;
+    let found = family.announcement(&Announcement { name: "b2".to_owned(), number: 0 }).await.unwrap();
+    assert_eq!(found.unwrap().cluster.unwrap(), "b");
+}
+
+#[tokio::test(start_paused = true)]
+async fn giving_up_later_writes_does_not_waive_a_store_that_fails_just_then() {
+    let world = World::new();
+    drop(world.first().await);
+    let new = world.restore("b", NEW).await;
+    new.stores.ask_at_start().await.unwrap();
+    new.set(OLD, Behaviour::Throttled);
+    assert_refused(new.release(Consent::DataLoss).await, "can be made a second time");
+    new.release(Consent::DataLoss).await.unwrap();
+}

@@ -1,0 +1,211 @@
+//! Reads what the other histories of a cluster know, for a restore or a recovery.
+//!
+//! For example, cluster A is restored as B, which pays a refund and revokes a key. Then A is restored again, as C. The backup of A knows
+//! neither, but B is a relative of C: its backup has both, and its announcement of the refund is in one of the family's stores.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use agentprocess::time::Timestamp;
+use futures_util::{StreamExt as _, stream};
+use quorate_env::engine::{Batch, Engine, Table, keys};
+use quorate_proto::limits::Announcement;
+use quorate_proto::stores::History;
+use quorate_proto::{FeatureLevels, GroupId, RunId};
+use quorate_statemachine::catalog::held::{RestoreRow, restore_row};
+use quorate_statemachine::catalog::restore::{adopt_rules, total_shards};
+use quorate_statemachine::catalog::{read, stores};
+use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, Found};
+use quorate_statemachine::store::{Fatal, Overlay};
+
+use super::hold::States;
+use super::ownership::Family;
+use super::restore::Source;
+use super::{Storage, folder};
+
+/// The groups of relatives are kept under these numbers, which no real shard has.
+const PLACES: Range<u16> = 0x8000..0xf000;
+const CONCURRENT_LOOKUPS: usize = 32;
+/// Each failure can take a time-out, so the other look-ups are given up then.
+const FAILED_LOOKUPS_MAX: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Related {
+    pub(super) history: History,
+    pub(super) relatives: Vec<Relative>,
+    /// The announcements of the actions that open runs can still make.
+    pub(super) announced: BTreeMap<GroupId, BTreeMap<RunId, Found>>,
+    /// The backups of relatives that exist, and cannot be read completely.
+    pub(super) gaps: Vec<String>,
+    pub(super) problems: Vec<String>,
+}
+
+/// The end of a relative's backup.
+pub(super) struct Relative {
+    cluster: String,
+    /// Has the catalog.
+    pub(super) states: States,
+    /// It has nothing that the restored cluster did after this time.
+    pub(super) diverged_at: Timestamp,
+}
+
+impl Related {
+    /// Only what the catalog remembers.
+    pub(super) fn without_backup(own: &States, later: &States) -> Result<Self, Fatal> {
+        let latest = later.get(&GroupId::Catalog).unwrap_or(&own[&GroupId::Catalog]);
+        Ok(Self { history: stores::history(latest)?, ..Self::default() })
+    }
+
+    /// `own` and `later` are as for [`hold`](super::hold::hold). The relatives are restored to `scratch`.
+    pub(super) async fn read(
+        source: &Storage,
+        scratch: &Arc<dyn Engine>,
+        own: &States,
+        later: &States,
+        row: &RestoreRow,
+    ) -> Result<Self, Fatal> {
+        let family = Family::find(source, Self::without_backup(own, later)?.history).await;
+        let mut related =
+            Self { history: family.history.clone(), problems: family.unreadable.clone(), ..Self::default() };
+        for cluster in &family.without_backup {
+            related.problems.push(unknown(cluster, "its backup is gone"));
+        }
+        let mut reader = Reader { scratch, now: row.at, places: PLACES, gaps: Vec::new() };
+        for storage in &family.relatives {
+            match reader.read(storage).await {
+                Ok(relative) => related.relatives.push(relative),
+                Err(error) => reader.gaps.push(unknown(storage.cluster(), &format!("{error:#}"))),
+            }
+        }
+        related.gaps = reader.gaps;
+        related.find_divergences(source.cluster(), own)?;
+        // A copy repeats the calls of production, at test systems.
+        let is_copy = row.copy.is_some() || restore_row(&own[&GroupId::Catalog])?.is_some_and(|row| row.copy.is_some());
+        if !is_copy && read::feature_level(&own[&GroupId::Catalog])? >= FeatureLevels::STORES {
+            related.find_announcements(&family, own).await?;
+        }
+        Ok(related)
+    }
+
+    /// Two histories have diverged with the earliest restore that only one of them descends from.
+    fn find_divergences(&mut self, source: &str, own: &States) -> Result<(), Fatal> {
+        let mut restores = BTreeMap::new();
+        let relatives = self.relatives.iter().map(|relative| (relative.cluster.as_str(), &relative.states));
+        for (cluster, states) in relatives.chain([(source, own)]) {
+            restores.extend(restore_row(&states[&GroupId::Catalog])?.map(|row| (cluster.to_owned(), row)));
+        }
+        let descends = |cluster: &str, from: &String| {
+            cluster == from || restores.get(cluster).is_some_and(|row| row.ancestors.contains(from))
+        };
+        for relative in &mut self.relatives {
+            for (cluster, row) in &restores {
+                if descends(&relative.cluster, cluster) != descends(source, cluster) {
+                    relative.diverged_at = relative.diverged_at.min(row.restored_to.unwrap_or(row.at));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn find_announcements(&mut self, family: &Family, own: &States) -> Result<(), Fatal> {
+        let mut wanted = Vec::new();
+        for (_, shard) in own.range(GroupId::Shard(0)..) {
+            wanted.extend(announcements::wanted(shard)?);
+        }
+        let mut left = wanted.len();
+        let mut errors = Vec::new();
+        let lookups = stream::iter(wanted).map(|(run, objects)| async move { (run, look_up(family, objects).await) });
+        let mut lookups = lookups.buffered(CONCURRENT_LOOKUPS);
+        while errors.len() < FAILED_LOOKUPS_MAX
+            && let Some((run, found)) = lookups.next().await
+        {
+            left -= usize::from(found.is_ok());
+            match found {
+                Ok(found) if found.is_empty() => {}
+                Ok(found) => {
+                    self.announced
+                        .entry(GroupId::Shard(run.0.shard))
+                        .or_default()
+                        .entry(run)
+                        .or_default()
+                        .extend(found);
+                }
+                Err(error) => errors.push(error),
+            }
+        }
+        if let Some(error) = errors.first() {
+            self.problems.push(format!(
+                "the announcements of {left} open actions were not read, so each is checked only when its call begins: {error:#}"
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn unknown(cluster: &str, why: &str) -> String {
+    format!("protections and tool calls of the related cluster {cluster} may be unknown: {why}")
+}
+
+/// An action that nobody has announced takes one look-up.
+async fn look_up(family: &Family, objects: CallObjects) -> anyhow::Result<Found> {
+    let mut found = Found::new();
+    for wanted in std::iter::once(objects.own).chain(objects.values) {
+        if let Some(last) = family.announcement(&wanted).await? {
+            let announcement = Announcement { name: wanted.name.clone(), number: last.number };
+            found.insert(wanted.name, ForeignObject { announcement, at: last.at });
+        } else if found.is_empty() {
+            break;
+        }
+    }
+    Ok(found)
+}
+
+/// Restores the backups of relatives side by side.
+struct Reader<'a> {
+    scratch: &'a Arc<dyn Engine>,
+    now: Timestamp,
+    places: Range<u16>,
+    gaps: Vec<String>,
+}
+
+impl Reader<'_> {
+    /// Fails only without the catalog.
+    async fn read(&mut self, storage: &Storage) -> anyhow::Result<Relative> {
+        let source = Source::latest(storage, self.scratch, self.now).await?;
+        let cluster = storage.cluster().to_owned();
+        let found = source.restore_group_as(GroupId::Catalog, self.next_place()?, &mut Vec::new()).await?;
+        let (catalog, base, report) = found.ok_or_else(|| anyhow::anyhow!("its backup has no catalog"))?;
+        let mut gaps = Vec::from_iter(report.gap);
+        let mut end = report.through;
+        let mut states = States::from([(GroupId::Catalog, catalog.rows())]);
+        let shards = total_shards(&catalog.rows(), base.initial_shards)?;
+        for group in (0..shards).map(GroupId::Shard) {
+            match source.restore_group_as(group, self.next_place()?, &mut Vec::new()).await {
+                Ok(Some((shard, _, report))) => {
+                    gaps.extend(report.gap);
+                    end = end.min(report.through);
+                    states.insert(group, shard.rows());
+                }
+                Ok(None) => gaps.push(format!("{} has no backup", folder(group))),
+                Err(error) => gaps.push(error.to_string()),
+            }
+        }
+        let mut rules = Overlay::new(&states[&GroupId::Catalog]);
+        for (_, shard) in states.range(GroupId::Shard(0)..) {
+            adopt_rules(&mut rules, shard)?;
+        }
+        catalog.write(rules.into_writes().0)?;
+        self.gaps.extend(gaps.iter().map(|why| unknown(&cluster, why)));
+        Ok(Relative { cluster, states, diverged_at: end })
+    }
+
+    /// An interrupted recovery can have left rows there.
+    fn next_place(&mut self) -> anyhow::Result<GroupId> {
+        let place = GroupId::Shard(self.places.next().ok_or_else(|| anyhow::anyhow!("there are too many relatives"))?);
+        let mut batch = Batch::default();
+        batch.delete_range(Table::State, keys::generations(place, 0, None));
+        self.scratch.write(batch)?;
+        Ok(place)
+    }
+}

@@ -1,0 +1,152 @@
+//! Finds the actions of open runs that another cluster has announced, and records them as [calls of unknown
+//! outcome](crate::shard::tools::announced). Since feature level 6.
+//!
+//! A restore asks which objects are [`wanted`], looks them up in the stores, and lets the shard [`record`] those that exist.
+
+use std::collections::BTreeMap;
+
+use agentprocess::StepIndex;
+use agentprocess::json::Value;
+use agentprocess::time::Timestamp;
+use quorate_proto::call_state::CallState;
+use quorate_proto::limits::Announcement;
+use quorate_proto::question::Question;
+use quorate_proto::tools::{ToolCall, ToolRule};
+use quorate_proto::{RunId, codec};
+
+use super::is_with_agents;
+use crate::shard::actions::make;
+use crate::shard::actions::plan::{Action, Plan};
+use crate::shard::actions::state::State;
+use crate::shard::finish::finish;
+use crate::shard::limits::admission;
+pub use crate::shard::limits::admission::CallObjects;
+use crate::shard::questions::ask::{self, ask};
+use crate::shard::questions::waivers::Waivers;
+use crate::shard::run::change::{Change, SERVER};
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read;
+use crate::shard::storage::verify::for_each;
+use crate::shard::tools::NewCall;
+use crate::shard::tools::announced::ForeignCall;
+pub use crate::shard::tools::announced::ForeignObject;
+use crate::shard::{Definitions, rules};
+use crate::store::{Fatal, Read, Store};
+
+/// What the stores have for the actions of one run, by the name of the object.
+pub type Found = BTreeMap<String, ForeignObject>;
+
+/// An action that is fixed and not finished. It may still lack its approval.
+struct OpenAction {
+    step: StepIndex,
+    state: State,
+    new: NewCall,
+    /// `None` if its arguments need a result that the run lacks.
+    objects: Option<CallObjects>,
+}
+
+impl OpenAction {
+    fn of(change: &Change, number: u32) -> Result<Option<Self>, Fatal> {
+        let facts = Facts::of(change);
+        let action = Action::of(facts, number)?;
+        let step = action.row.made_in as StepIndex;
+        let state = State::of(facts, &action.row)?;
+        let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
+        let rule = rules.rule(&facts.process.steps[step].id, &action.call.tool).and_then(ToolRule::action);
+        let Some(rule) = rule.filter(|_| !state.is_finished()) else { return Ok(None) };
+        let mut arguments = Value::from(action.call.arguments.clone());
+        let is_resolved = make::resolve(facts, &mut arguments)?.is_none();
+        let arguments = arguments.as_object().filter(|_| is_resolved).unwrap_or(&action.call.arguments).clone();
+        let call = ToolCall { arguments, ..action.call.clone() };
+        let plan = Plan::of(facts)?;
+        let new = make::new_call(change, &rules, &plan, step, &action, call, SERVER)?;
+        let waivers = Waivers::of(facts, &plan, step)?;
+        let objects = is_resolved.then(|| admission::objects(change, rule, &waivers, &new)).transpose()?;
+        Ok(Some(Self { step, state, new, objects }))
+    }
+}
+
+fn fixed_actions(change: &Change) -> Result<Vec<u32>, Fatal> {
+    let facts = Facts::of(change);
+    Ok(Plan::of(facts)?.fixed_for(facts, |_| true))
+}
+
+/// The objects of each action that an open run can still make.
+pub fn wanted(store: &dyn Read) -> Result<Vec<(RunId, CallObjects)>, Fatal> {
+    let definitions = Definitions::default();
+    let mut wanted = Vec::new();
+    for_each(store, Tag::Plan.all(), |key, _| {
+        let Some(Key::Plan { run }) = Key::decode(key) else { return Ok(()) };
+        let Some(head) = read::any_head(store, run)?.filter(|head| head.ended.is_none() && !head.test) else {
+            return Ok(());
+        };
+        let change = Change::open(store, &definitions, head, read::clock(store)?)?;
+        for number in fixed_actions(&change)? {
+            wanted.extend(OpenAction::of(&change, number)?.and_then(|action| Some((run, action.objects?))));
+        }
+        Ok(())
+    })?;
+    Ok(wanted)
+}
+
+/// For one shard. `now` is the time of the restore.
+pub fn record(store: &mut dyn Store, runs: &BTreeMap<RunId, Found>, now: Timestamp) -> Result<(), Fatal> {
+    // The clock of an idle shard can be days behind. An export of the audit log for the lost time must have these calls.
+    if let Some(last) = runs.values().flat_map(Found::values).filter_map(|object| object.at).max() {
+        let clock = read::clock(store)?.max(last.min(now));
+        store.put(Key::Clock.encode(), codec::encode(&clock));
+    }
+    let definitions = Definitions::default();
+    runs.iter().try_for_each(|(run, found)| record_run(store, &definitions, *run, found))
+}
+
+fn open<'a>(store: &'a dyn Read, definitions: &Definitions, run: RunId) -> Result<Change<'a>, Fatal> {
+    let head = read::any_head(store, run)?.ok_or_else(|| Fatal(format!("the shard has lost run {run}")))?;
+    Change::open(store, definitions, head, read::clock(store)?)
+}
+
+/// Each call gets a journal row of its own.
+fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, found: &Found) -> Result<(), Fatal> {
+    let find = |wanted: &Announcement| found.get(&wanted.name).cloned();
+    let numbers = fixed_actions(&open(store, definitions, run)?)?;
+    let mut previous_time = None;
+    for number in numbers {
+        let mut change = open(store, definitions, run)?;
+        let Some(OpenAction { step, state, new, objects }) = OpenAction::of(&change, number)? else { continue };
+        let foreign = match objects {
+            Some(CallObjects { own, values }) => {
+                find(&own).map(|own| ForeignCall::new(own, values.iter().filter_map(find)))
+            }
+            // Its name depends on a lost result. It may have followed the action before it, and no later try could notice that.
+            None => previous_time.map(|at| ForeignCall { at, objects: Vec::new() }),
+        };
+        previous_time = foreign.as_ref().map(|foreign| foreign.at);
+        let Some(foreign) = foreign else { continue };
+        let question = match state {
+            State::Called(call, row) if !row.is_repeatable => {
+                foreign.accept(&mut change)?;
+                if row.state() != CallState::Unknown || !is_with_agents(&change.head.steps[step]) {
+                    let rows = std::mem::take(&mut change.rows);
+                    drop(change);
+                    rows.apply(store);
+                    continue;
+                }
+                Question::UnknownCall { call, tool: row.tool }
+            }
+            State::Called(..) | State::Open | State::Skipped => foreign.record(&mut change, new)?,
+        };
+        if needs_question(&change, step)? {
+            ask(&mut change, step, question)?;
+        }
+        finish(change, SERVER)?.apply(store);
+    }
+    Ok(())
+}
+
+/// Another question of the server, such as that of a limit, comes again if the call did not happen.
+fn needs_question(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
+    let is_about_call = |question| matches!(question, Question::UnknownCall { .. } | Question::FailedAction { .. });
+    let has_other = ask::open(Facts::of(change), step)?.is_some_and(|question| !is_about_call(question));
+    Ok(has_other || is_with_agents(&change.head.steps[step]))
+}

@@ -1,0 +1,114 @@
+//! Records a call that another cluster has announced, as a call of unknown outcome. Since feature level 6.
+//!
+//! For example, cluster A announces a refund, pays it, and is lost. Its successor records that call in the name of the server. It then
+//! stops its action like any unknown call. If it happened, it is done. If not, the next try creates the next object in the store.
+
+use agentprocess::StepIndex;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::call_state::CallState;
+use quorate_proto::limits::Announcement;
+use quorate_proto::question::Question;
+
+use super::{CallRow, Calls, NewCall};
+use crate::shard::actions::plan::ActionRow;
+use crate::shard::questions::waivers::{self, Waiver};
+use crate::shard::run::change::{Change, SERVER};
+use crate::shard::run::gates::Facts;
+use crate::store::Fatal;
+
+/// The field of a recorded rule, of an event and of an audit entry that marks such a call.
+pub(crate) const ANNOUNCED_AT: &str = "announcedAt";
+
+/// The last object with one name that another cluster has created.
+#[derive(Clone, Debug)]
+pub struct ForeignObject {
+    pub announcement: Announcement,
+    /// `None` if its content is not readable.
+    pub at: Option<Timestamp>,
+}
+
+/// What the stores say about one call.
+pub(crate) struct ForeignCall {
+    pub(crate) at: Option<Timestamp>,
+    pub(crate) objects: Vec<Announcement>,
+}
+
+impl ForeignCall {
+    /// `values` stand for its values of `once_for`. One of another time belongs to another call, so it still needs its own answer.
+    pub(crate) fn new(own: ForeignObject, values: impl IntoIterator<Item = ForeignObject>) -> Self {
+        let at = own.at;
+        let values = values.into_iter().filter(|value| at.is_some() && value.at == at);
+        Self { at, objects: values.chain([own]).map(|object| object.announcement).collect() }
+    }
+
+    /// The run has a call that stands for these objects, and that only a person can free. So they need no question of their own.
+    pub(crate) fn accept(self, change: &mut Change) -> Result<(), Fatal> {
+        let waiver = |Announcement { name, number }| Waiver::Announcement { name, number };
+        waivers::store(change, self.objects.into_iter().map(waiver).collect(), &[])
+    }
+
+    /// It must be the first event of the change. Returns the question about the call.
+    pub(crate) fn record(self, change: &mut Change, mut new: NewCall) -> Result<Question, Fatal> {
+        let at = self.at.map_or(change.at, |at| at.min(change.at));
+        let rule = new.rule.get_or_insert_default();
+        remove_later_approvals(Facts::of(change), rule, at)?;
+        rule.set(ANNOUNCED_AT, at.to_string());
+        SERVER.clone_into(&mut new.row.by);
+        new.row.is_of_claim = false;
+        // The other cluster may have used another idempotency key.
+        new.row.is_repeatable = false;
+        new.row.details.seen_in = None;
+        new.row.details.at = at;
+        let action = new.row.details.action;
+        let tool = new.row.tool.clone();
+        let call = new.record(change, None)?;
+        if let Some(action) = action {
+            ActionRow { call: Some(call), ..ActionRow::of(Facts::of(change), action)? }.store(change, action);
+        }
+        self.accept(change)?;
+        Ok(Question::UnknownCall { call, tool })
+    }
+}
+
+/// An approval that was given again after a restore has not allowed the earlier call.
+fn remove_later_approvals(facts: Facts<'_>, rule: &mut Object, at: Timestamp) -> Result<(), Fatal> {
+    let further = rule.get("alsoApprovedIn").and_then(Value::as_array).unwrap_or_default();
+    let named = rule.get("approvedIn").into_iter().chain(further).filter_map(Value::as_str);
+    let mut has_later = false;
+    for approval in named.filter_map(|id| facts.process.step_index(id)) {
+        has_later |= is_given_after(facts, approval, at)?;
+    }
+    if has_later {
+        rule.remove("approvedIn");
+        rule.remove("alsoApprovedIn");
+    }
+    Ok(())
+}
+
+pub(crate) fn is_given_after(facts: Facts<'_>, approval: StepIndex, at: Timestamp) -> Result<bool, Fatal> {
+    let given = facts.head.steps[approval].current;
+    given.map_or(Ok(false), |given| facts.journal.with_row(given.at.revision, |row| row.at > at))
+}
+
+/// When another cluster has announced the call with this recorded rule.
+pub(crate) fn time(rule: &Object) -> Option<Timestamp> {
+    Timestamp::parse(rule.get(ANNOUNCED_AT)?.as_str()?)
+}
+
+/// The question about the first such call that no person has settled.
+pub(crate) fn open_question(calls: &Calls) -> Option<Question> {
+    let (call, row) = calls.numbered().find(|(_, row)| row.is_announced() && row.state() == CallState::Unknown)?;
+    Some(Question::UnknownCall { call, tool: row.tool.clone() })
+}
+
+impl CallRow {
+    pub(crate) fn is_announced(&self) -> bool {
+        self.by == SERVER
+    }
+
+    /// A cluster also announces a call that a limit then stops. If that took room, its next try would pass the limit as a repeat.
+    pub(crate) fn counts_for_limits(&self) -> bool {
+        self.counts() && (!self.is_announced() || self.state().is_done())
+    }
+}
