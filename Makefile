@@ -209,6 +209,9 @@ backup-proof: setup ## Back up to a real S3-compatible server, and restore from 
 two-clusters-proof: setup ## Let an old and a restored cluster race for 200 approved payments, with a real S3 server (BINARY=)
 	@BINARY="$(BINARY)" tests/services/backup-proof tests/services/actions/run two_clusters
 
+restore-proof: setup ## Restore 500 open runs, of which 40 were paid in the lost time, with a real S3 server (BINARY=)
+	@BINARY="$(BINARY)" tests/services/backup-proof tests/services/actions/run restore
+
 azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, and restore from it
 	@. scripts/env && cargo test --workspace --locked --test cluster --no-run && \
 	  tests/services/azurite/run cargo test --workspace --locked --test cluster -- backup::

@@ -146,13 +146,43 @@ groups:
           runbook_url: docs/operators/runbooks.md#the-backup-fails
 
       - alert: QuorateAnnouncementsFail
-        expr: sum by (namespace, job) (increase(quorate_announcements_total{outcome="failed"}[3m])) > 0
+        # The second part is for nodes of release 0.4.0.
+        expr: |
+          max by (namespace, job, reason) (quorate_blocked{reason=~"store_fails|earlier_store|store_emptied|no_create_only"}) == 1
+          or on (namespace, job) sum by (namespace, job) (increase(quorate_announcements_total{outcome="failed"}[3m])) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Actions wait, because they cannot be announced in the store of the backup
+          summary: Actions wait, because they cannot be announced in the store of the backup{{ with $labels.reason }} ({{ . }}){{ end }}
           runbook_url: docs/operators/runbooks.md#announcements-fail
 
+      - alert: QuorateClusterUnconfirmed
+        expr: max by (namespace, job) (quorate_blocked{reason="unconfirmed"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Schedules, messages and steps with writing tools wait, because a store has not answered since a node started
+          runbook_url: docs/operators/runbooks.md#the-cluster-has-started-without-its-store
+
+      - alert: QuorateStoreWaived
+        expr: max by (namespace, job) (quorate_blocked{reason="store_waived"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Calls are made without announcements, so a restore could repeat them
+          runbook_url: docs/operators/runbooks.md#the-store-is-waived
+
+      - alert: QuorateRestoredRunsWait
+        expr: |
+          sum by (namespace, job) (max by (namespace, job, group) (max_over_time(quorate_restored_runs[2m]))) > 0
+            unless on (namespace, job) quorate_held == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Runs that write nothing after a restore, until an owner confirms them: at least {{ $value }}"
+          runbook_url: docs/operators/runbooks.md#restored-runs-wait
+
+      # These two metrics equal the reasons of quorate_blocked, and older nodes have them, too.
       - alert: QuorateClusterHeld
         expr: max by (namespace, job) (quorate_held) == 1
         for: 5m

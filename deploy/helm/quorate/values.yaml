@@ -46,9 +46,9 @@ restore:
   from: ""
   # -- Restore although the backup has a gap, or ends before `at`.
   acceptDataLoss: false
-  # -- Leave out the [protections](../../../docs/operators/restore.md#protections) after `at`.
+  # -- Leave out the [protections](../../../docs/operators/restore-reference.md#protections) after `at`.
   withoutProtections: false
-  # -- Make a [copy](../../../docs/operators/restore.md#copies) that can run beside its original.
+  # -- Make a [copy](../../../docs/operators/restore-reference.md#copies) that can run beside its original.
   copy: false
   # -- Where the copy may send: URLs of webhooks, `mail`, `chat` or `notifications`.
   sendTo: []

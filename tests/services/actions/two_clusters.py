@@ -2,14 +2,16 @@
 
     tests/services/backup-proof tests/services/actions/run two_clusters [RUNS]
 
-The old cluster never stops. A relay hides the store's owner from it, so it misses the takeover, and only the
-announcements keep the two apart. The bank pays each request, and ignores idempotency keys.
+The old cluster never stops. It is frozen during the release, and a relay hides the store's owner from it. So it
+misses the takeover, and only the announcements keep the two apart.
+The bank pays each request, and ignores idempotency keys.
 """
 
 import json
 import os
 import re
 import shutil
+import signal
 import socket
 import socketserver
 import subprocess
@@ -122,6 +124,12 @@ def restore(old: Bed, url: str, store_port: int) -> Bed:
     return new
 
 
+def send_signal(bed: Bed, number: signal.Signals) -> None:
+    for node in bed.cluster.nodes:
+        assert node.process
+        node.process.send_signal(number)
+
+
 def prove(old: Bed, count: int, store_port: int) -> Json:
     url, hides = f"s3://backup/{uuid.uuid4()}", threading.Event()
     old.cluster.kill()
@@ -141,7 +149,10 @@ def prove(old: Bed, count: int, store_port: int) -> Json:
     with restore(old, url, store_port) as new:
         new.cluster.wait_until_ready()
         hides.set()
+        send_signal(old, signal.SIGSTOP)
         new.operate("cluster", "release", "--yes", "--accept-data-loss")
+        send_signal(old, signal.SIGCONT)
+        old.cluster.wait_until_ready()
         # The owner does not look at the bank.
         new.operate("runs", "confirm", "--all", "--note", "Not checked.", "--yes")
         approve(old, late)
@@ -165,13 +176,18 @@ def prove(old: Bed, count: int, store_port: int) -> Json:
     return {"runs": count, "payments": payments.total(), "paid_by": paid, "violations": violations}
 
 
-def main() -> int:
+def port_of_store() -> int:
     endpoint = urllib.parse.urlsplit(os.environ.get("AWS_ENDPOINT", ""))
     if endpoint.hostname != "127.0.0.1" or endpoint.port is None:
-        sys.exit("run it with make two-clusters-proof, which starts an S3 server on the loopback interface")
+        sys.exit("run it with tests/services/backup-proof, which starts an S3 server on the loopback interface")
+    return endpoint.port
+
+
+def main() -> int:
+    store_port = port_of_store()
     count = int(sys.argv[2]) if len(sys.argv) > 2 else 200
     with bank.with_cluster(Path(sys.argv[1]), TOOLS, nodes=3, lease_s=LEASE_S, delay_s=BANK_DELAY_S) as old:
-        result = prove(old, count, endpoint.port)
+        result = prove(old, count, store_port)
     print(json.dumps(result))
     return 1 if result["violations"] else 0
 

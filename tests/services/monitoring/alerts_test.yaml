@@ -188,3 +188,32 @@ tests:
         exp_samples:
           - { labels: '{alertname="QuorateWebhookStuck", webhook="erp"}', value: 1 }
           - { labels: '{alertname="QuorateWebhookDropped", webhook="erp"}', value: 1 }
+
+  - name: Each blocker causes one alert, also beside older nodes, and restored runs cause one after the release
+    interval: 1m
+    input_series:
+      - { series: 'quorate_blocked{job="store_fails", instance="a", reason="store_fails"}', values: 1x20 }
+      - { series: 'quorate_blocked{job="earlier_store", instance="a", reason="earlier_store"}', values: 1x20 }
+      - { series: 'quorate_blocked{job="store_emptied", instance="a", reason="store_emptied"}', values: 1x20 }
+      - { series: 'quorate_blocked{job="no_create_only", instance="a", reason="no_create_only"}', values: 1x20 }
+      - { series: 'quorate_blocked{job="unconfirmed", instance="a", reason="unconfirmed"}', values: 1x20 }
+      - { series: 'quorate_blocked{job="store_waived", instance="a", reason="store_waived"}', values: 1x20 }
+      - { series: 'quorate_announcements_total{job="store_fails", instance="old", outcome="failed"}', values: 0+1x20 }
+      - { series: 'quorate_held{job="held", instance="old"}', values: 1x20 }
+      - { series: 'quorate_replaced{job="replaced", instance="old"}', values: 1x20 }
+      - { series: 'quorate_restored_runs{job="held", instance="a", group="0"}', values: 1x20 }
+      - { series: 'quorate_restored_runs{job="released", instance="a", group="0"}', values: 7x9 stale }
+      - { series: 'quorate_restored_runs{job="released", instance="b", group="0"}', values: _x11 7x9 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing", job!=""})
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="QuorateAnnouncementsFail", job="store_fails"}', value: 1 }
+          - { labels: '{alertname="QuorateAnnouncementsFail", job="earlier_store"}', value: 1 }
+          - { labels: '{alertname="QuorateAnnouncementsFail", job="store_emptied"}', value: 1 }
+          - { labels: '{alertname="QuorateAnnouncementsFail", job="no_create_only"}', value: 1 }
+          - { labels: '{alertname="QuorateClusterUnconfirmed", job="unconfirmed"}', value: 1 }
+          - { labels: '{alertname="QuorateStoreWaived", job="store_waived"}', value: 1 }
+          - { labels: '{alertname="QuorateClusterHeld", job="held"}', value: 1 }
+          - { labels: '{alertname="QuorateClusterReplaced", job="replaced"}', value: 1 }
+          - { labels: '{alertname="QuorateRestoredRunsWait", job="released"}', value: 1 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Causes the fault of each alert on real nodes, and checks that the alert fires in a real Prometheus.
 
-Needs Linux, prometheus, cc and openssl. Add cases to cluster_cases.py, node_cases.py or gateway_cases.py.
+Needs Linux, prometheus, cc and openssl. Add cases to one of the files *_cases.py.
 """
 
 import argparse
@@ -18,12 +18,13 @@ from pathlib import Path
 import cluster_cases
 import gateway_cases
 import node_cases
+import store_cases
 from experiment import Case, Experiment, Onset
 from outside import Skipped
 from testbed import FOLDER, interrupted
 
 # The cases with several nodes take longest, so they start first.
-CASES = cluster_cases.cases.all + gateway_cases.cases.all + node_cases.cases.all
+CASES = cluster_cases.cases.all + gateway_cases.cases.all + store_cases.cases.all + node_cases.cases.all
 # A case waits most of the time.
 CONCURRENT_CASES = 10
 LOG_LINES = 8

@@ -1,5 +1,6 @@
 // With LD_PRELOAD, changes the clocks of one process and slows its disk. The test sets the values in the file $FAULTS_FILE at any time.
 #define _GNU_SOURCE
+#include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@ static const volatile struct {
   int64_t clock_ahead_s; // Added to the time of day.
   int64_t skipped_s;     // Added to the time of day and the uptime, as if this time had passed.
   int64_t flush_ms;      // Added to each flush of the write-ahead log.
+  int64_t has_no_links;  // If not 0, hard links fail, as on some network file systems.
 } *faults;
 
 __attribute__((constructor)) static void map_faults(void) {
@@ -45,4 +47,10 @@ int fdatasync(int file) {
   int64_t ms = faults ? faults->flush_ms : 0;
   if (ms > 0 && is_write_ahead_log(file)) nanosleep(&(struct timespec){ms / 1000, ms % 1000 * 1000000}, NULL);
   return syscall(SYS_fdatasync, file);
+}
+
+int linkat(int from_folder, const char *from, int to_folder, const char *to, int flags) {
+  if (!faults || !faults->has_no_links) return syscall(SYS_linkat, from_folder, from, to_folder, to, flags);
+  errno = EPERM;
+  return -1;
 }

@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import subprocess
 import time
 import uuid
 from typing import Any
@@ -302,71 +301,6 @@ def node_starts_with_an_unsettled_call(experiment: Experiment) -> None:
     experiment.wait_for_alerts(process="p")
 
 
-PAYOUT = """---
-name: payout
-description: d
-inputs: {}
-steps:
-  - { id: prepare, agent: Prepare., next: [{ to: ok, when: large }, { to: pay, when: small }] }
-  - { id: ok, approve: Pay?, person: lead }
-  - { id: pay, agent: Pay. }
-  - { id: paid, finish: paid }
----
-"""
-PAYOUT_BINDINGS = "roles: { lead: g_ops }\nactions: { bank/pay: { approval_if: { /amount: { above: 100 } } } }\n"
-
-
-def block_announcements(cluster: Cluster) -> None:
-    """The backup itself goes on."""
-    (cluster.folder / "backup").mkdir(exist_ok=True)
-    (cluster.folder / "backup/calls").touch()
-
-
-def check_waiting_action(experiment: Experiment, cluster: Cluster) -> None:
-    def call(tool: str, /, **arguments: object) -> Any:
-        params = {"name": tool, "arguments": {**arguments, "requestId": str(uuid.uuid4())}}
-        body = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}
-        _, answer = request(cluster.nodes[0].port, "/mcp", body, cluster.agent)
-        return json.loads(answer)["result"]["structuredContent"].get("data")
-
-    def try_action() -> Any:
-        claim = call("claim", runId=run, stepId="pay")
-        return claim and call("quorate_begin_action", token=claim["token"], action=1)
-
-    folder = cluster.folder / "payout"
-    folder.mkdir()
-    (folder / "PROCESS.md").write_text(PAYOUT)
-    (folder / "bindings.yaml").write_text(PAYOUT_BINDINGS)
-    wait_for("the process", lambda: cluster.run("process", "apply", str(folder)).returncode == 0)
-    run = call("start_run", process="payout", inputs={})["run"]["id"]
-    token = call("claim", runId=run, stepId="prepare")["token"]
-    call("quorate_begin_call", token=token, tool="bank/pay", arguments={"amount": 48}, **{"try": 1})
-    call("submit", token=token, output={}, summary="Proposed.", next="pay", reason="It is small.")
-    assert "does not answer" in try_action()["waiting"]["reason"]
-    experiment.keep_calling(try_action)
-    experiment.wait_for_alerts()
-    wait_for_text(cluster.nodes[0].log, "cannot announce a call")
-
-
-@cases.add(Onset.LATER, "QuorateAnnouncementsFail")
-def store_refuses_announcements(experiment: Experiment) -> None:
-    cluster, _ = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup"})
-    experiment.start_healthy()
-    block_announcements(cluster)
-    check_waiting_action(experiment, cluster)
-
-
-@cases.add(Onset.AT_START, "QuorateAnnouncementsFail")
-def node_starts_with_a_store_that_refuses_announcements(experiment: Experiment) -> None:
-    cluster, node = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup"})
-    block_announcements(cluster)
-    experiment.start()
-    node.wait_until_ready()
-    check_waiting_action(experiment, cluster)
-
-
 def check_old_backup(experiment: Experiment, node: Node) -> None:
     experiment.wait_for_series("count(quorate_backup_age_seconds) == 2")
     node.set_faults(Faults(skipped_s=2 * HOUR_S))
@@ -375,7 +309,7 @@ def check_old_backup(experiment: Experiment, node: Node) -> None:
     wait_for_text(node.readyz, "has had no new data since")
 
 
-@cases.add(Onset.LATER, "QuorateBackupFails")
+@cases.add(Onset.LATER, "QuorateBackupFails", "QuorateAnnouncementsFail")
 def backup_store_fails(experiment: Experiment) -> None:
     cluster, node = single_node(experiment)
     # A link changes at once, so the node cannot create the folder again meanwhile.
@@ -399,7 +333,7 @@ def backup_store_fails(experiment: Experiment) -> None:
     assert cluster.run("backup", "status").returncode == 0
 
 
-@cases.add(Onset.AT_START, "QuorateBackupFails")
+@cases.add(Onset.AT_START, "QuorateBackupFails", "QuorateClusterUnconfirmed")
 def node_restarts_without_its_backup_store(experiment: Experiment) -> None:
     cluster, node = single_node(experiment)
     node.start()
@@ -414,7 +348,7 @@ def node_restarts_without_its_backup_store(experiment: Experiment) -> None:
     check_old_backup(experiment, node)
 
 
-@cases.add(Onset.AT_START, "QuorateBackupFails")
+@cases.add(Onset.AT_START, "QuorateBackupFails", "QuorateClusterUnconfirmed")
 def backup_store_never_answers(experiment: Experiment) -> None:
     cluster, node = single_node(experiment)
     cluster.set(backup={"url": "s3://bucket/backup", "interval_s": 1})
@@ -456,7 +390,7 @@ def backup_keeps_the_log_of_an_erased_run(experiment: Experiment) -> None:
     experiment.wait_until_quiet()
 
 
-@cases.add(Onset.AT_START, "QuorateScrubOverdue", "QuorateBackupFails")
+@cases.add(Onset.AT_START, "QuorateScrubOverdue", "QuorateBackupFails", "QuorateClusterUnconfirmed")
 def node_restarts_with_an_erased_run_and_without_its_backup(experiment: Experiment) -> None:
     cluster, node = single_node(experiment)
     node.start()
@@ -686,68 +620,6 @@ def node_starts_with_paused_deletion(experiment: Experiment) -> None:
     node.wait_until_ready()
     assert cluster.run("retention", "pause", "--reason", "New rules").returncode == 0
     node.kill()
-    experiment.start()
-    experiment.wait_for_alerts()
-
-
-def restore(cluster: Cluster, node: Node) -> None:
-    assert cluster.run("backup", "now").returncode == 0
-    node.kill()
-    shutil.rmtree(node.data)
-    subprocess.run([node.binary, "restore", "--config", node.folder / "quorate.yaml"], capture_output=True, check=True)
-
-
-@cases.add(Onset.LATER, "QuorateClusterHeld")
-def cluster_is_restored(experiment: Experiment) -> None:
-    cluster, node = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup"})
-    experiment.start_healthy()
-    restore(cluster, node)
-    node.start()
-    experiment.wait_for_alerts()
-    assert "The cluster is held" in cluster.output("cluster", "undone")
-    assert cluster.run("cluster", "release", "--yes").returncode == 0
-    experiment.wait_until_quiet()
-
-
-@cases.add(Onset.AT_START, "QuorateClusterHeld")
-def node_starts_held(experiment: Experiment) -> None:
-    cluster, node = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup"})
-    node.start()
-    node.wait_until_ready()
-    restore(cluster, node)
-    experiment.start()
-    experiment.wait_for_alerts()
-
-
-def take_over_backup(cluster: Cluster) -> None:
-    """Writes what the release of a restored cluster writes."""
-    backup, link = cluster.folder / "backup", cluster.folder / "link"
-    owner = json.loads(wait_for("the owner of the store", (backup / ".quorate-owner").read_text))["cluster"]
-    link.write_text(json.dumps({"takeover": {"cluster": "restored", "replaced": [owner]}}))
-    link.rename(backup / ".quorate-owner-1")
-
-
-@cases.add(Onset.LATER, "QuorateClusterReplaced")
-def cluster_is_replaced(experiment: Experiment) -> None:
-    cluster, node = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup"})
-    experiment.start_healthy()
-    take_over_backup(cluster)
-    experiment.wait_for_alerts()
-    assert "has taken over the store" in node.readyz()
-
-
-@cases.add(Onset.AT_START, "QuorateClusterReplaced")
-def replaced_node_returns(experiment: Experiment) -> None:
-    cluster, node = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup"})
-    node.start()
-    node.wait_until_ready()
-    wait_for("the owner of the store", (cluster.folder / "backup/.quorate-owner").exists)
-    node.kill()
-    take_over_backup(cluster)
     experiment.start()
     experiment.wait_for_alerts()
 

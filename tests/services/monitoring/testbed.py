@@ -98,6 +98,7 @@ class Faults:
     clock_ahead_s: int = 0
     skipped_s: int = 0
     flush_ms: int = 0
+    has_no_links: bool = False
 
 
 class Node:
@@ -128,7 +129,7 @@ class Node:
         self.has_skipped_time |= faults.skipped_s > 0
         # In place, since the node has mapped the file.
         with (self.folder / "faults").open("r+b") as file:
-            file.write(struct.pack("3q", *astuple(faults)))
+            file.write(struct.pack("4q", *astuple(faults)))
 
     def start(self) -> None:
         assert self.process is None, "the node runs already"
