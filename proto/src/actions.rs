@@ -20,6 +20,7 @@ pub const REFERENCE: &str = "$result";
 
 /// Makes a [`ToolRule`](crate::tools::ToolRule) a rule of the section `actions`. It is stored under the step that makes the calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct ActionRule {
     /// Ids of agent steps.
     pub proposed_in: BTreeSet<String>,
@@ -49,6 +50,13 @@ pub struct ActionRule {
     /// Pointers to texts that conditions compare without their case.
     #[serde(skip)]
     pub ignore_case: BTreeSet<String>,
+    /// Whether a failed call ends its run, so that no person is asked.
+    #[serde(skip)]
+    pub final_errors: bool,
+    /// Whether another tool is approved on another route to the making step. Only runs with this tool then need its approvals.
+    /// No file has this field: it follows from the process.
+    #[serde(skip)]
+    pub has_own_route: bool,
 }
 
 impl ActionRule {
@@ -172,6 +180,9 @@ impl ActionRule {
         }
         if !self.ignore_case.is_empty() {
             fields.set("ignore_case", self.ignore_case.iter().cloned().map(Value::from).collect::<Vec<_>>());
+        }
+        if self.final_errors {
+            fields.set("final_errors", true);
         }
         if self.receipt {
             fields.set("receipt", true);

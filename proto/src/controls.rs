@@ -68,10 +68,11 @@ impl Controls {
     }
 }
 
-/// The need that the actions of a step add to its gate. With a threshold, each of its comparisons names one proposing step.
+/// The need that the actions of a step add to its gate. If only some runs have it, each of its comparisons names one proposing step.
 fn implied_need(made_in: &str, approval: &str, rules: &[&ActionRule]) -> Need {
-    let has_threshold = rules.iter().any(|rule| rule.tier(approval).is_some_and(Tier::has_threshold));
-    let proposers: BTreeSet<_> = rules.iter().filter(|_| has_threshold).flat_map(|rule| &rule.proposed_in).collect();
+    let is_conditional =
+        rules.iter().any(|rule| rule.has_own_route || rule.tier(approval).is_some_and(Tier::has_threshold));
+    let proposers: BTreeSet<_> = rules.iter().filter(|_| is_conditional).flat_map(|rule| &rule.proposed_in).collect();
     let comparison = |proposer| Comparison {
         path: format!("steps.{proposer}.actions.{made_in}"),
         relation: Relation::Equals,

@@ -72,6 +72,8 @@ impl FeatureLevels {
     pub const LIMITS: u32 = 5;
     /// The first level at which agents can come through a gateway, and bindings can demand one.
     pub const GATEWAY: u32 = 5;
+    /// The first level at which an agent or its gateway can withdraw a held call.
+    pub const WITHDRAWN_CALLS: u32 = 6;
     /// The first level at which a tick changes fewer runs if their gates are costly.
     pub const GATE_COSTS: u32 = 5;
     /// The first level that records who has reassigned an approval, or named a deputy.

@@ -199,6 +199,8 @@ struct AddedToAction {
     further_tiers: Vec<Tier>,
     same_approver: bool,
     ignore_case: BTreeSet<String>,
+    final_errors: bool,
+    has_own_route: bool,
     /// By the name of the limit, like the next field.
     allowed_by: BTreeMap<String, AllowedBy>,
     calendars: BTreeMap<String, Calendar>,
@@ -214,6 +216,8 @@ impl AddedToAction {
             further_tiers: action.further_tiers.clone(),
             same_approver: action.same_approver,
             ignore_case: action.ignore_case.clone(),
+            final_errors: action.final_errors,
+            has_own_route: action.has_own_route,
             allowed_by: limits().filter_map(|(name, limit)| Some((name.clone(), limit.allowed_by.clone()?))).collect(),
             calendars: limits().filter_map(|(name, limit)| Some((name.clone(), limit.calendar.clone()?))).collect(),
         };
@@ -226,6 +230,8 @@ impl AddedToAction {
         action.further_tiers = self.further_tiers;
         action.same_approver = self.same_approver;
         action.ignore_case = self.ignore_case;
+        action.final_errors = self.final_errors;
+        action.has_own_route = self.has_own_route;
         for (name, limit) in &mut action.limits {
             limit.allowed_by = self.allowed_by.remove(name);
             limit.calendar = self.calendars.remove(name);

@@ -119,6 +119,14 @@ pub fn start(caller: &Caller, process: &str, access: &Access) -> Right {
     find(starters, caller).map(Allowed::Starter).or_else(|| manage(caller, access).ok()).ok_or(Denied::NotStarter)
 }
 
+/// Whether the caller is a gateway of `access.starters`, or the agent `started_by` that comes through such a gateway.
+pub(crate) fn is_gateway_or_its_starter(caller: &Caller, started_by: &str, access: &Access) -> bool {
+    let is_meant =
+        |gateway: &str| caller.id == gateway || (caller.id == started_by && caller.gateway() == Some(gateway));
+    let mut starters = access.starters.iter().flatten();
+    !is_human(caller) && starters.any(|starter| matches!(starter, Principal::Through(gateway, _) if is_meant(gateway)))
+}
+
 /// An event for a run that the caller may read. `None` stands for the events whose senders the bindings do not name.
 pub fn send_event(caller: &Caller, process: &str, rules: &RunRules, event: Option<&str>) -> Right {
     let RunRules { access, controls, .. } = rules;

@@ -5,15 +5,17 @@ use serde_json::json;
 
 use super::takes::erase;
 use super::tool_calls::{PROCESS, start_towards};
+use crate::clients::bound::bind;
+use crate::clients::call::Call;
 use crate::clients::payments::actions::SCHEMAS;
 use crate::clients::payments::claim::{Claim, work};
 use crate::clients::payments::order::{CHEQUE, Fate};
-use crate::clients::payments::owner::Owner;
+use crate::clients::payments::owner::{Owner, with_people};
 use crate::clients::payments::shape::Shape;
-use crate::clients::payments::{TREASURER, policy, refund, routine, start_run, treasurer};
+use crate::clients::payments::{AT_GATEWAY, PAYER, TREASURER, policy, refund, routine, start_run, treasurer};
 use crate::invariants::{digests, indexes, payouts, tool_calls, unsettled};
 use crate::rules::{PAY, Rules};
-use crate::world::world;
+use crate::world::{sleep_ms, world};
 
 /// Seeds have one such process each.
 pub async fn actions_of_many_processes() -> Option<()> {
@@ -85,9 +87,52 @@ pub async fn actions_skipped_and_erased() -> Option<()> {
     Some(())
 }
 
+/// The failed action ends the run, so no later one is made, and no call waits for a person.
+pub async fn actions_with_final_errors() -> Option<()> {
+    Owner::publish(PROCESS, refund::shape(), refund::action_rules()).await?;
+    let mut file = with_people(json!(refund::action_rules()));
+    file["actions"][CHEQUE]["final_errors"] = json!(true);
+    bind(PROCESS, file).await.ok()?;
+    let run = approve(&[20, 30]).await?;
+    let claim = Claim::of_step(PROCESS, run, PAY).await?;
+    pay(&claim, 1, Fate::Refused).await?;
+    assert!(claim.begin_action(2, SCHEMAS[0]).await.is_none());
+    assert_eq!(Call::read(TREASURER, "get_run", json!({ "runId": run })).send().await?["run"]["outcome"], "failed");
+    Some(())
+}
+
+/// Of a withdrawal and the beginning of the call, only the first succeeds.
+pub async fn actions_withdrawn_by_their_agent() -> Option<()> {
+    Owner::publish(PROCESS, refund::shape(), refund::action_rules()).await?;
+    let mut file = with_people(json!(refund::action_rules()));
+    file["access"]["starters"] = json!(["through:gateway"]);
+    file["withdraw_at"] = json!([PAY]);
+    bind(PROCESS, file).await.ok()?;
+    sleep_ms(1).await;
+    let agent = format!("{PAYER}-starter{AT_GATEWAY}");
+    for has_begun in [false, true] {
+        let started = Call::write(&agent, "start_run", json!({ "process": PROCESS, "inputs": {} })).send().await?;
+        let run = approve_in(started["run"]["id"].as_str()?, &[48]).await?;
+        let claim = Claim::of_step(PROCESS, run, PAY).await?;
+        let withdrawal = Call::write(&agent, "cancel", json!({ "runId": run, "reason": "not needed" }));
+        if has_begun {
+            let order = claim.begin_action(1, SCHEMAS[0]).await?;
+            assert!(withdrawal.send().await.is_none());
+            claim.end_call(&order.send(Fate::Paid)).await?;
+        } else {
+            withdrawal.send().await?;
+            assert!(claim.begin_action(1, SCHEMAS[0]).await.is_none());
+        }
+    }
+    Some(())
+}
+
 /// Returns a run whose actions have these amounts.
 async fn approve(amounts: &[u64]) -> Option<&'static str> {
-    let run = start_run(json!({ "process": PROCESS, "inputs": {} })).await?;
+    approve_in(start_run(json!({ "process": PROCESS, "inputs": {} })).await?, amounts).await
+}
+
+async fn approve_in(run: &'static str, amounts: &[u64]) -> Option<&'static str> {
     let claim = Claim::of_step(PROCESS, run, "assess").await?;
     for amount in amounts {
         claim.begin_call(CHEQUE, &json!({ "amount": amount })).await?;

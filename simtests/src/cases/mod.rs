@@ -32,6 +32,8 @@ cases![
     actions::actions_without_bindings,
     actions::actions_none_proposed,
     actions::actions_skipped_and_erased,
+    actions::actions_with_final_errors,
+    actions::actions_withdrawn_by_their_agent,
     outcomes::cut_calls,
     outcomes::second_effects,
     outcomes::changed_bindings,

@@ -19,8 +19,10 @@ use super::write::{filled, object};
 use crate::sentence::{list, quantity};
 use crate::view::shown::AnyFormat;
 
-/// Of steps, of the tools of a step, and of arguments.
+/// Of steps, and of arguments.
 pub(super) const ENTRIES_MAX: usize = 100;
+/// Of a step, and in the section `actions`.
+pub(super) const TOOLS_MAX: usize = 300;
 const CALLS_MAX: u32 = 1000;
 const TOOL_CHARS_MAX: usize = 200;
 const FIELDS: [&str; 11] = [
@@ -63,7 +65,7 @@ impl Reader<'_> {
         let mut steps = Steps::new();
         for (step, of_step) in self.entries(section, ENTRIES_MAX) {
             self.successors(&of_step, "agent step", step, agent_steps);
-            let tools = self.entries(&of_step, ENTRIES_MAX);
+            let tools = self.entries(&of_step, TOOLS_MAX);
             let tools = tools.iter().map(|(tool, node)| ((*tool).to_owned(), self.tool_rule(step, tool, node)));
             steps.insert(step.to_owned(), tools.collect());
         }

@@ -1,13 +1,21 @@
 //! `cancel` (§3.5).
 
-use quorate_proto::CallerKind;
-use quorate_proto::RunId;
+use quorate_proto::question::{Question, StopCause};
+use quorate_proto::{CallerKind, FeatureLevels, RunId};
 
 use super::{Call, CommandResult};
-use crate::shard::refuse;
+use crate::rights;
+use crate::shard::questions::ask;
 use crate::shard::run::advance::end;
+use crate::shard::run::change::Change;
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
+use crate::shard::tools::{CallRow, unsettled};
+use crate::shard::{refuse, restored};
+use crate::store::Fatal;
 
-/// Cancels a run. Operators and owners may do this (OPERATOR), and the requester where the bindings allow it (RUN-COMMENT).
+/// Cancels a run. Operators and owners may do this (OPERATOR). Where the bindings allow it, so may the requester (RUN-COMMENT), and
+/// the agent or the gateway of a held call (GATEWAY).
 pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
     let caller = call.caller();
@@ -16,7 +24,8 @@ pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
         change.head.initiator.is_some() && caller.kind == CallerKind::Human && caller.id == change.head.started_by;
     let mut steps = change.process().steps.iter().zip(&change.head.steps);
     let is_early = steps.all(|(step, state)| !state.is_open() || step.is_parallel() || allowed.contains(&step.id));
-    let withdraws = is_requester && is_early && !allowed.is_empty();
+    let is_holder = holds_call(call, &change)?;
+    let withdraws = (is_requester || is_holder) && is_early && !allowed.is_empty();
     if !withdraws && !call.manages(&change.head)? {
         let message = if is_requester && !allowed.is_empty() {
             "You cannot withdraw this run at its present step. Ask the operators to stop it."
@@ -25,6 +34,30 @@ pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
         };
         return Err(refuse::forbidden(message).into());
     }
+    if is_holder && may_have_effect(&change)? {
+        return Err(refuse::conflict("call_begun", "A call of this run has begun, or may have been made.").into());
+    }
     end(&mut change, None, &caller.id, Some(reason.to_owned()))?;
     call.catch_up_and_finish(change)
+}
+
+fn holds_call(call: &Call, change: &Change) -> Result<bool, Fatal> {
+    let head = &change.head;
+    Ok(head.initiator.is_none()
+        && rights::is_gateway_or_its_starter(call.caller(), &head.started_by, &call.rules(&head.process)?.access)
+        && read::feature_level(call.store)? >= FeatureLevels::WITHDRAWN_CALLS)
+}
+
+/// Whether a call counts here, or may have been made in the history that a restore has lost.
+fn may_have_effect(change: &Change) -> Result<bool, Fatal> {
+    for step in 0..change.head.steps.len() {
+        if let Some(Question::StoppedCall(stopped)) = ask::open(Facts::of(change), step)?
+            && stopped.causes.iter().any(|cause| !matches!(cause, StopCause::Limit { .. }))
+        {
+            return Ok(true);
+        }
+    }
+    let calls = unsettled::calls_of_run(change.store, &change.head)?;
+    Ok(calls.iter().any(|of_step| of_step.offset > 0 || of_step.rows.iter().any(CallRow::counts))
+        || !restored::doubts(change.store, change.head.run)?.steps.is_empty())
 }

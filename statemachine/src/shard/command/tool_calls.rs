@@ -1,6 +1,6 @@
 //! Records the calls of outside tools (TOOL-JOURNAL).
 
-use quorate_proto::call_state::CallNews;
+use quorate_proto::call_state::{CallNews, CallState};
 use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
@@ -11,7 +11,8 @@ use super::{Call, CommandResult};
 use crate::shard::limits::late;
 use crate::shard::questions::ask::ask;
 use crate::shard::refuse::{self, CommandError};
-use crate::shard::run::change::Change;
+use crate::shard::run::advance::fail_step;
+use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates;
 use crate::shard::tools::check::{self, Permission};
@@ -204,7 +205,9 @@ fn end(call: &Call, token: &Token, number: u32, result: CallResult, status: Opti
     let tool = row.tool.clone();
     change.emit(event(token.step, ToolEvent::Ended { number, tool: tool.clone(), result }))?;
     calls.store(&mut change);
-    if is_escalated {
+    if is_escalated && stops_actions && is_final_error(call, &change, &calls, &tool)? {
+        fail_step(&mut change, step, SERVER, &format!("The call of {tool} has failed, and its errors are final."))?;
+    } else if is_escalated {
         let question = if stops_actions {
             Question::FailedAction { call: number, tool }
         } else {
@@ -219,4 +222,11 @@ fn end(call: &Call, token: &Token, number: u32, result: CallResult, status: Opti
         Reply::CallEnded { is_escalated }
     };
     call.finish(change, reply)
+}
+
+/// The error of a repeat says nothing about an earlier call of unknown outcome.
+fn is_final_error(call: &Call, change: &Change, calls: &Calls, tool: &str) -> Result<bool, Fatal> {
+    let step = &change.process().steps[calls.position as usize].id;
+    let rule = call.rules(&change.head.process)?.controls.tools.rule(step, tool).and_then(ToolRule::action);
+    Ok(rule.is_some_and(|rule| rule.final_errors) && calls.rows.iter().all(|row| row.state() != CallState::Unknown))
 }

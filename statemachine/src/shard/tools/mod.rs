@@ -15,6 +15,7 @@ mod new_call;
 pub mod receipts;
 mod repeats;
 pub(crate) mod required;
+pub mod sent;
 pub(crate) mod size;
 mod state;
 pub mod success;

@@ -29,6 +29,8 @@ pub fn common(own: &ActionRule, limit: &ActionRule) -> Option<ActionRule> {
         receipt,
         limits,
         valid_for,
+        final_errors,
+        has_own_route,
     } = limit;
     if !have_same_amounts(own, limit) || !have_same_case(own, limit) {
         return None;
@@ -53,6 +55,8 @@ pub fn common(own: &ActionRule, limit: &ActionRule) -> Option<ActionRule> {
         receipt: own.receipt && *receipt,
         limits: common_limits(&own.limits, limits)?,
         valid_for: own.valid_for.into_iter().chain(*valid_for).min(),
+        final_errors: own.final_errors && *final_errors,
+        has_own_route: own.has_own_route && *has_own_route,
     };
     // Otherwise the approver of a further tier could exempt calls that one of the rules counts.
     for rule in [own, limit].into_iter().filter(|rule| rule.further_tiers.len() < both.further_tiers.len()) {

@@ -3,6 +3,7 @@
 mod amount;
 mod checks;
 mod common;
+mod held;
 pub(super) mod limit_sentences;
 mod limits;
 pub(super) mod order;
@@ -24,13 +25,14 @@ use quorate_proto::tools::{BoundAction, EffectRule, ToolRule, ToolRules};
 use quorate_statemachine::gates::cost::STEPS_MAX;
 
 use self::checks::{Purpose, Scope};
+use self::held::holds_calls;
 use self::steps::Graph;
 pub(super) use self::steps::can_avoid;
 use super::reader::{Node, Reader};
-use super::tools::{ENTRIES_MAX, TOOL_NAME, is_tool};
+use super::tools::{TOOL_NAME, TOOLS_MAX, is_tool};
 use super::write::section;
 
-const FIELDS: [&str; 20] = [
+const FIELDS: [&str; 21] = [
     "amount",
     "approvals",
     "same_approver",
@@ -48,24 +50,17 @@ const FIELDS: [&str; 20] = [
     "required",
     "receipt",
     "success",
+    "final_errors",
     "key_argument",
     "repeatable",
     "announce",
 ];
 
-/// Whether this is a process of `quorate gateway init`. The gateway chooses its routes, and finishes its making step.
-fn holds_calls(process: &agentprocess::Process) -> bool {
-    let has_input = |name: &str| process.inputs.declared.iter().any(|field| field.name == name);
-    ["propose", "make"].iter().all(|step| process.step_index(step).is_some())
-        && has_input("tool")
-        && has_input("digest")
-}
-
 impl Reader<'_> {
     /// Adds the rules to those of the section `tools`.
     pub(super) fn actions(&mut self, root: &Node<'_>, rules: &mut ToolRules) {
         let section = root.get("actions");
-        let entries = self.entries(&section, ENTRIES_MAX);
+        let entries = self.entries(&section, TOOLS_MAX);
         if entries.is_empty() {
             return;
         }
@@ -76,6 +71,10 @@ impl Reader<'_> {
         for (tool, entry) in entries {
             if !is_tool(tool) {
                 self.issue(&entry, format!("must be {TOOL_NAME}"));
+            }
+            if entry.has("writes") && holds_calls(self.context.process) {
+                self.reading_tool(&entry, tool, rules);
+                continue;
             }
             self.check_other_rules(&root.get("tools"), tool, rules);
             for node in self.one_or_more_rules(entry) {
@@ -88,6 +87,10 @@ impl Reader<'_> {
                     rules.steps.entry(made_in).or_default().insert(tool.to_owned(), rule);
                 }
             }
+        }
+        if holds_calls(self.context.process) {
+            held::mark_own_routes(rules, &graph);
+            self.warn_of_missing_success(&section, rules);
         }
     }
 
@@ -127,6 +130,8 @@ impl Reader<'_> {
             show,
             receipt: self.flag(&node.get("receipt")).unwrap_or_default(),
             valid_for: self.period(&node.get("valid_for")),
+            final_errors: self.flag(&node.get("final_errors")).unwrap_or_default(),
+            has_own_route: false,
             proposed_in,
         };
         self.warn_of_misspelt_values(&node.get("limits"), &action);

@@ -52,6 +52,8 @@ fn report_rule(tool: &str, action: &ActionRule, old: &ActionRule, both: Option<&
     weaker.report(has_other_people, &line("other people may let a call go past a limit"));
     let is_longer = old.valid_for.is_some_and(|old| action.valid_for.is_none_or(|new| new > old));
     weaker.report(is_longer, &line("an approval is valid for longer"));
+    weaker.report(action.final_errors && !old.final_errors, &line("no person looks at a failed call"));
+    weaker.report(action.has_own_route && !old.has_own_route, &line("calls of other tools go around its approval"));
     let has_other_steps = action.proposed_in != old.proposed_in || !has_tiers_of(action, old);
     weaker.report(has_other_steps, &line("other steps propose or approve its calls"));
     weaker.report(action.show != old.show, &line("approvers read other titles or amounts"));

@@ -99,6 +99,8 @@ fn lines(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: A
         receipt,
         limits,
         valid_for,
+        final_errors,
+        has_own_route: _,
     } = action;
     let titles = format.titles();
     let proposers: Vec<_> = proposed_in.iter().map(|step| titles.step(step)).collect();
@@ -117,6 +119,7 @@ fn lines(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: A
         (!rule.effect.required).then(|| "A run can go on without a call.".to_owned()),
         valid_for
             .map(|span| format!("If a call has not begun after {}, the approvers are asked again.", exactly(span))),
+        final_errors.then(|| "A failed call ends the run, without a person.".to_owned()),
         receipt.then(|| "The tool gets a receipt.".to_owned()),
     ];
     let limits = limits.values().map(|limit| limit_sentences::sentence(action, limit, format));

@@ -36,6 +36,14 @@ impl<'a> Graph<'a> {
         first != second && steps.is_none_or(|(first, second)| self.following[first].contains(&second))
     }
 
+    /// Whether no run passes both steps.
+    pub fn are_alternatives(&self, one: &str, other: &str) -> bool {
+        let is_in_branch =
+            |id| self.process.step_index(id).is_some_and(|step| self.process.steps[step].branch.is_some());
+        let may_be_parallel = is_in_branch(one) && is_in_branch(other);
+        one != other && !self.is_before(one, other) && !self.is_before(other, one) && !may_be_parallel
+    }
+
     fn agents(&self, fits: impl Fn(&str) -> bool) -> Vec<&'a str> {
         agent_steps(self.process).into_iter().filter(|step| fits(step)).collect()
     }

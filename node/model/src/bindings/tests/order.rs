@@ -247,6 +247,7 @@ fn only_the_looser_direction_of_a_change_is_weaker() {
         (limit("once_for: /a, allowed_by: group:g_a"), limit("once_for: /a, allowed_by: group:g_b"), true, true),
         (action(""), action("valid_for: 7d"), false, true),
         (action("valid_for: 7d"), action("valid_for: 1d"), false, true),
+        (action("final_errors: true"), action(""), false, true),
         (action("repeatable: true"), action(""), false, true),
         (action(""), action("calls: 1"), false, true),
         (action(""), action("key_argument: key"), true, true),

@@ -9,7 +9,7 @@ use quorate_proto::{Code, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read as catalog};
 use quorate_statemachine::rights;
-use quorate_statemachine::shard::tools::view;
+use quorate_statemachine::shard::tools::{sent, view};
 use quorate_statemachine::store::Fatal;
 
 use crate::api::Api;
@@ -23,6 +23,9 @@ impl Api {
         let claimed = view::claimed(&state, &self.definitions, &call.caller, &token, state.at);
         let mut claimed = claimed.map_err(|e| storage_error(&e))??;
         claimed.set("agent", call.caller.id.as_str());
+        if call.arguments.fields().get("calls") == Some(&Value::Bool(true)) {
+            claimed.set("calls", sent::of_claim(&state, &call.caller.org, &token).map_err(|e| storage_error(&e))?);
+        }
         Ok(claimed.into())
     }
 
