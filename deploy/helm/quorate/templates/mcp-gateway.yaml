@@ -136,6 +136,10 @@ metadata:
   {{- end }}
 spec:
   type: {{ default "ClusterIP" (.service).type }}
+  {{- /* An agent's session with a tool server is in one pod. Some clouds refuse a load balancer with this field. */}}
+  {{- if ne (default "ClusterIP" (.service).type) "LoadBalancer" }}
+  sessionAffinity: ClientIP
+  {{- end }}
   {{- with $.Values.service.ipFamilyPolicy }}
   ipFamilyPolicy: {{ . }}
   {{- end }}
