@@ -21,6 +21,9 @@ pub struct GatewayArgs {
     /// How long after the end of a held call the same call gets its result
     #[arg(long, value_name = "SPAN", default_value = "1h", value_parser = duration)]
     pub(super) repeat_window: Duration,
+    /// How long a held call may wait. If it has not begun by then, it is never made
+    #[arg(long, value_name = "SPAN", default_value = "7d", value_parser = lifetime)]
+    pub(super) expire_after: Duration,
     /// Limit for the open held calls of one agent
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = value_parser!(u16).range(1..=1000))]
     pub(super) max_held: u16,
@@ -32,4 +35,12 @@ pub struct GatewayArgs {
     pub(super) test_tool: Vec<String>,
     #[command(flatten)]
     pub(super) connection: Connection,
+}
+
+fn lifetime(text: &str) -> Result<Duration, &'static str> {
+    let allowed = Duration::from_secs(1)..=Duration::from_hours(366 * 24);
+    humantime::parse_duration(text)
+        .ok()
+        .filter(|span| allowed.contains(span))
+        .ok_or("must be from 1s to 366d, such as 7d")
 }

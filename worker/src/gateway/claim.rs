@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
@@ -14,6 +15,7 @@ use super::cluster::{Agent, SHORT_TIMEOUT};
 use super::pool::Slot;
 use super::sessions::Session;
 use crate::answer::Failure;
+use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
 use crate::tools::{CallResult, Caller, Holder, Journal, OpenAction, Outcome, Place, Request, Rules, Tool, schema};
 
@@ -33,6 +35,17 @@ pub struct Claim<'a> {
     rules: Value,
     /// Locked during each use of the token, since a renewal ends it.
     lease: Mutex<Lease>,
+    asked_at: Instant,
+    /// The id of the session of its latest call. The next request ids end with it, so that each replica can tell its own calls.
+    session: Mutex<Option<String>>,
+}
+
+/// An item of `calls` in the answer of `quorate_claimed`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SentCall {
+    tool: String,
+    request_id: String,
 }
 
 struct Lease {
@@ -57,7 +70,17 @@ impl<'a> Claim<'a> {
         let [run, process, step, mode, holder] = ["runId", "process", "stepId", "mode", "agent"]
             .map(|name| found[name].as_str().unwrap_or_default().to_owned());
         let place = Place { key: format!("{run}-{step}"), run, step, mode };
-        Ok(Self { gateway, agent, place, process, holder, rules: found["tools"].take(), lease: Mutex::new(lease) })
+        Ok(Self {
+            gateway,
+            agent,
+            place,
+            process,
+            holder,
+            rules: found["tools"].take(),
+            asked_at: lease.checked_at,
+            lease: Mutex::new(lease),
+            session: Mutex::default(),
+        })
     }
 
     /// Whether the bindings of its process have `tools` or `actions`.
@@ -70,6 +93,31 @@ impl<'a> Claim<'a> {
         let mut caller = Caller::at(self.place.clone(), rules, journal, &self.gateway.toolbox);
         caller.is_draining = Some(&self.gateway.is_stopping);
         caller
+    }
+
+    /// Comes before each call. A write is refused once if the claim has used its server in another session: at another replica, or
+    /// before a restart. As at a worker, a claim can count only on the state that it has set itself.
+    pub async fn enter(&self, session: Option<&Session>, tool: &Tool, may_write: bool) -> Result<(), String> {
+        let Some(session) = session.filter(|_| self.agent.is_some()) else { return Ok(()) };
+        *self.session.lock().await = Some(session.id.clone());
+        if !may_write {
+            return Ok(());
+        }
+        let calls = Box::pin(self.sent_calls()).await.map_err(|error| replies::sentence(&error))?;
+        let mut of_server = calls.iter().filter(|call| self.gateway.accepted.server_of(&call.tool) == tool.server);
+        let other = of_server.find(|call| !call.request_id.ends_with(&session.id));
+        other.map_or(Ok(()), |call| session.check_write_after(&call.request_id, &tool.server, self.asked_at))
+    }
+
+    /// The latest first.
+    async fn sent_calls(&self) -> Result<Vec<SentCall>, CallError> {
+        let question = json!({ "token": self.lease.lock().await.token, "calls": true });
+        match self.gateway.cluster.call(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await {
+            // A node of 0.4.0 cannot list them.
+            Err(error) if error.is("invalid") => Ok(Vec::new()),
+            answer => serde_json::from_value(answer?["calls"].take())
+                .map_err(|error| CallError::Unavailable(format!("invalid result of quorate_claimed: {error}"))),
+        }
     }
 
     /// A gateway that was frozen after its permit may wake up when a person has long said that the call did not happen.
@@ -97,7 +145,11 @@ impl<'a> Claim<'a> {
         let tool = self.gateway.accepted.by_path(&open.tool).ok_or_else(missing)?;
         let slot = self.gateway.pool.reserve(tool, session).await.map_err(Failure::temporary)?;
         let hash = schema::hash(&tool.definition.input_schema);
-        caller.make(open, Some(hash), |request| self.send(&slot, tool, request, caller)).await
+        let send = async |request| match self.enter(session, tool, true).await {
+            Ok(()) => self.send(&slot, tool, request, caller).await,
+            Err(reason) => CallResult::new(Outcome::NotMade, reason),
+        };
+        caller.make(open, Some(hash), send).await
     }
 
     /// Runs `work` to its end, and keeps the lease meanwhile. Only for the gateway's own claim: a renewal would end an agent's token.
@@ -151,7 +203,8 @@ impl Holder for Claim<'_> {
         Box::pin(async move {
             let lease = self.lease.lock().await;
             arguments["token"] = lease.token.as_str().into();
-            arguments["requestId"] = request_id(&self.place.run).into();
+            let session = self.session.lock().await.as_ref().map(|id| format!(":{id}")).unwrap_or_default();
+            arguments["requestId"] = (request_id(&self.place.run) + &session).into();
             self.gateway.cluster.call(self.agent, tool, arguments, limit.unwrap_or(RECORD_TIMEOUT)).await
         })
     }

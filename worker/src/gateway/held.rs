@@ -4,19 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::json;
-use rmcp::model::CallToolResult;
+use rmcp::model::{CallToolResponse, CallToolResult};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::{Agent, SHORT_TIMEOUT};
 use super::held_call::{HeldCall, Repeat, State};
-use super::holding::Holding;
+use super::holding::{Holding, refusal};
 use super::pool::Slot;
 use super::session_log::SessionLog;
 use super::sessions::Session;
-use super::{ANSWER_TIMEOUT, Gateway, progress};
+use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::exact;
+use crate::log::shorten;
 use crate::replies;
 use crate::server::CallError;
 use crate::tools::{Outcome, Purpose, Tool, key_argument, schema};
@@ -31,8 +32,17 @@ const SILENT_WAIT_MAX: Duration = Duration::from_secs(50);
 const WAIT_MAX: Duration = Duration::from_mins(10);
 const TITLE_VALUES: usize = 2;
 const TITLE_VALUE_CHARS: usize = 30;
+const REASON_CHARS: usize = 500;
 const UNCONFIRMED: &str = "The cluster has not confirmed this call yet, so it may or may not be held. Call it again with the same \
     arguments: it is never held twice.";
+
+/// What an agent says about a call. The tool gets none of it.
+pub struct CallOptions {
+    /// The id of the call after which the agent wants a second effect.
+    pub again: Option<String>,
+    pub reason: Option<String>,
+    pub accepts_task: bool,
+}
 
 /// `None` if the arguments are beyond the limits of the cluster. `48.0` and `48` are the same number.
 pub fn digest(agent: &str, tool: &str, arguments: &Value) -> Option<String> {
@@ -71,12 +81,12 @@ impl Gateway {
         &self,
         agent: &Agent,
         (tool, mut arguments): (&Tool, Value),
-        again: Option<&str>,
-    ) -> CallToolResult {
+        options: &CallOptions,
+    ) -> CallToolResponse {
         let (start, path) = (Instant::now(), tool.path());
         let refuse = |reason: &str| {
             self.metrics.count_call(&tool.server, "refused");
-            replies::not_made(reason)
+            CallToolResponse::from(replies::not_made(reason))
         };
         let Some(process) = self.args.hold.as_deref() else {
             return refuse("Claim a step, and pass its token in the argument quorate_claim.");
@@ -90,8 +100,8 @@ impl Gateway {
         };
         match checked["rule"].as_str() {
             Some("action") => (),
-            Some("read") => return self.read(agent, &checked, tool, &arguments).await,
-            None if tool.says_it_reads() => return self.read(agent, &checked, tool, &arguments).await,
+            Some("read") => return self.read(agent, &checked, tool, &arguments).await.into(),
+            None if tool.says_it_reads() => return self.read(agent, &checked, tool, &arguments).await.into(),
             Some(_) | None => {
                 return refuse(&format!("{path} may write, and the process {process} has no rule for it in actions."));
             }
@@ -113,11 +123,15 @@ impl Gateway {
         if checked["actsFor"].is_string() {
             inputs["requester"] = checked["actsFor"].clone();
         }
+        if let Some(reason) = options.reason.as_ref().filter(|_| has_input(&checked, "agent_reason")) {
+            inputs["agent_reason"] = shorten(reason, REASON_CHARS).replace(char::is_control, " ").into();
+        }
         let session = match self.session_without_claim(&checked, tool) {
             Ok(session) => session,
             Err(reason) => return refuse(&reason),
         };
         let has_position = has_input(&checked, "position");
+        let again = options.again.as_deref();
         let holding =
             Holding { gateway: self, agent, process, tool, inputs, again, session, has_position, asked_at: start };
         let (call, repeat) =
@@ -126,11 +140,15 @@ impl Gateway {
                 Ok(Err(error @ (CallError::Refused(_) | CallError::Unauthorized(_)))) => {
                     return refuse(&replies::sentence(&error));
                 }
-                Ok(Err(CallError::Unavailable(_))) | Err(_) => return replies::error(UNCONFIRMED),
+                Ok(Err(CallError::Unavailable(_))) | Err(_) => return replies::error(UNCONFIRMED).into(),
             };
         self.metrics.count_call(&tool.server, if repeat == Repeat::No { "held" } else { "repeated" });
         let call = self.follow(agent, call, start + ANSWER_TIMEOUT, |state| state == State::Running).await;
-        call.answer(checked["runsUrl"].as_str().unwrap_or_default(), repeat)
+        let runs_url = checked["runsUrl"].as_str().unwrap_or_default();
+        if options.accepts_task && call.state().is_open() && repeat != Repeat::Ambiguous {
+            return CallToolResponse::Task(tasks::created(&call, runs_url));
+        }
+        call.answer(runs_url, repeat).into()
     }
 
     /// If a held call cannot name its session, it is made on the main connection. So the reads must use that one, too.
@@ -169,20 +187,29 @@ impl Gateway {
     pub(super) async fn wait_for_call(&self, agent: &Agent, id: &str, limit: Duration) -> CallToolResult {
         let heartbeat = agent.progress.get().filter(|_| limit > SILENT_WAIT_MAX);
         let deadline = Instant::now() + limit.min(if heartbeat.is_some() { WAIT_MAX } else { SILENT_WAIT_MAX });
+        let (call, runs_url) = match self.find_call(agent, id).await {
+            Ok(found) => found,
+            Err(error) => return replies::error(replies::sentence(&error)),
+        };
+        let wait = self.follow(agent, call, deadline, State::is_open);
+        let call = match heartbeat {
+            Some(sender) => progress::with_heartbeat(sender, wait).await,
+            None => wait.await,
+        };
+        call.answer(&runs_url, Repeat::No)
+    }
+
+    /// For an id that an agent names. Also returns the start of the URL of its page.
+    pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<(HeldCall, String), CallError> {
         let process = self.args.hold.as_deref().unwrap_or_default();
         let about = self.cluster.call(Some(agent), "quorate_check_call", json!({ "process": process }), SHORT_TIMEOUT);
-        let unknown = || replies::error("There is no held call with this id. Use the id in the answer “Not done yet”.");
-        match tokio::try_join!(self.held_call(agent, id), about) {
+        let unknown = "There is no held call with this id. Use the id in the answer “Not done yet”.";
+        match tokio::try_join!(Box::pin(self.held_call(agent, id)), Box::pin(about)) {
             Ok((call, about)) if call.process() == process => {
-                let wait = self.follow(agent, call, deadline, State::is_open);
-                let call = match heartbeat {
-                    Some(sender) => progress::with_heartbeat(sender, wait).await,
-                    None => wait.await,
-                };
-                call.answer(about["runsUrl"].as_str().unwrap_or_default(), Repeat::No)
+                Ok((call, about["runsUrl"].as_str().unwrap_or_default().to_owned()))
             }
-            Err(error) if !error.is("not_found") => replies::error(replies::sentence(&error)),
-            Ok(_) | Err(_) => unknown(),
+            Err(error) if !error.is("not_found") => Err(error),
+            Ok(_) | Err(_) => Err(refusal("not_found", unknown.to_owned())),
         }
     }
 

@@ -18,9 +18,6 @@ pub const SESSION_RECORDED: &str = "session_recorded";
 pub const NOT_MADE: &str = "not_made";
 /// Runs have it in their inputs, and other replicas look for it there. So it never changes.
 const SECOND_TIME: &str = "Second time: ";
-/// The note of an escalation. Other replicas look for it, too.
-pub const SESSION_ENDED: &str = "The session of this call has ended, so the gateway does not make it.\nIn another session of the tool \
-    server, it could have another effect. A person ends this run as failed, and the agent can ask for the call again.";
 const NOTE_CHARS: usize = 500;
 
 #[derive(Clone, Copy, PartialEq, Serialize)]
@@ -30,10 +27,12 @@ pub enum State {
     Waiting,
     Running,
     Done,
-    /// The tool has answered with an error. The run stays open, since the call may have had an effect.
+    /// The tool has answered with an error. Without `final_errors`, the run stays open for an owner.
     Failed,
     Rejected,
     Refused,
+    /// By its agent.
+    Withdrawn,
     NotMade,
     /// The run has ended after the call began.
     Unknown,
@@ -127,10 +126,6 @@ impl HeldCall {
         self.action_is(ActionState::Open) && own.is_some() && own != present_session
     }
 
-    pub fn has_lost_session(&self) -> bool {
-        self.view["workItems"][0]["escalation"]["note"] == SESSION_ENDED
-    }
-
     /// In RFC 3339, so that texts compare as times do.
     pub fn updated_at(&self) -> &str {
         text(&self.view["run"]["updatedAt"])
@@ -144,6 +139,7 @@ impl HeldCall {
             State::Done => "is done",
             State::Failed => "has failed",
             State::Rejected => "was rejected",
+            State::Withdrawn => "was withdrawn",
             State::Refused | State::NotMade => "was not made",
             State::Unknown => "has an unknown outcome",
         };
@@ -177,13 +173,16 @@ impl HeldCall {
 
     pub fn state(&self) -> State {
         let has_item = self.view["workItems"].as_array().is_some_and(|items| !items.is_empty());
+        let run = &self.view["run"];
+        let is_final = run["ended"]["by"] == "server";
         match self.record(MAKE)["next"].as_str() {
             Some(NOT_MADE) => State::NotMade,
             Some(_) => State::Done,
-            None if has_item && self.action_is(ActionState::Failed) => State::Failed,
+            None if (has_item || is_final) && self.action_is(ActionState::Failed) => State::Failed,
             None if self.ended_at().is_none() && has_item => State::Waiting,
             None if self.ended_at().is_none() => State::Running,
             None if self.has_reached_make() && !self.action_is(ActionState::Open) => State::Unknown,
+            None if run["state"] == "cancelled" && run["ended"]["by"] == run["startedBy"] => State::Withdrawn,
             None if self.rejection().is_some() => State::Rejected,
             None if self.record(PROPOSE)["next"] == REFUSED => State::Refused,
             None => State::NotMade,
@@ -208,7 +207,7 @@ impl HeldCall {
                 let note = shorten(self.rejection().map_or("", |record| text(&record["note"])), NOTE_CHARS);
                 ("Rejected before: ", format!("The same call was rejected before: {place} The reason was: {note}"))
             }
-            State::Refused | State::NotMade => {
+            State::Refused | State::Withdrawn | State::NotMade => {
                 ("", format!("The same call was asked for before, but not made: {place}"))
             }
         }
@@ -248,8 +247,21 @@ impl HeldCall {
         answer
     }
 
+    /// `None` unless it is open.
+    pub fn waiting_reason(&self) -> Option<&'static str> {
+        let reason = if self.state() == State::Running {
+            "the gateway is working on this call, or waits for your earlier calls"
+        } else if self.has_problem() {
+            "this call has a problem, and a person has to look at it"
+        } else {
+            "a person has to approve this call"
+        };
+        self.state().is_open().then_some(reason)
+    }
+
     fn message(&self, state: State, url: &str) -> String {
-        let not_yet = |why: &str| {
+        let not_yet = || {
+            let why = self.waiting_reason().unwrap_or_default();
             format!(
                 "Not done yet: {why}. Its id is {}, and it is at {url}\nIt goes on without you. Do not say that it is done. To get its \
                  result, call wait_for_call with this id.",
@@ -263,11 +275,15 @@ impl HeldCall {
                 let note = text(&self.view["workItems"][0]["escalation"]["note"]);
                 let details =
                     tool_answer.map_or_else(|| note.to_owned(), |answer| format!("The tool has answered: {answer}"));
-                format!("{}\n{details}", not_yet("this call has a problem, and a person has to look at it"))
+                format!("{}\n{details}", not_yet())
             }
             State::Failed => format!("The call has failed. The tool has answered: {}", tool_answer.unwrap_or_default()),
-            State::Waiting => not_yet("a person has to approve this call"),
-            State::Running => not_yet("the gateway is working on this call, or waits for your earlier calls"),
+            State::Waiting | State::Running => not_yet(),
+            State::Withdrawn => {
+                "The call is withdrawn, and was not made. If you have later calls that wait, a person confirms \
+                that they do not need it."
+                    .to_owned()
+            }
             State::Done => made["output"]["result"].as_str().unwrap_or(text(&made["summary"])).to_owned(),
             State::Rejected => {
                 let note = self.rejection().map_or("", |record| text(&record["note"]));

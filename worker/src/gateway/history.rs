@@ -18,6 +18,9 @@ const SUCCESSORS_MAX: usize = 4;
 /// Enough for the largest `--max-held` with the largest arguments.
 const OPEN_PAGES_MAX: usize = 50;
 
+/// In the order of a new run's states, so that a search misses none that moves on meanwhile.
+pub const OPEN_STATES: [&str; 2] = ["active", "waiting"];
+
 /// An item of `list_runs`. Its times are in RFC 3339, so they compare as texts.
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -41,7 +44,7 @@ pub struct ListedInputs {
 
 impl Listed {
     pub fn is_open(&self) -> bool {
-        ["active", "waiting"].contains(&self.state.as_str())
+        OPEN_STATES.contains(&self.state.as_str())
     }
 
     pub fn may_have_effect(&self) -> bool {
@@ -59,9 +62,9 @@ impl Listed {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Page {
-    items: Vec<Listed>,
-    next_cursor: Option<String>,
+pub struct Page {
+    pub items: Vec<Listed>,
+    pub next_cursor: Option<String>,
 }
 
 impl Page {
@@ -90,12 +93,16 @@ impl History<'_> {
             .map_err(|error| CallError::Unavailable(format!("invalid result of list_runs: {error}")))
     }
 
+    pub async fn page_in_state(&self, state: &str, cursor: Option<String>) -> Result<Page, CallError> {
+        self.page(json!({ "state": state, "limit": PAGE_CALLS }), cursor).await
+    }
+
     /// Fails unless each shard has answered.
     pub async fn in_state(&self, state: &str) -> Result<Vec<Listed>, CallError> {
         let mut calls = Vec::new();
         let mut cursor = None;
         for _ in 0..OPEN_PAGES_MAX {
-            let page = self.page(json!({ "state": state, "limit": PAGE_CALLS }), cursor).await?;
+            let page = self.page_in_state(state, cursor).await?;
             calls.extend(page.items);
             cursor = page.next_cursor;
             if cursor.is_none() {
@@ -127,8 +134,7 @@ impl History<'_> {
     /// By id.
     pub async fn open(&self) -> Result<BTreeMap<String, Listed>, CallError> {
         let mut open = BTreeMap::new();
-        // In the order of a new run's states, so that one that moves on meanwhile is not missed.
-        for state in ["active", "waiting"] {
+        for state in OPEN_STATES {
             open.extend(self.in_state(state).await?.into_iter().map(|call| (call.id.clone(), call)));
         }
         Ok(open)

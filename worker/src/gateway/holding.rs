@@ -51,7 +51,7 @@ enum Meaning {
     SecondCall,
 }
 
-fn refusal(code: &str, message: String) -> CallError {
+pub fn refusal(code: &str, message: String) -> CallError {
     CallError::Refused(Refusal { code: code.to_owned(), message, issues: Vec::new() })
 }
 

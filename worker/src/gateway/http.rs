@@ -182,6 +182,9 @@ impl Endpoint {
             }
         };
         match (message.method.as_str(), &message.params) {
+            ("tasks/get" | "tasks/update" | "tasks/cancel", _) if self.gateway.args.hold.is_some() => {
+                self.to_sdk(agent, parts, &body).await
+            }
             ("tools/list", _) => self.to_sdk(agent, parts, &body).await,
             ("prompts/list" | "prompts/get", _) if self.gateway.has_prompts() => self.to_sdk(agent, parts, &body).await,
             ("resources/read", Some(Params { uri, .. })) if !self.gateway.servers_of_resource(uri).is_empty() => {
@@ -275,6 +278,7 @@ impl Endpoint {
                 *text = self.gateway.instructions(lists_steps(parts.uri.query()).then_some(text.as_str()));
             }
             self.gateway.add_content(result);
+            self.gateway.offer_tasks(result);
             body = message.to_string().into();
         }
         (status, headers, Body::from(body)).into_response()

@@ -68,15 +68,14 @@ impl Gateway {
         // A tool server that has restarted has lost its session. The second try has a new one.
         let mut may_retry = true;
         loop {
-            let failure =
-                match Box::pin(self.call_once(&claim, &caller, tool, arguments.clone(), start, &was_sent)).await {
-                    Ok(ended) => {
-                        self.count_unsent(tool, &ended);
-                        caller.journal.send_reads().await;
-                        return replies::of_called(ended);
-                    }
-                    Err(failure) => failure,
-                };
+            let failure = match Box::pin(self.call_once(&claim, &caller, tool, arguments.clone(), &was_sent)).await {
+                Ok(ended) => {
+                    self.count_unsent(tool, &ended);
+                    caller.journal.send_reads().await;
+                    return replies::of_called(ended);
+                }
+                Err(failure) => failure,
+            };
             if is_running(&failure) {
                 if !wait_for_running(start).await {
                     return replies::text(STILL_RUNNING);
@@ -104,7 +103,6 @@ impl Gateway {
         caller: &Caller<'_>,
         tool: &Tool,
         arguments: Value,
-        asked_at: Instant,
         was_sent: &AtomicBool,
     ) -> Result<Called, Failure> {
         let (path, rules) = (tool.path(), &caller.rules);
@@ -114,12 +112,6 @@ impl Gateway {
         let slot = if rules.propose(&path) || rules.withhold(tool) || !caller.may_reach(&path) {
             None
         } else {
-            if let Some(session) = &session
-                && rules.need_permission(tool)
-                && session.lacks_state_of_step(&claim.place.key)
-            {
-                session.check_write(&tool.server, asked_at).map_err(Failure::temporary)?;
-            }
             Some(self.pool.reserve(tool, session.as_deref()).await.map_err(Failure::temporary)?)
         };
         let send = async |request| {
@@ -130,12 +122,12 @@ impl Gateway {
                     Err(reason) => return CallResult::new(Outcome::NotMade, reason),
                 },
             };
-            was_sent.store(true, Ordering::Relaxed);
-            let result = claim.send(&slot, tool, request, caller).await;
-            if let Some(session) = session.as_ref().filter(|_| result.outcome != Outcome::NotMade) {
-                session.note_step(&claim.place.key);
+            // After the permit, so that a repeat gets its recorded result in any session.
+            if let Err(reason) = claim.enter(session.as_deref(), tool, rules.need_permission(tool)).await {
+                return CallResult::new(Outcome::NotMade, reason);
             }
-            result
+            was_sent.store(true, Ordering::Relaxed);
+            claim.send(&slot, tool, request, caller).await
         };
         let (may_write, schema) = (rules.need_permission(tool), rules.schema_to_check(tool));
         caller.call(Call { tool: &path, arguments, may_write, schema }, send).await

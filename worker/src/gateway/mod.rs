@@ -13,6 +13,7 @@ mod claim;
 mod cluster;
 mod content;
 mod failures;
+mod folder;
 mod held;
 mod held_call;
 mod history;
@@ -31,8 +32,10 @@ mod sessions;
 mod setup;
 mod status;
 mod steps;
+mod tasks;
 mod tools;
 mod turn;
+mod withdrawal;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -121,6 +124,7 @@ impl Gateway {
         if let Some(process) = gateway.args.hold.clone() {
             gateway.warn_of_shared_state(&process).await;
             gateway.calls.spawn(gateway.clone().claim_steps_of_sessions());
+            gateway.calls.spawn(gateway.clone().expire_calls());
             gateway.calls.spawn(gateway.clone().take_steps(process));
         }
         Ok(gateway)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::request::Parts;
 use rmcp::RoleServer;
-use rmcp::model::{CallToolResult, ProgressNotificationParam};
+use rmcp::model::ProgressNotificationParam;
 use rmcp::service::RequestContext;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval};
@@ -23,11 +23,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(4);
 pub struct AcceptsEvents;
 
 /// Runs `call`, and passes on what it sends to [`Agent::progress`].
-pub async fn forward(
-    context: &RequestContext<RoleServer>,
-    agent: &Agent,
-    call: impl Future<Output = CallToolResult>,
-) -> CallToolResult {
+pub async fn forward<T>(context: &RequestContext<RoleServer>, agent: &Agent, call: impl Future<Output = T>) -> T {
     let accepts_events =
         context.extensions.get::<Parts>().is_some_and(|parts| parts.extensions.get::<AcceptsEvents>().is_some());
     let Some(token) = context.meta.get_progress_token().filter(|_| accepts_events) else { return call.await };

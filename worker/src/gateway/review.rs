@@ -53,18 +53,23 @@ fn kind_of(tool: &Tool) -> String {
     }
 }
 
-/// The line of a tool in `actions`. `None` if all its calls pass as reads. JSON is valid YAML.
-pub fn rule_of(tool: &Tool) -> Option<String> {
+/// Whether all its calls pass as reads without a rule.
+pub fn only_reads(tool: &Tool) -> bool {
+    tool.says_it_reads() && output_arguments(tool).is_empty()
+}
+
+/// The line of any other tool in `actions`, with these fields. JSON is valid YAML.
+pub fn rule_of(tool: &Tool, fields: &str) -> String {
     let path = json!(tool.path());
     let kind = kind_of(tool);
     match tool.read_only_hint() {
-        Some(false) => Some(format!("{path}: {{ valid_for: 1d }}")),
-        None => Some(format!("{path}: {{ valid_for: 1d }} # {kind}")),
+        Some(false) => format!("{path}: {{ {fields} }}"),
+        None => format!("{path}: {{ {fields} }} # {kind}"),
         Some(true) => {
             let pointer = |name: &str| format!("/{}", name.replace('~', "~0").replace('/', "~1"));
             let absent: Map<_, _> =
                 output_arguments(tool).into_iter().map(|name| (pointer(name), json!({ "exists": false }))).collect();
-            (!absent.is_empty()).then(|| format!("{path}: {{ valid_for: 1d, reads_if: {} }} # {kind}", json!(absent)))
+            format!("{path}: {{ {fields}, reads_if: {} }} # {kind}", json!(absent))
         }
     }
 }

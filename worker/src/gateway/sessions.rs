@@ -16,10 +16,10 @@ use crate::tools::{Connection, ToolServer};
 
 /// Each can be a running program.
 const SESSIONS_MAX: usize = 256;
-/// A session remembers this many steps that have used it.
-const STEPS_MAX: usize = 256;
+/// A session remembers this many warnings to claims.
+const WARNINGS_MAX: usize = 256;
 const IDLE_TIMEOUT: Duration = Duration::from_hours(1);
-/// How long an agent is told that its session has ended, and how long a session waits for the approver of a held call.
+/// How long a session waits for the approver of a held call.
 const LONG_TIMEOUT: Duration = Duration::from_hours(7 * 24);
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -68,34 +68,27 @@ pub struct Session {
     expires: Mutex<Instant>,
     has_held_calls: AtomicBool,
     loss: Mutex<Loss>,
-    /// The keys of the latest steps that have used it within a claim.
-    steps: Mutex<VecDeque<String>>,
-    /// The agent's session before this one, at this replica.
-    previous: Option<Ended>,
-}
-
-struct Ended {
-    at: Instant,
-    steps: VecDeque<String>,
+    /// When a claim was told of a call in another session, by the request id of that call.
+    warnings: Mutex<VecDeque<(String, Instant)>>,
 }
 
 /// What the agent knows about state that this session lacks.
+#[derive(Default)]
 struct Loss {
     is_untold: bool,
     told_at: Option<Instant>,
 }
 
 impl Session {
-    fn new(previous: Option<Ended>) -> Self {
+    fn new() -> Self {
         Self {
             id: Uuid::new_v4().simple().to_string(),
             connected: OnceCell::new(),
             recording: tokio::sync::Mutex::default(),
             expires: Instant::now().into(),
             has_held_calls: false.into(),
-            loss: Loss { is_untold: previous.is_some(), told_at: None }.into(),
-            steps: Mutex::default(),
-            previous,
+            loss: Mutex::default(),
+            warnings: Mutex::default(),
         }
     }
 
@@ -122,16 +115,16 @@ impl Session {
         lock(&self.loss).is_untold = true;
     }
 
-    pub fn note_step(&self, key: &str) {
-        let mut steps = lock(&self.steps);
-        steps.retain(|other| other != key);
-        steps.push_front(key.to_owned());
-        steps.truncate(STEPS_MAX);
-    }
-
-    /// As at a worker, a step can count only on the state that it has set itself.
-    pub fn lacks_state_of_step(&self, key: &str) -> bool {
-        self.previous.as_ref().is_some_and(|previous| previous.steps.iter().any(|other| other == key))
+    /// Like [`Self::check_write`], for a claim. `other_call` identifies its latest call in another session.
+    pub fn check_write_after(&self, other_call: &str, server: &str, asked_at: Instant) -> Result<(), String> {
+        let mut warnings = lock(&self.warnings);
+        match warnings.iter().find(|(call, _)| call == other_call) {
+            Some((_, told_at)) if *told_at < asked_at => return Ok(()),
+            Some(_) => (),
+            None => warnings.push_front((other_call.to_owned(), Instant::now())),
+        }
+        warnings.truncate(WARNINGS_MAX);
+        Err(warning(server))
     }
 
     /// Refuses each write that was asked for before the agent could know that its state is lost.
@@ -141,55 +134,48 @@ impl Session {
             loss.told_at = Some(Instant::now());
         }
         if loss.told_at.is_some_and(|told_at| asked_at <= told_at) {
-            return Err(format!(
-                "You have a new session with the tool server {server}. It lacks what you have selected or opened before. \
-                 If this call needs that, set it up again. Then repeat the call. If this keeps happening, an operator must \
-                 route you to one gateway, or mark the server as stateless."
-            ));
+            return Err(warning(server));
         }
         Ok(())
     }
 }
 
-/// Both maps are by agent.
-#[derive(Default)]
-struct Table {
-    open: HashMap<String, Arc<Session>>,
-    ended: HashMap<String, Ended>,
+fn warning(server: &str) -> String {
+    format!(
+        "You have a new session with the tool server {server}. It lacks what you have selected or opened before. \
+         If this call needs that, set it up again. Then repeat the call. If this keeps happening, an operator must \
+         route you to one gateway, or mark the server as stateless."
+    )
 }
 
+/// By agent.
 #[derive(Default)]
-pub struct Sessions(Mutex<Table>);
+pub struct Sessions(Mutex<HashMap<String, Arc<Session>>>);
 
 impl Sessions {
     /// Drops the sessions that have ended, which stops their programs.
-    fn current(&self) -> MutexGuard<'_, Table> {
-        let mut table = lock(&self.0);
-        let Table { open, ended } = &mut *table;
-        ended.retain(|_, session| session.at.elapsed() < LONG_TIMEOUT);
-        for (agent, session) in open.extract_if(|_, session| session.has_ended()) {
-            ended.insert(agent, Ended { at: Instant::now(), steps: lock(&session.steps).clone() });
-        }
-        table
+    fn current(&self) -> MutexGuard<'_, HashMap<String, Arc<Session>>> {
+        let mut sessions = lock(&self.0);
+        sessions.retain(|_, session| !session.has_ended());
+        sessions
     }
 
     /// `None` if the agent has none, and there is no room for it.
     pub fn find_or_start(&self, agent: &str) -> Option<Arc<Session>> {
-        let mut table = self.current();
-        if table.open.len() >= SESSIONS_MAX && !table.open.contains_key(agent) {
+        let mut sessions = self.current();
+        if sessions.len() >= SESSIONS_MAX && !sessions.contains_key(agent) {
             return None;
         }
-        let previous = table.ended.remove(agent);
-        let session = table.open.entry(agent.to_owned()).or_insert_with(|| Arc::new(Session::new(previous)));
+        let session = sessions.entry(agent.to_owned()).or_insert_with(|| Arc::new(Session::new()));
         session.keep_for(IDLE_TIMEOUT);
         Some(session.clone())
     }
 
     pub fn all(&self) -> Vec<Arc<Session>> {
-        self.current().open.values().cloned().collect()
+        self.current().values().cloned().collect()
     }
 
     pub fn close(&self) {
-        lock(&self.0).open.clear();
+        lock(&self.0).clear();
     }
 }

@@ -1,19 +1,17 @@
 //! `quorate gateway init` and `quorate gateway accept`, which write the files that an owner reviews.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, ensure};
 use futures_util::future::join_all;
-use serde_json::json;
 
 use super::accepted::{self, Accepted};
-use super::review::{print, print_changes, rule_of};
+use super::folder::FolderArgs;
+use super::review::{only_reads, print, print_changes};
 use crate::child::Children;
 use crate::tools::{Connection, Content, Tool, Toolbox};
 
-const PROCESS: &str = include_str!("PROCESS.template.md");
 /// Prompts, resources and templates of one server. An owner has to review them.
 const CONTENT_MAX: usize = 1000;
 
@@ -34,15 +32,8 @@ struct ToolServers {
 pub struct GatewayInitArgs {
     #[command(flatten)]
     servers: ToolServers,
-    /// Name of the process, and of its new folder
-    #[arg(long, value_name = "NAME", default_value = "agent-calls")]
-    name: String,
-    /// The group that approves
-    #[arg(long, value_name = "GROUP", default_value = "g_finance")]
-    approvers: String,
-    /// The identity id of the gateway. The default is that of an agent key with the name gateway
-    #[arg(long, value_name = "ID", default_value = "key:gateway")]
-    identity: String,
+    #[command(flatten)]
+    folder: FolderArgs,
 }
 
 /// Show which tools of mcp.json are new or changed, and accept them
@@ -146,8 +137,8 @@ impl GatewayAcceptArgs {
 
 impl GatewayInitArgs {
     pub async fn run(self) -> anyhow::Result<()> {
-        let (name, config) = (&self.name, self.servers.mcp_config.display());
-        let process = PROCESS.replace("{name}", name);
+        let (name, config) = (&self.folder.name, self.servers.mcp_config.display());
+        let process = self.folder.process();
         let is_valid = agentprocess::Document::read(process.as_bytes()).is_ok_and(|read| read.process.name == *name);
         ensure!(is_valid, "--name must have 1 to 64 lower-case letters, digits and single hyphens");
         let folder = Path::new(name);
@@ -156,58 +147,32 @@ impl GatewayInitArgs {
             "{name} exists already; choose another --name, or accept changed tools with: quorate gateway accept --mcp-config {config}"
         );
         let (old, new) = self.servers.compare().await?;
-        let writing: Vec<_> = new.tools.values().filter_map(rule_of).collect();
+        let writing: Vec<_> = new.tools.values().filter(|tool| !only_reads(tool)).collect();
         print_changes(&old, &new);
+        self.folder.check(&writing)?;
 
         let lock_file = accepted::file_of(&self.servers.mcp_config);
         new.write(&lock_file)?;
         let write = || {
             std::fs::create_dir(folder)?;
             std::fs::write(folder.join("PROCESS.md"), &process)?;
-            std::fs::write(folder.join("bindings.yaml"), self.bindings(&writing))
+            std::fs::write(folder.join("bindings.yaml"), self.folder.bindings(&writing))
         };
         write().with_context(|| format!("cannot write the folder {name}"))?;
         println!("Wrote {}, {name}/PROCESS.md and {name}/bindings.yaml. Review them.", lock_file.display());
         let (writes, reads) = (writing.len(), new.tools.len() - writing.len());
         println!(
             "Tools that pass as reads, because their servers say so: {reads}. Tools whose calls wait for the group {}: {writes}.",
-            self.approvers
+            self.folder.groups().join(" or ")
         );
         if writes > 0 {
-            println!("No tool in actions has a rule of success yet, so each answer without isError counts as done.");
+            println!("These have no rule of success yet, so each answer without isError counts as done:");
+            for of_server in writing.chunk_by(|one, next| one.server == next.server) {
+                let names: Vec<_> = of_server.iter().map(|tool| &*tool.definition.name).collect();
+                print(&format!("  {}: {}", of_server[0].server, names.join(", ")));
+            }
         }
-        println!("Next, to try it:\n  quorate dev --gateway {config} --hold {name}");
+        println!("Next, to try it:\n  quorate dev --gateway {config} --hold {name} --data ~/.quorate-dev");
         Ok(())
-    }
-
-    /// JSON quotes each text for YAML, too.
-    fn bindings(&self, writing: &[String]) -> String {
-        let (through, agent) = (json!(format!("through:{}", self.identity)), json!(format!("agent:{}", self.identity)));
-        let mut text = format!(
-            "roles:\n  approver: {0}\n\n\
-             # This group decides about an approved call if an earlier one was rejected or has failed.\n\
-             escalations: {0}\n\n\
-             access:\n  \
-               # Only the gateway starts runs for agents, and does their steps.\n  \
-               starters: [{through}]\n  \
-               agents: {{ \"*\": [{agent}] }}\n  \
-               # Everybody in the organization reads the calls and their results. To restrict that, add: readers: []\n\n\
-             # The person for whom an agent acts cannot approve its calls.\n\
-             four_eyes:\n  approve: {{ requester: true }}\n",
-            json!(self.approvers)
-        );
-        if !writing.is_empty() {
-            text.push_str(
-                "\n# Each call of these tools needs the approval. A tool that may write and has no rule here is refused.\n\
-                 # A call that has not begun within valid_for goes to the approvers again.\n\
-                 # For a threshold, add: amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 100 } } }\n\
-                 actions:\n",
-            );
-        }
-        for rule in writing {
-            // Writing to a string cannot fail.
-            let _ = writeln!(text, "  {rule}");
-        }
-        text
     }
 }

@@ -138,7 +138,13 @@ impl Step<'_> {
         }
         let is_again = self.inputs["again"] == true;
         let wish = if is_again { "asks for a second call of" } else { "asks to call" };
-        let summary = format!("The agent {agent} {wish} {tool}. {earlier}");
+        let facts = format!("The agent {agent} {wish} {tool}. {earlier}");
+        let summary = match self.inputs["agent_reason"].as_str() {
+            Some(reason) => {
+                format!("{}\nThe rest is the agent's own reason, which nobody has checked: {reason}", facts.trim_end())
+            }
+            None => facts,
+        };
         let reasons = self.claim.read("quorate_actions").await.map_err(Failure::Lost)?["reasons"].take();
         let needed: Vec<_> = reasons.as_array().into_iter().flatten().map(|reason| &reason["approval"]).collect();
         let mut approvals = self.caller.rules.approvals(tool);

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use axum::http::request::Parts;
 use rmcp::model::{
-    CacheScope, CallToolRequestParams, CallToolResponse, CallToolResult, ErrorData, GetPromptRequestParams,
-    GetPromptResponse, ListPromptsResult, ListToolsResult, PaginatedRequestParams, ReadResourceRequestParams,
-    ReadResourceResponse, ServerCapabilities, ServerConfig, Tool as Definition, ToolAnnotations,
+    CacheScope, CallToolRequestParams, CallToolResponse, CallToolResult, CancelTaskParams, ErrorData,
+    GetPromptRequestParams, GetPromptResponse, GetTaskParams, GetTaskResult, ListPromptsResult, ListToolsResult,
+    PaginatedRequestParams, ReadResourceRequestParams, ReadResourceResponse, ServerCapabilities, ServerConfig,
+    Tool as Definition, ToolAnnotations, UpdateTaskParams,
 };
 use rmcp::service::RequestContext;
 use rmcp::{RoleServer, ServerHandler};
@@ -16,14 +17,17 @@ use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
 use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::held::CallOptions;
 use super::in_claim::STILL_MAKING;
 use super::portable::make_portable;
-use super::{ANSWER_TIMEOUT, Gateway, progress};
+use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::replies;
 use crate::tools::Tool;
 
 const CLAIM: &str = "quorate_claim";
 const AGAIN: &str = "quorate_again";
+const REASON: &str = "quorate_reason";
+const WITHDRAW_CALL: &str = "withdraw_call";
 const WAIT: &str = "wait_for_call";
 const MAKE: &str = "make_actions";
 const WITHDRAW: &str = "withdraw_action";
@@ -54,7 +58,7 @@ impl Gateway {
     pub(super) fn has_tool(&self, name: &str) -> bool {
         self.accepted.tools.contains_key(name)
             || [MAKE, WITHDRAW].contains(&name)
-            || (name == WAIT && self.args.hold.is_some())
+            || ([WAIT, WITHDRAW_CALL].contains(&name) && self.args.hold.is_some())
     }
 
     fn definitions(&self, has_steps: bool) -> Vec<Definition> {
@@ -69,6 +73,13 @@ impl Gateway {
             let mut wait = own_tool(WAIT, description, properties, &["id"]);
             wait.annotations = Some(ToolAnnotations::new().read_only(true));
             all.push(wait);
+            let properties = json!({ "id": { "type": "string", "description": "The id of the call." } });
+            all.push(own_tool(
+                WITHDRAW_CALL,
+                "Takes back a call that was not done yet, unless it has begun.",
+                properties,
+                &["id"],
+            ));
         }
         if has_steps {
             let description = "Makes the approved actions of your claimed step, which its extensions.tools.actions.make lists. \
@@ -91,9 +102,11 @@ impl Gateway {
         schema.entry("type").or_insert("object".into());
         if let Value::Object(properties) = schema.entry("properties").or_insert(json!({})) {
             properties.extend(has_steps.then(|| (CLAIM.to_owned(), claim_property())));
-            let again =
-                json!({ "type": "string", "description": "Leave it out, unless an answer has told you to use it." });
-            properties.extend((self.args.hold.is_some() && !tool.says_it_reads()).then(|| (AGAIN.to_owned(), again)));
+            if self.args.hold.is_some() && !tool.says_it_reads() {
+                let text = |description: &str| json!({ "type": "string", "description": description });
+                properties.insert(AGAIN.to_owned(), text("Leave it out, unless an answer has told you to use it."));
+                properties.insert(REASON.to_owned(), text("Why you make this call, for the person who approves it."));
+            }
         }
         make_portable(&mut schema);
         let mut definition = tool.definition.clone();
@@ -104,7 +117,13 @@ impl Gateway {
 }
 
 impl Handler {
-    async fn call(&self, agent: Arc<Agent>, name: &str, mut arguments: Map<String, Value>) -> CallToolResult {
+    async fn call(
+        &self,
+        agent: Arc<Agent>,
+        name: &str,
+        mut arguments: Map<String, Value>,
+        accepts_task: bool,
+    ) -> CallToolResponse {
         let gateway = self.0.clone();
         // Models send an empty text or null for an argument that they do not mean.
         let mut take = |name: &str| match arguments.remove(name) {
@@ -112,14 +131,14 @@ impl Handler {
             Some(Value::String(text)) => Ok(Some(text).filter(|text| !text.is_empty())),
             Some(_) => Err(replies::not_made(&format!("The argument {name} must be a text."))),
         };
-        let (claim, again) = match (take(CLAIM), take(AGAIN)) {
-            (Ok(claim), Ok(again)) => (claim, again),
-            (Err(refusal), _) | (_, Err(refusal)) => return refusal,
+        let (claim, options) = match (take(CLAIM), take(AGAIN), take(REASON)) {
+            (Ok(claim), Ok(again), Ok(reason)) => (claim, CallOptions { again, reason, accepts_task }),
+            (Err(refusal), ..) | (_, Err(refusal), _) | (.., Err(refusal)) => return refusal.into(),
         };
         let arguments = Value::Object(arguments);
-        match (name, gateway.accepted.tools.get(name).cloned(), claim) {
+        let result = match (name, gateway.accepted.tools.get(name).cloned(), claim) {
             (_, Some(tool), None) => {
-                Box::pin(gateway.call_without_claim(&agent, (&tool, arguments), again.as_deref())).await
+                return Box::pin(gateway.call_without_claim(&agent, (&tool, arguments), &options)).await;
             }
             (_, Some(tool), Some(token)) => {
                 self.detached(async move { gateway.call_in_claim(&agent, &token, &tool, arguments).await }).await
@@ -128,13 +147,17 @@ impl Handler {
                 let limit = Duration::from_secs(arguments["seconds"].as_u64().unwrap_or(WAIT_DEFAULT_S));
                 Box::pin(gateway.wait_for_call(&agent, arguments["id"].as_str().unwrap_or_default(), limit)).await
             }
+            (WITHDRAW_CALL, ..) => {
+                Box::pin(gateway.withdraw_call(&agent, arguments["id"].as_str().unwrap_or_default())).await
+            }
             (MAKE, _, Some(token)) => {
                 let making = self.detached(async move { gateway.make_actions(&agent, &token).await });
                 timeout(ANSWER_TIMEOUT, making).await.unwrap_or_else(|_| replies::text(STILL_MAKING))
             }
             (_, _, Some(token)) => Box::pin(gateway.withdraw_action(&agent, &token, &arguments["action"])).await,
             (_, _, None) => replies::error(format!("Pass the token of your claim in the argument {CLAIM}.")),
-        }
+        };
+        result.into()
     }
 
     /// A call that has begun must get its outcome, even if its client has gone.
@@ -154,7 +177,9 @@ fn sender(context: &RequestContext<RoleServer>) -> Result<(Arc<Agent>, Option<&s
 
 impl ServerHandler for Handler {
     fn get_info(&self) -> ServerConfig {
-        ServerConfig::new(ServerCapabilities::builder().enable_tools().enable_prompts().enable_resources().build())
+        ServerConfig::new(
+            ServerCapabilities::builder().enable_tools().enable_tasks().enable_prompts().enable_resources().build(),
+        )
     }
 
     async fn list_tools(
@@ -218,10 +243,40 @@ impl ServerHandler for Handler {
             return Err(ErrorData::invalid_params(format!("Unknown tool: {}", request.name), None));
         }
         let (agent, _) = sender(&context)?;
-        let call = Box::pin(self.call(agent.clone(), &request.name, request.arguments.unwrap_or_default()));
+        let accepts_task = context.client_capabilities().is_some_and(|declared| declared.supports_tasks());
+        let call =
+            Box::pin(self.call(agent.clone(), &request.name, request.arguments.unwrap_or_default(), accepts_task));
         let answer = context.ct.run_until_cancelled(Box::pin(progress::forward(&context, &agent, call))).await;
         Ok(answer
-            .unwrap_or_else(|| replies::error("The request was cancelled. The call may still take effect."))
-            .into())
+            .unwrap_or_else(|| replies::error("The request was cancelled. The call may still take effect.").into()))
+    }
+
+    async fn get_task(
+        &self,
+        request: GetTaskParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<GetTaskResult, ErrorData> {
+        let (agent, _) = sender(&context)?;
+        Box::pin(self.0.task(&agent, &request.task_id)).await.map_err(|error| tasks::rpc_error(&error))
+    }
+
+    /// No task asks for input, and MCP has a server ignore such answers.
+    async fn update_task(
+        &self,
+        request: UpdateTaskParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        let (agent, _) = sender(&context)?;
+        Box::pin(self.0.find_call(&agent, &request.task_id)).await.map(drop).map_err(|error| tasks::rpc_error(&error))
+    }
+
+    /// MCP acknowledges only the request. The task's status says whether it came in time.
+    async fn cancel_task(
+        &self,
+        request: CancelTaskParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        let (agent, _) = sender(&context)?;
+        Box::pin(self.0.withdraw(&agent, &request.task_id)).await.map(drop).map_err(|error| tasks::rpc_error(&error))
     }
 }

@@ -11,9 +11,10 @@ use tokio::time::{Instant, sleep};
 
 use super::Gateway;
 use super::claim::Claim;
-use super::held_call::{DONE, HeldCall, SESSION_ENDED, State};
+use super::held_call::{DONE, HeldCall, State};
 use super::history::{History, Listed};
 use super::sessions::Session;
+use super::withdrawal::EXPIRED;
 use crate::answer::Failure;
 use crate::log::shorten;
 use crate::server::CallError;
@@ -29,6 +30,8 @@ const LONGEST_POLL: Duration = Duration::from_secs(2);
 /// Other replicas leave a step to the one with its session this often, each time for this long. Then that replica counts as gone.
 const HANDOVERS_MAX: u64 = 3;
 const HANDOVER_PAUSE: Duration = Duration::from_secs(4);
+const SESSION_ENDED: &str = "The session of this call has ended. In another session of the tool server, it could have another \
+    effect. The agent can ask for the call again.";
 
 pub struct Turn<'a> {
     pub gateway: &'a Gateway,
@@ -62,15 +65,15 @@ impl Turn<'_> {
     pub async fn make(&self, action: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
         let start = Instant::now();
         loop {
-            let has_session = self.session()?.is_some();
+            let has_session = self.session().await?.is_some();
             let made = async {
                 self.wait_for_earlier_calls().await?;
-                Box::pin(self.claim.make(action, self.session()?.as_deref(), caller)).await
+                Box::pin(self.claim.make(action, self.session().await?.as_deref(), caller)).await
             };
             match made.await {
                 // No other replica can make it, so the step is not given back.
                 Err(Failure::Temporary { note, pause }) if has_session => {
-                    self.session()?;
+                    self.session().await?;
                     self.announce(&note).await;
                     self.pause(&note, verdict::pause(start.elapsed(), pause)).await?;
                 }
@@ -80,22 +83,36 @@ impl Turn<'_> {
     }
 
     /// `None` if any replica can make the call.
-    fn session(&self) -> Result<Option<Arc<Session>>, Failure> {
+    async fn session(&self) -> Result<Option<Arc<Session>>, Failure> {
         let Some(id) = self.input("session") else { return Ok(None) };
         if let Some(session) = self.gateway.pool.sessions().into_iter().find(|session| session.id == id) {
             return Ok(Some(session));
         }
         let handovers = self.taken["extensions"]["givenBack"]["count"].as_u64().unwrap_or(0);
         if self.input("replica") == Some(&self.gateway.replica) || handovers >= HANDOVERS_MAX {
-            return Err(Failure::Escalate(SESSION_ENDED.to_owned()));
+            self.end_run(SESSION_ENDED).await?;
+            return Err(Failure::Escalate(format!("{SESSION_ENDED}\nA person ends this run as failed.")));
         }
         let note = "Another gateway has the session of this call.".to_owned();
         Err(Failure::Temporary { note, pause: Some(HANDOVER_PAUSE) })
     }
 
+    /// Stops the work with a failure, unless the cluster refuses to cancel the run.
+    async fn end_run(&self, reason: &str) -> Result<(), Failure> {
+        match Box::pin(self.gateway.cancel_run(None, &self.claim.place.run, reason)).await {
+            Ok(()) => Err(Failure::Lost(CallError::Unavailable(reason.to_owned()))),
+            Err(CallError::Refused(_)) => Ok(()),
+            Err(error) => Err(try_later(&error)),
+        }
+    }
+
     async fn wait_for_earlier_calls(&self) -> Result<(), Failure> {
+        let own = self.read(&self.claim.place.run).await.map_err(|error| try_later(&error))?;
         loop {
-            match Box::pin(self.earlier()).await.map_err(|error| try_later(&error))? {
+            if self.gateway.has_expired(own.order().started_at) {
+                self.end_run(EXPIRED).await?;
+            }
+            match Box::pin(self.earlier(&own)).await.map_err(|error| try_later(&error))? {
                 Earlier::Settled => return Ok(()),
                 Earlier::Undecided(call) => self.wait_for(call).await?,
                 Earlier::Unsuccessful(call) => {
@@ -145,12 +162,11 @@ impl Turn<'_> {
 
     fn is_undecided(&self, call: &HeldCall) -> bool {
         let has_same_server = self.has_same_server(call.inputs()["tool"].as_str().unwrap_or_default());
-        let is_stranded = call.has_lost_session() || (has_same_server && call.is_stranded(self.input("session")));
+        let is_stranded = has_same_server && call.is_stranded(self.input("session"));
         call.state().is_open() && !is_stranded
     }
 
-    async fn earlier(&self) -> Result<Earlier, CallError> {
-        let own = self.read(&self.claim.place.run).await?;
+    async fn earlier(&self, own: &HeldCall) -> Result<Earlier, CallError> {
         // 0.4.0 has promised that no server delays another. Its process has no positions.
         let spans_servers = own.order().position > 0;
         let is_earlier =

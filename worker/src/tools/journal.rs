@@ -251,12 +251,12 @@ impl<'a> Journal<'a> {
         let answer = answer.map_err(Failure::Lost)?;
         let outcome = Outcome::deserialize(&answer["outcome"]).unwrap_or(result.outcome);
         if answer["escalated"] == true {
-            let has_failed = outcome == Outcome::Failed;
-            return Err(with_a_person(if has_failed {
-                "an action has failed"
+            return Err(if outcome == Outcome::Failed {
+                let cause = "an action has failed, so a person has the step, or final_errors has ended the run";
+                Failure::Lost(CallError::Unavailable(cause.to_owned()))
             } else {
-                "the outcome of a call is unknown"
-            }));
+                with_a_person("the outcome of a call is unknown")
+            });
         }
         Ok(outcome)
     }

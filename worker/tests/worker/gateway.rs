@@ -216,8 +216,8 @@ async fn a_new_or_changed_tool_waits_for_an_owner() {
 
     let agent = site.start("--hold agent-calls").await;
     let short = Agent { url: format!("{}?tools=none", agent.url), ..agent.clone() };
-    assert_eq!(short.tool_names().await, [FIND, PAY, "wait_for_call"]);
-    assert_eq!(agent.tool_names().await.len(), 14 + 5);
+    assert_eq!(short.tool_names().await, [FIND, PAY, "wait_for_call", "withdraw_call"]);
+    assert_eq!(agent.tool_names().await.len(), 14 + 6);
     assert!(!agent.request("tools/list", "{}").await.0.to_string().contains("Ignore"));
     assert_contains(&agent.call(PAY, json!({})).await.error(), "has changed");
     agent.call(FIND, json!({})).await.ok();

@@ -237,3 +237,16 @@ async fn a_call_goes_through_the_tiers_that_its_amount_needs() {
         assert_eq!(step().await, first);
     }
 }
+
+#[tokio::test]
+async fn the_approver_gets_the_reason_of_the_agent_and_the_tool_does_not() {
+    let mut site = Site::new().await;
+    site.hold_with("{}");
+    let agent = site.start(HOLD).await;
+    let call = agent.ask(PAY, json!({ "amount": 48, "quorate_reason": "It came\nbroken." })).await;
+    assert_eq!(agent.ask(PAY, json!({ "amount": 48, "quorate_reason": "Other words." })).await.id(), call.id());
+    site.finish(&agent, &call).await.ok();
+    let summary = site.fixture.view(call.id()).await["data"]["steps"]["propose"]["summary"].to_string();
+    assert_contains(&summary, "the agent's own reason, which nobody has checked: It came broken.");
+    assert!(!site.shop.requests.lock().unwrap().concat().contains("broken"));
+}

@@ -36,7 +36,7 @@ async fn a_call_is_not_made_after_its_tool_server_or_its_gateway_has_ended() {
     let first = agent.desk("run", "clear").await;
     agent.desk("echo", "exit").await.error();
     site.fixture.approve_actions(first.id()).await;
-    assert_contains(&site.fixture.escalated(first.id()).await, "The session of this call has ended");
+    assert_contains(&agent.result_of(first.id()).await.error(), "The session of this call has ended");
     assert_contains(&agent.desk("run", "clear").await.error(), "You have a new session");
 
     let second = agent.desk("run", "clear").await;
@@ -44,7 +44,7 @@ async fn a_call_is_not_made_after_its_tool_server_or_its_gateway_has_ended() {
     site.gateways[0].kill().await.unwrap();
     let agent = site.start(HOLD).await;
     site.fixture.approve_actions(second.id()).await;
-    assert_contains(&site.fixture.escalated(second.id()).await, "The session of this call has ended");
+    assert_contains(&agent.result_of(second.id()).await.error(), "The session of this call has ended");
     assert_contains(&agent.desk("run", "clear").await.error(), "You have a new session");
 
     agent.desk("select", "sandbox").await.ok();
@@ -70,7 +70,7 @@ async fn an_http_server_that_issues_session_ids_gets_no_call_in_a_later_session(
     bank.stop(&site.fixture).await;
     bank.start(&site.fixture).await;
     site.fixture.approve_actions(held.id()).await;
-    assert_contains(&site.fixture.escalated(held.id()).await, "The session of this call has ended");
+    assert_contains(&agent.result_of(held.id()).await.error(), "The session of this call has ended");
     assert!(payments(&site.fixture, "B").is_empty());
 }
 
@@ -109,4 +109,26 @@ async fn only_a_step_that_has_used_an_ended_session_is_told_of_it() {
     call(&new, "desk__run", "new").await.ok();
     assert_contains(&call(&old, "desk__run", "old").await.error(), "You have a new session");
     assert_eq!(site.desk_writes(), ["live:new"]);
+}
+
+#[tokio::test]
+async fn a_claim_is_told_of_its_calls_at_another_replica() {
+    let mut site = Site::with_desk(json!({})).await;
+    let first = site.start("--process job").await;
+    let second = site.start("--process job").await;
+    let claim = first.claim(&site.fixture.start("job", "A").await, "work").await;
+    let call = async |agent: &Agent, tool: &str, text: &str| {
+        agent.ask(tool, json!({ "quorate_claim": claim, "text": text })).await
+    };
+    call(&first, "desk__select", "sandbox").await.ok();
+    call(&second, "desk__echo", "page").await.ok();
+    assert_contains(&call(&second, "desk__run", "clear").await.error(), "You have a new session");
+    call(&second, "desk__select", "sandbox").await.ok();
+    call(&second, "desk__run", "clear").await.ok();
+    assert_contains(&call(&first, "desk__run", "clear").await.ok(), "not made again");
+    call(&second, "desk__run", "fill").await.ok();
+
+    call(&first, "desk__select", "other").await.ok();
+    assert_contains(&call(&second, "desk__run", "drop").await.error(), "You have a new session");
+    assert_eq!(site.desk_writes(), ["sandbox:clear", "sandbox:fill"]);
 }

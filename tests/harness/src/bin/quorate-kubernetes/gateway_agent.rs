@@ -76,7 +76,10 @@ impl Agent {
             if start.elapsed() > HELD_TIMEOUT {
                 return Err(format!("a held call is not done after {HELD_TIMEOUT:?}: {result}").into());
             }
-            self.approve(&run).await?;
+            // The approver cannot read the run before she has work in it.
+            if result["_meta"]["quorate/call"]["state"] == "waiting" {
+                self.approve(&run).await?;
+            }
             tokio::time::sleep(POLL_INTERVAL).await;
             result = self.call("wait_for_call", &json!({ "id": run })).await?;
         }

@@ -1,0 +1,156 @@
+//! The process and the bindings that `quorate gateway init` writes.
+
+use anyhow::ensure;
+use serde_json::json;
+
+use super::held_call::APPROVE;
+use super::review::rule_of;
+use crate::tools::{Tool, matches_any};
+
+const PROCESS: &str = include_str!("PROCESS.template.md");
+/// The cluster's limits for the section `actions`.
+const TOOLS_MAX: usize = 300;
+const APPROVALS_MAX: usize = 12;
+const ABOUT_ACTIONS: &str = "
+# Each call of these tools needs the approval. A tool that may write and has no rule here is refused.
+# A call that has not begun within valid_for goes to the approvers again.
+# For a threshold, add: amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 100 } } }
+# If no person has to look at a failed call, add: final_errors: true
+# If a tool only reads, replace its rule with: { writes: false }
+actions:
+";
+
+#[derive(clap::Args)]
+pub struct FolderArgs {
+    /// Name of the process, and of its new folder
+    #[arg(long, value_name = "NAME", default_value = "agent-calls")]
+    pub name: String,
+    /// The group that approves
+    #[arg(long, value_name = "GROUP", default_value = "g_finance")]
+    approvers: String,
+    /// Another group for a SERVER, or for SERVER/TOOL, in which `*` matches any text; repeat it for several, and the last match counts
+    #[arg(long, value_name = "TOOLS=GROUP", value_parser = parse_approvers)]
+    approvers_of: Vec<Approvers>,
+    /// A SERVER or SERVER/TOOL whose errors go only to the agent, so that no person settles them; repeat it for several
+    #[arg(long, value_name = "TOOLS")]
+    final_errors: Vec<String>,
+    /// The identity id of the gateway. The default is that of an agent key with the name gateway
+    #[arg(long, value_name = "ID", default_value = "key:gateway")]
+    identity: String,
+}
+
+#[derive(Clone)]
+struct Approvers {
+    tools: String,
+    group: String,
+}
+
+fn parse_approvers(text: &str) -> Result<Approvers, &'static str> {
+    let parts = text.split_once('=').filter(|(tools, group)| !tools.is_empty() && !group.is_empty());
+    let (tools, group) = parts.ok_or("must be SERVER=GROUP or SERVER/TOOL=GROUP, such as deploy=g_engineering")?;
+    Ok(Approvers { tools: tools.to_owned(), group: group.to_owned() })
+}
+
+fn names(pattern: &str, tool: &Tool) -> bool {
+    tool.server == pattern || matches_any(&[pattern.to_owned()], &tool.path())
+}
+
+struct Approval<'a> {
+    step: String,
+    role: String,
+    group: &'a str,
+}
+
+/// `held` has the tools that get a rule. JSON quotes each text for YAML, too.
+impl FolderArgs {
+    pub fn check(&self, held: &[&Tool]) -> anyhow::Result<()> {
+        ensure!(
+            held.len() <= TOOLS_MAX,
+            "{} tools may write, and a process has rules for at most {TOOLS_MAX}; leave some out with excludeTools in --mcp-config",
+            held.len()
+        );
+        ensure!(self.approvals().len() <= APPROVALS_MAX, "--approvers-of: name at most {APPROVALS_MAX} groups in all");
+        let of_approvers = self.approvers_of.iter().map(|entry| ("--approvers-of", &entry.tools));
+        for (option, pattern) in of_approvers.chain(self.final_errors.iter().map(|tools| ("--final-errors", tools))) {
+            let exists = held.iter().any(|tool| names(pattern, tool));
+            ensure!(
+                exists,
+                "{option} {pattern}: no such tool may write; name a SERVER or SERVER/TOOL of the list above"
+            );
+        }
+        Ok(())
+    }
+
+    /// One for each group. The first is that of `--approvers`.
+    fn approvals(&self) -> Vec<Approval<'_>> {
+        let mut all = vec![Approval { step: APPROVE.to_owned(), role: "approver".to_owned(), group: &self.approvers }];
+        for Approvers { group, .. } in &self.approvers_of {
+            if all.iter().all(|known| known.group != group) {
+                let number = all.len() + 1;
+                all.push(Approval { step: format!("{APPROVE}_{number}"), role: format!("approver_{number}"), group });
+            }
+        }
+        all
+    }
+
+    pub fn groups(&self) -> Vec<&str> {
+        self.approvals().iter().map(|approval| approval.group).collect()
+    }
+
+    pub fn process(&self) -> String {
+        let mut routes = Vec::new();
+        let mut steps = Vec::new();
+        for Approval { step, role, .. } in &self.approvals()[1..] {
+            routes.push(format!("      - {{ to: {step}, when: The rule of the tool names {step} }}\n"));
+            steps.push(format!("  - id: {step}\n    person: {role}\n    approve: Allow this call?\n    next: make\n"));
+        }
+        PROCESS
+            .replace("{routes}", &routes.concat())
+            .replace("{approvals}", &steps.concat())
+            .replace("{name}", &self.name)
+    }
+
+    pub fn bindings(&self, held: &[&Tool]) -> String {
+        let approvals = self.approvals();
+        let for_each = |part: fn(&Approval) -> String| approvals.iter().map(part).collect::<String>();
+        let roles = for_each(|approval| format!("  {}: {}\n", approval.role, json!(approval.group)));
+        let four_eyes = for_each(|approval| format!("  {}: {{ requester: true }}\n", approval.step));
+        let steps = for_each(|approval| format!("{}, ", approval.step));
+        let escalations = json!(self.approvers);
+        let through = json!(format!("through:{}", self.identity));
+        let agent = json!(format!("agent:{}", self.identity));
+        let mut text = format!(
+            "roles:\n{roles}\n\
+             # This group decides about an approved call if an earlier one was rejected or has failed.\n\
+             escalations: {escalations}\n\n\
+             access:\n  \
+               # Only the gateway starts runs for agents, and does their steps.\n  \
+               starters: [{through}]\n  \
+               agents: {{ \"*\": [{agent}] }}\n  \
+               # Who reads a call and its result, besides its agent, its approvers, owners, operators and auditors.\n  \
+               readers: []\n\n\
+             # At these steps, a call that has not begun can be withdrawn, and expires.\n\
+             withdraw_at: [propose, {steps}make]\n\n\
+             # The person for whom an agent acts cannot approve its calls.\n\
+             four_eyes:\n{four_eyes}"
+        );
+        if !held.is_empty() {
+            text.push_str(ABOUT_ACTIONS);
+        }
+        text.extend(held.iter().map(|tool| format!("  {}\n", rule_of(tool, &self.fields(tool, &approvals)))));
+        text
+    }
+
+    fn fields(&self, tool: &Tool, approvals: &[Approval]) -> String {
+        let mut fields = vec!["valid_for: 1d".to_owned()];
+        if approvals.len() > 1 {
+            let entry = self.approvers_of.iter().rfind(|entry| names(&entry.tools, tool));
+            let own = entry.and_then(|entry| approvals.iter().find(|approval| approval.group == entry.group));
+            fields.push(format!("approval: {}", own.map_or(APPROVE, |approval| &approval.step)));
+        }
+        if self.final_errors.iter().any(|pattern| names(pattern, tool)) {
+            fields.push("final_errors: true".to_owned());
+        }
+        fields.join(", ")
+    }
+}

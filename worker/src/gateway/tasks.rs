@@ -1,0 +1,56 @@
+//! Shows a held call as a task of MCP's extension `io.modelcontextprotocol/tasks`. Its id is that of the run, so any replica answers.
+
+use rmcp::model::{
+    CreateTaskResult, DetailedTask, ErrorData, GetTaskResult, TASKS_EXTENSION_ID, Task, TaskPayload, TaskStatus,
+};
+use serde_json::{Value, json};
+
+use super::Gateway;
+use super::cluster::Agent;
+use super::held_call::{HeldCall, Repeat, State};
+use crate::replies;
+use crate::server::CallError;
+
+const POLL_INTERVAL_MS: u64 = 2000;
+
+fn task_of(call: &HeldCall, runs_url: &str) -> Task {
+    let mut task = Task::new(call.id(), TaskStatus::Working, call.order().started_at, call.updated_at());
+    task.status_message = call.waiting_reason().map(|why| format!("Not done yet: {why}. See {runs_url}{}", call.id()));
+    task.with_poll_interval_ms(POLL_INTERVAL_MS)
+}
+
+/// For a call that is open.
+pub fn created(call: &HeldCall, runs_url: &str) -> CreateTaskResult {
+    CreateTaskResult::new(task_of(call, runs_url))
+}
+
+pub fn rpc_error(error: &CallError) -> ErrorData {
+    let message = replies::sentence(error);
+    if error.is("not_found") {
+        ErrorData::invalid_params(message, None)
+    } else {
+        ErrorData::internal_error(message, None)
+    }
+}
+
+impl Gateway {
+    /// Adds to the cluster's answer to `server/discover`. Older revisions declare capabilities once for a session, and a gateway keeps none.
+    pub(super) fn offer_tasks(&self, result: &mut Value) {
+        if self.args.hold.is_some() && result["supportedVersions"].is_array() {
+            result["capabilities"]["extensions"][TASKS_EXTENSION_ID] = json!({});
+        }
+    }
+
+    pub(super) async fn task(&self, agent: &Agent, id: &str) -> Result<GetTaskResult, CallError> {
+        let (call, runs_url) = self.find_call(agent, id).await?;
+        let payload = if call.state().is_open() {
+            TaskPayload::Working
+        } else if call.state() == State::Withdrawn {
+            TaskPayload::Cancelled
+        } else {
+            let answer = json!(call.answer(&runs_url, Repeat::No));
+            TaskPayload::Completed { result: serde_json::from_value(answer).unwrap_or_default() }
+        };
+        Ok(GetTaskResult::new(DetailedTask::new(task_of(&call, &runs_url), payload)))
+    }
+}

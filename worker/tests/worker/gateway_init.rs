@@ -1,0 +1,102 @@
+//! What `quorate gateway init` writes for many tools, several groups and ordinary errors.
+
+use serde_json::json;
+
+use crate::fixture::{LONG_LEASE_S, assert_contains, eventually};
+use crate::gateway_desk::desk_tools;
+use crate::gateway_fixture::{HOLD, PAY, Site};
+
+const BINDINGS: &str = "agent-calls/bindings.yaml";
+
+async fn site_with(options: &str) -> Site {
+    let site = Site::before_init(LONG_LEASE_S).await;
+    site.add_desk(json!({ "stateless": true }), &desk_tools());
+    site.command(&format!("init --identity gateway {options}")).await.unwrap();
+    site.apply("agent-calls");
+    site
+}
+
+fn verify_record(site: &Site, run: &str) {
+    site.fixture.write("record.jsonl", &(site.fixture.operate(&["audit", "export", run]) + "\n"));
+    site.fixture.operate(&["audit", "verify", site.fixture.path("record.jsonl").to_str().unwrap()]);
+}
+
+#[tokio::test]
+async fn a_final_error_needs_no_person_but_an_unknown_outcome_does() {
+    let mut site = site_with("--approvers g_ops --final-errors desk/r*").await;
+    let agent = site.start(HOLD).await;
+    let wrong = site.finish(&agent, &agent.desk("run", "wrong").await).await;
+    assert_eq!(wrong.state(), "failed");
+    assert_contains(&wrong.error(), "The tool has answered: wrong");
+    assert_eq!(site.fixture.view(wrong.id()).await["run"]["outcome"], "failed");
+    assert_contains(&site.fixture.story(wrong.id()), "its errors are final");
+    assert_contains(&agent.desk("run", "wrong").await.error(), "Nothing was sent now");
+    verify_record(&site, wrong.id());
+
+    let not_final = site.finish(&agent, &agent.desk("put", "wrong").await).await;
+    assert_contains(&site.fixture.escalated(not_final.id()).await, "failed");
+    let unknown = agent.desk("run", "exit").await;
+    site.fixture.approve_actions(unknown.id()).await;
+    assert_contains(&site.fixture.escalated(unknown.id()).await, "is unknown");
+    assert_contains(&agent.ask("withdraw_call", json!({ "id": unknown.id() })).await.error(), "not withdrawn");
+}
+
+#[tokio::test]
+async fn approvers_differ_by_server_and_by_tool() {
+    let mut site = site_with("--approvers-of desk=g_ops --approvers-of desk/put=g_legal").await;
+    assert_contains(
+        &site.command("init --name other --approvers-of dsk=g_ops").await.unwrap_err(),
+        "dsk: no such tool",
+    );
+    let agent = site.start(HOLD).await;
+    let run = agent.desk("run", "deploy").await;
+    site.finish(&agent, &run).await.ok();
+    verify_record(&site, run.id());
+    for (tool, group) in [("desk__put", "g_legal"), (PAY, "g_finance")] {
+        let call = agent.ask(tool, json!({})).await;
+        let item = async || site.fixture.view(call.id()).await["workItems"][0].clone();
+        eventually("an approval", async || item().await.is_object()).await;
+        assert_eq!(item().await["assignedTo"]["group"], group);
+        assert!(item().await["escalation"].is_null());
+        agent.ask("withdraw_call", json!({ "id": call.id() })).await.ok();
+    }
+
+    // The cluster enforces it, too: an approval of the former group no longer counts.
+    let moved = agent.desk("run", "moved").await;
+    site.fixture.wait_for("gateway-0.log", &format!("{} propose: next is", moved.id())).await;
+    let bindings = site.fixture.read(BINDINGS).replace("approval: approve_2", "approval: approve_3");
+    site.fixture.write(BINDINGS, &bindings);
+    site.apply("agent-calls");
+    site.fixture.approve_actions(moved.id()).await;
+    agent.call("wait_for_call", json!({ "id": moved.id(), "seconds": 1 })).await;
+    assert_eq!(site.desk_writes(), ["live:deploy"]);
+}
+
+#[tokio::test]
+async fn three_servers_with_forty_tools_work_and_one_edit_makes_a_read() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    let tool = |number| json!({ "name": format!("tool_{number}"), "inputSchema": desk_tools()[0]["inputSchema"] });
+    site.add_desk(json!({}), &(0..40).map(tool).collect::<Vec<_>>());
+    for name in ["second", "third"] {
+        site.add_server(name, json!({ "command": "python3", "args": ["desk.py"] }));
+    }
+    site.init().await;
+    let bindings = site.fixture.read(BINDINGS);
+    site.fixture
+        .write(BINDINGS, &bindings.replace("desk/tool_7\": { valid_for: 1d }", "desk/tool_7\": { writes: false }"));
+    site.apply("agent-calls");
+    let agent = site.start(HOLD).await;
+    assert_eq!(agent.desk("tool_7", "read").await.ok(), "read");
+    let held = agent.ask("third__tool_39", json!({ "text": "written" })).await;
+    assert_eq!(site.finish(&agent, &held).await.ok(), "written");
+}
+
+#[tokio::test]
+async fn init_and_check_name_the_tools_without_a_rule_of_success() {
+    let site = Site::before_init(LONG_LEASE_S).await;
+    site.add_desk(json!({}), &desk_tools());
+    assert_contains(&site.init().await, "counts as done:\n  desk: put, run\n  shop: pay\n");
+    site.hold_with("{ success: { text: { contains: payment } } }");
+    let checked = site.fixture.operate(&["process", "check", site.fixture.path("agent-calls").to_str().unwrap()]);
+    assert_contains(&checked, "counts as done: desk/put, desk/run; add success");
+}
