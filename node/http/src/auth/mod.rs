@@ -39,6 +39,7 @@ use people::People;
 use provider::ProviderMetrics;
 use seen_groups::SeenGroups;
 use token_cache::TokenCache;
+pub(crate) use validity::RESOURCE_QUERIES;
 
 /// Enough for the most groups that a token can have, with ids of Entra ID.
 const TOKEN_BYTES_MAX: usize = 60 * 1024;

@@ -6,6 +6,9 @@ use serde_json::Value;
 
 use super::config::IssuerConfig;
 
+/// These choose the listed tools of a server or gateway. A token for a URL with one of them is a token for the URL without it.
+pub const RESOURCE_QUERIES: [&str; 3] = ["?tools=all", "?tools=none", "?tools=steps"];
+
 /// Every reason to refuse the token.
 pub fn faults(issuer: &IssuerConfig, claims: &Value, now: Duration, leeway_s: u64) -> Vec<&'static str> {
     let (now, leeway) = (now.as_secs_f64(), Duration::from_secs(leeway_s).as_secs_f64());
@@ -41,9 +44,13 @@ fn seconds(claims: &Value, name: &str) -> Result<Option<f64>, ()> {
     }
 }
 
+fn names(audience: &str, accepted: &str) -> bool {
+    audience.strip_prefix(accepted).is_some_and(|rest| rest.is_empty() || RESOURCE_QUERIES.contains(&rest))
+}
+
 /// The claim is one string or a list.
 fn has_audience(claims: &Value, accepted: &[String]) -> bool {
-    let is_accepted = |value: &Value| value.as_str().is_some_and(|value| accepted.iter().any(|one| one == value));
+    let is_accepted = |value: &Value| value.as_str().is_some_and(|value| accepted.iter().any(|one| names(value, one)));
     match claims.get("aud") {
         Some(Value::Array(list)) => list.iter().any(is_accepted),
         Some(one) => is_accepted(one),

@@ -7,8 +7,8 @@ use std::time::Duration;
 use axum::Json;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::StatusCode;
 use axum::http::header::{self, HeaderMap, HeaderValue};
+use axum::http::{StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 use super::observe::Metrics;
 use super::rate_limit::RateLimit;
 use super::tools::Tools;
-use crate::auth::{AuthError, Authenticator};
+use crate::auth::{AuthError, Authenticator, RESOURCE_QUERIES};
 
 /// Bodies without a `Content-Length` count as this many bytes.
 pub const UNKNOWN_LENGTH: u64 = 1 << 20;
@@ -48,11 +48,16 @@ pub struct BearerAuth {
     pub tools: Option<Arc<dyn Tools>>,
 }
 
+/// The metadata must name the resource exactly as its client does (RFC 9728 §3.3).
+fn resource_query(uri: &Uri) -> &'static str {
+    RESOURCE_QUERIES.into_iter().find(|query| query.strip_prefix('?') == uri.query()).unwrap_or_default()
+}
+
 impl BearerAuth {
     /// The metadata of this resource (RFC 9728 §3.2).
-    pub fn metadata(&self) -> Json<Value> {
+    pub fn metadata(&self, uri: &Uri) -> Json<Value> {
         let mut metadata = json!({
-            "resource": format!("{}/mcp", self.public_url),
+            "resource": format!("{}/mcp{}", self.public_url, resource_query(uri)),
             "resource_name": "Quorate",
             "bearer_methods_supported": ["header"],
         });
@@ -90,7 +95,7 @@ impl BearerAuth {
     }
 
     /// `None` means that the request has no token.
-    fn refuse(&self, auth_error: Option<&AuthError>) -> Response {
+    fn refuse(&self, uri: &Uri, auth_error: Option<&AuthError>) -> Response {
         let (status, error) = match auth_error {
             None => (StatusCode::UNAUTHORIZED, "access_denied"),
             Some(AuthError::Invalid(_)) => (StatusCode::UNAUTHORIZED, "invalid_token"),
@@ -110,7 +115,8 @@ impl BearerAuth {
         let body = json!({ "error": error, "error_description": text });
         let mut response = (status, Json(body)).into_response();
         if status == StatusCode::UNAUTHORIZED {
-            let metadata_url = format!("{}/.well-known/oauth-protected-resource/mcp", self.public_url);
+            let metadata_url =
+                format!("{}/.well-known/oauth-protected-resource/mcp{}", self.public_url, resource_query(uri));
             let mut challenge = format!("Bearer resource_metadata=\"{metadata_url}\"");
             let scopes = self.authenticator.get().scopes().join(" ");
             if !scopes.is_empty() {
@@ -133,10 +139,12 @@ impl BearerAuth {
 
 /// Refuses a request without a valid token. Adds the `Arc<Caller>` to the extensions of all others.
 pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, next: Next) -> Response {
-    let Some(token) = token(request.headers()) else { return auth.refuse(None) };
+    let Some(token) = token(request.headers()) else { return auth.refuse(request.uri(), None) };
     let address = request.extensions().get::<ConnectInfo<IpAddr>>().map(|info| info.0);
     match auth.caller(token, request.headers().get(GATEWAY_HEADER)).await {
-        Ok(caller) if caller.is_machine() && !auth.admits_machines => auth.refuse(Some(&AuthError::Machine)),
+        Ok(caller) if caller.is_machine() && !auth.admits_machines => {
+            auth.refuse(request.uri(), Some(&AuthError::Machine))
+        }
         Ok(mut caller) => {
             let key = token.starts_with(TOKEN_PREFIX).then(|| token.to_owned());
             let bytes = request.body().size_hint().upper().unwrap_or(UNKNOWN_LENGTH);
@@ -180,7 +188,7 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
         Err(error) => {
             // Only now, since valid callers can have the same address, that of a proxy.
             auth.rate_limit.wait_for_address(address).await;
-            auth.refuse(Some(&error))
+            auth.refuse(request.uri(), Some(&error))
         }
     }
 }

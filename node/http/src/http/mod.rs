@@ -111,7 +111,7 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> R
         .with_state(mcp)
         .merge(rest)
         .route_layer(from_fn_with_state(Arc::clone(&auth), bearer::check));
-    let metadata = get(move || std::future::ready(auth.metadata()));
+    let metadata = get(move |uri: axum::http::Uri| std::future::ready(auth.metadata(&uri)));
     Router::new()
         .route("/files/{id}", get(files::get))
         .with_state(Arc::new(Files { tools, stall_timeout }))

@@ -7,7 +7,7 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use quorate_proto::CallerKind;
 use serde_json::{Value, json};
 
-use super::{ISSUER, authenticator, claims, claims_with, config, jwk, now, raw, sign};
+use super::{AUDIENCE, ISSUER, authenticator, claims, claims_with, config, jwk, now, raw, sign};
 use crate::auth::config::AuthConfig;
 use crate::auth::dev::{DevIdentity, DevIssuer, DevToken};
 use crate::auth::{AuthError, Authenticator};
@@ -20,6 +20,12 @@ async fn invalid_tokens_are_refused() {
     assert_eq!((caller.org.as_str(), caller.id.as_str(), caller.kind), ("acme", "a1", CallerKind::Agent));
     assert_eq!(server.authenticate(&good).await.unwrap(), caller, "again, from the cache");
     server.authenticate(&sign(&claims(), 1, None)).await.unwrap();
+    let with_query = |query: &str| {
+        let mut claims = claims();
+        claims["aud"] = format!("{AUDIENCE}?{query}").into();
+        sign(&claims, 1, None)
+    };
+    server.authenticate(&with_query("tools=none")).await.unwrap();
 
     let signature = good.rsplit('.').next().unwrap();
     let header = json!({ "alg": "EdDSA", "kid": "k1" });
@@ -40,6 +46,7 @@ async fn invalid_tokens_are_refused() {
         ("exp as text", changed(json!({ "exp": "never" })), "malformed"),
         ("not yet", changed(json!({ "nbf": now() + 120 })), "not valid yet"),
         ("wrong audience", changed(json!({ "aud": "other" })), "wrong audience"),
+        ("audience with another query", with_query("tenant=other"), "wrong audience"),
         ("no audience", changed(json!({ "aud": null })), "wrong audience"),
         ("wrong issuer", changed(json!({ "iss": "https://login.example.com" })), "unknown issuer"),
         ("list of issuers", changed(json!({ "iss": [ISSUER] })), "unknown issuer"),
