@@ -256,7 +256,7 @@ impl Dev {
         let is_default = self.data.as_os_str() == DEFAULT_DATA;
         let data = if is_default { String::new() } else { format!(" --data {}", quote(&self.data.to_string_lossy())) };
         if let Some(url) = gateway_url {
-            let header = format!("Authorization: Bearer $({program} token --agent assistant{data})");
+            let header = format!("Authorization: Bearer $({program} token --agent assistant --ttl 30d{data})");
             println!("Next: connect an agent to the gateway, with the token of an agent. For Claude Code:");
             println!("  claude mcp add --transport http company {} --header \"{header}\"", quote(url));
             println!("If it does no steps of processes, add ?tools=none to that URL for a shorter list of tools.");

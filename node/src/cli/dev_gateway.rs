@@ -64,6 +64,13 @@ impl DevGatewayArgs {
         nodes: &[Server],
     ) -> anyhow::Result<Option<DevGateway>> {
         let Some(mcp_config) = &self.mcp_config else { return Ok(None) };
+        if is_in_current_folder(data) {
+            eprintln!(
+                "Warning: {} has the tokens of the approvers. If a tool server can read the current folder, agents can \
+                 approve their own calls. Use --data ~/.quorate-dev",
+                data.display()
+            );
+        }
         let address = self.address(listen)?;
         let port = Port::bind(address, "--gateway-listen")?;
         let first = nodes.first().context("no node was started")?;
@@ -104,6 +111,10 @@ impl DevGateway {
     pub(super) async fn stop(self, signal: &mut StopSignal) {
         self.server.stop(Duration::ZERO, DRAIN, signal).await;
     }
+}
+
+fn is_in_current_folder(path: &Path) -> bool {
+    std::env::current_dir().is_ok_and(|current| path.canonicalize().is_ok_and(|path| path.starts_with(current)))
 }
 
 fn operator_client(node: &Server, issuer: &DevIssuer) -> anyhow::Result<Client> {
