@@ -94,7 +94,7 @@ impl Secret {
         file.map(|file| Self::File(file.to_owned())).or_else(|| std::env::var(variable).ok().map(Self::Fixed))
     }
 
-    fn read(&self) -> anyhow::Result<String> {
+    pub fn read(&self) -> anyhow::Result<String> {
         match self {
             Self::Fixed(text) => Ok(text.trim().to_owned()),
             Self::File(file) => {
@@ -141,11 +141,6 @@ struct CachedToken {
 impl ClientCredentials {
     pub fn new(http: &Client, url: Url, id: String, secret: Secret, parameters: Vec<(String, String)>) -> Self {
         Self { http: http.clone(), url, id, secret, parameters, cached: Mutex::default() }
-    }
-
-    /// Without asking for a new one.
-    pub async fn last_token(&self) -> Option<String> {
-        self.cached.lock().await.as_ref().map(|cached| cached.token.clone())
     }
 
     pub async fn discard(&self, token: &str) {

@@ -45,7 +45,7 @@ use std::pin::Pin;
 
 pub use args::Args;
 pub use backtest::{OldStep, Tester, TesterArgs, Tried};
-pub use gateway::{Gateway, GatewayAcceptArgs, GatewayArgs, GatewayInitArgs};
+pub use gateway::{Gateway, GatewayAcceptArgs, GatewayArgs, GatewayInitArgs, GatewayLoginArgs};
 pub use script::{ActionsArgs, CallArgs, actions, call};
 pub use task::EarlierFile;
 pub use tools::{Replay, Replayed};

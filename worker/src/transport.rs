@@ -9,6 +9,7 @@ use rmcp::RoleClient;
 use rmcp::model::{CallToolRequestParams, CallToolResult, ProtocolVersion};
 use rmcp::service::{ClientInitializeError, ClientLifecycleMode, ClientServiceExt, RunningService};
 use rmcp::transport::StreamableHttpClientTransport;
+use rmcp::transport::auth::AuthError;
 use rmcp::transport::streamable_http_client::{
     StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpError,
 };
@@ -91,6 +92,15 @@ pub fn http_error(error: &anyhow::Error) -> Option<&HttpError> {
     error.chain().find_map(|cause| cause.downcast_ref())
 }
 
+/// A tool server's login is missing or does not work.
+pub fn login_error(reason: String) -> HttpError {
+    HttpError::Auth(AuthError::AuthorizationFailed(reason))
+}
+
+pub fn is_login_error(error: &anyhow::Error) -> bool {
+    matches!(http_error(error), Some(HttpError::Auth(_)))
+}
+
 /// The HTTP status that has caused the error.
 pub fn status(error: &HttpError) -> Option<u16> {
     if let HttpError::UnexpectedServerResponse(text) = error {
@@ -99,7 +109,7 @@ pub fn status(error: &HttpError) -> Option<u16> {
     if let HttpError::HttpStatus(error) = error {
         return Some(error.status);
     }
-    let unauthorized = matches!(error, HttpError::AuthRequired(_)).then_some(401);
+    let unauthorized = matches!(error, HttpError::AuthRequired(_) | HttpError::Auth(_)).then_some(401);
     unauthorized.or(matches!(error, HttpError::InsufficientScope(_)).then_some(403))
 }
 
@@ -112,6 +122,7 @@ pub fn retry_after(error: &anyhow::Error) -> Option<Duration> {
 pub fn explain(error: &anyhow::Error) -> String {
     match http_error(error) {
         Some(HttpError::Client(cause)) => anyhow::Chain::new(cause).last().map(ToString::to_string).unwrap_or_default(),
+        Some(HttpError::Auth(AuthError::AuthorizationFailed(reason))) => reason.clone(),
         Some(HttpError::AuthRequired(cause)) => format!("the token is refused ({})", cause.www_authenticate_header),
         Some(HttpError::UnexpectedServerResponse(text)) if text.starts_with("HTTP 404") => {
             "HTTP 404; use the URL of the MCP endpoint, not an administration URL".to_owned()

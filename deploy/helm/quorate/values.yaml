@@ -155,6 +155,8 @@ mcpGateway:
   secret: ""
   # -- Secret whose key `token` has the gateway's agent key.
   tokenSecret: ""
+  # -- PersistentVolumeClaim that all replicas share, for the tokens of [`quorate gateway login`](../../../docs/gateway-sign-in.md#on-kubernetes).
+  loginsClaim: ""
   # -- The process that holds calls without a claim, such as `agent-calls`. Default: such calls are refused.
   hold: ""
   # -- Such as `https://tools.example.com`. Default: the URL of the Service `NAME-gateway`.

@@ -9,7 +9,7 @@ use axum::http::uri::Authority;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
 use quorate_adapters::listener_tls::ListenerTlsFiles;
 use quorate_http::http::guard::Guard;
-use quorate_worker::{GatewayAcceptArgs, GatewayArgs, GatewayInitArgs};
+use quorate_worker::{GatewayAcceptArgs, GatewayArgs, GatewayInitArgs, GatewayLoginArgs};
 use reqwest::Url;
 
 use super::connection::base_url;
@@ -32,6 +32,7 @@ pub(super) enum GatewayCommand {
 pub(super) enum Prepare {
     Init(GatewayInitArgs),
     Accept(GatewayAcceptArgs),
+    Login(GatewayLoginArgs),
 }
 
 /// Put approvals and the rules of processes between any agent and its tools
@@ -41,12 +42,12 @@ pub(super) enum Prepare {
 ///
 /// To try it out:
 ///   quorate gateway init --mcp-config mcp.json
-///   quorate dev --gateway mcp.json --hold agent-calls
+///   quorate dev --gateway mcp.json --hold agent-calls --data ~/.quorate-dev
 ///
 /// With your server:
-///   quorate agent-keys create gateway > gateway.key
+///   quorate agent-keys create gateway > ~/gateway.key
 ///   quorate process apply agent-calls
-///   quorate gateway --mcp-config mcp.json --hold agent-calls --token-file gateway.key --server URL
+///   quorate gateway --mcp-config mcp.json --hold agent-calls --token-file ~/gateway.key --server URL
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Serve {
@@ -111,6 +112,7 @@ impl GatewayCommand {
             Self::Prepare(prepare) => match *prepare {
                 Prepare::Init(init) => init.run().await,
                 Prepare::Accept(accept) => accept.run().await,
+                Prepare::Login(login) => login.run().await,
             },
         }
     }

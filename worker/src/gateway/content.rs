@@ -1,8 +1,8 @@
-//! Passes on the accepted prompts and resources. Each request has the rights and the session of a read without a claim.
+//! Passes on the accepted prompts and resources, and their completions. Each request has the rights and the session of a read without a claim.
 
 use rmcp::model::{
-    ErrorData, GetPromptRequestParams, GetPromptResult, Prompt, ReadResourceResult, ResourceTemplate,
-    Tool as Definition,
+    CompleteRequestParams, CompleteResult, ErrorData, GetPromptRequestParams, GetPromptResult, Prompt,
+    ReadResourceResult, Reference, ResourceTemplate, Tool as Definition,
 };
 use serde_json::{Map, Value, json};
 
@@ -15,6 +15,9 @@ use crate::tools::{Content, Tool};
 
 /// No tool server may answer in place of the cluster.
 const CLUSTER_SCHEMES: [&str; 7] = ["actions", "context", "file-inputs", "inputs", "journal", "run", "work"];
+/// The tools that stand for these requests in the bindings.
+const GET_PROMPT: &str = "prompts.get";
+const READ_RESOURCE: &str = "resources.read";
 
 fn prompt_name(server: &str, prompt: &Prompt) -> String {
     format!("{server}__{}", prompt.name)
@@ -53,6 +56,10 @@ impl Gateway {
         self.content().any(|(_, content)| !content.prompts.is_empty())
     }
 
+    pub(super) fn has_completions(&self) -> bool {
+        self.has_prompts() || self.content().any(|(_, content)| !content.resource_templates.is_empty())
+    }
+
     pub(super) fn prompts(&self) -> Vec<Prompt> {
         let mut all = Vec::new();
         for (server, content) in self.content() {
@@ -66,8 +73,9 @@ impl Gateway {
 
     /// Adds to the cluster's capabilities, or to its list of resources or templates.
     pub(super) fn add_content(&self, result: &mut Value) {
-        if let Some(Value::Object(capabilities)) = result.get_mut("capabilities").filter(|_| self.has_prompts()) {
-            capabilities.insert("prompts".to_owned(), json!({}));
+        if let Some(Value::Object(capabilities)) = result.get_mut("capabilities") {
+            capabilities.extend(self.has_prompts().then(|| ("prompts".to_owned(), json!({}))));
+            capabilities.extend(self.has_completions().then(|| ("completions".to_owned(), json!({}))));
         }
         for (_, content) in self.content() {
             extend_list(result, "resources", content.resources.iter().map(|item| json!(item)));
@@ -92,7 +100,7 @@ impl Gateway {
                 None,
             ));
         };
-        let slot = self.reserve_content(agent, server, "resources.read").await?;
+        let slot = self.reserve_content(agent, server, READ_RESOURCE).await?;
         // The server's hints for caches do not hold for other agents.
         Ok(ReadResourceResult::new(slot.connection().read_resource(uri).await?.contents))
     }
@@ -102,16 +110,40 @@ impl Gateway {
         agent: &Agent,
         asked: GetPromptRequestParams,
     ) -> Result<GetPromptResult, ErrorData> {
-        let found = self.content().find_map(|(server, content)| {
-            Some((server, content.prompts.iter().find(|prompt| prompt_name(server, prompt) == asked.name)?))
-        });
-        let (server, prompt) = found.ok_or_else(|| ErrorData::invalid_params("There is no such prompt.", None))?;
+        let (server, prompt) = self.find_prompt(&asked.name)?;
         let mut request = GetPromptRequestParams::new(prompt.name.as_str());
         request.arguments = asked.arguments;
-        let slot = self.reserve_content(agent, server, "prompts.get").await?;
+        let slot = self.reserve_content(agent, server, GET_PROMPT).await?;
         let mut result = GetPromptResult::new(slot.connection().get_prompt(request).await?.messages);
         result.description.clone_from(&prompt.description);
         Ok(result)
+    }
+
+    /// Also returns its server.
+    fn find_prompt(&self, name: &str) -> Result<(&String, &Prompt), ErrorData> {
+        let found = self.content().find_map(|(server, content)| {
+            Some((server, content.prompts.iter().find(|prompt| prompt_name(server, prompt) == name)?))
+        });
+        found.ok_or_else(|| ErrorData::invalid_params("There is no such prompt.", None))
+    }
+
+    /// Suggestions show data, so they need the same right as their prompt or resource.
+    pub(super) async fn complete(
+        &self,
+        agent: &Agent,
+        mut request: CompleteRequestParams,
+    ) -> Result<CompleteResult, ErrorData> {
+        request.meta = None;
+        let slot = if let Some(name) = request.r#ref.as_prompt_name() {
+            let (server, prompt) = self.find_prompt(name)?;
+            request.r#ref = Reference::for_prompt(&prompt.name);
+            self.reserve_content(agent, server, GET_PROMPT).await?
+        } else if let [server] = self.servers_of_resource(request.r#ref.as_resource_uri().unwrap_or_default())[..] {
+            self.reserve_content(agent, server, READ_RESOURCE).await?
+        } else {
+            return Err(ErrorData::invalid_params("This resource has no completions.", None));
+        };
+        Ok(CompleteResult::new(slot.connection().complete(request).await?.completion))
     }
 
     /// For the bindings, the request is a call of the tool `SERVER/NAME`.

@@ -25,6 +25,8 @@ use crate::tools::{Outcome, Purpose, Tool, key_argument, schema};
 /// The cluster's limit for an action.
 const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
 const DEPTH_MAX: usize = 64;
+/// When many agents read at once, a late answer is better than a refusal.
+const READ_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_POLL: Duration = Duration::from_millis(15);
 const LONGEST_POLL: Duration = Duration::from_secs(1);
 /// Without progress, many clients and proxies give up after a minute.
@@ -92,7 +94,8 @@ impl Gateway {
             return refuse("Claim a step, and pass its token in the argument quorate_claim.");
         };
         let question = json!({ "process": process, "tool": path, "arguments": arguments });
-        let checked = match self.cluster.call(Some(agent), "quorate_check_call", question, ANSWER_TIMEOUT).await {
+        let limit = if tool.says_it_reads() { READ_CHECK_TIMEOUT } else { ANSWER_TIMEOUT };
+        let checked = match self.cluster.call(Some(agent), "quorate_check_call", question, limit).await {
             Ok(checked) => checked,
             Err(error) => {
                 return refuse(&format!("The process {process} does not take it: {}", replies::sentence(&error)));
@@ -167,7 +170,7 @@ impl Gateway {
             let log = SessionLog { gateway: self, agent, agent_id, server: &tool.server };
             Box::pin(log.enter(session)).await.map_err(|error| replies::sentence(&error))?;
         }
-        self.pool.reserve(tool, session.as_deref()).await
+        self.pool.reserve_read(tool, session.as_deref()).await
     }
 
     async fn read(&self, agent: &Agent, checked: &Value, tool: &Tool, arguments: &Value) -> CallToolResult {

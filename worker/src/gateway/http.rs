@@ -6,9 +6,9 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
 use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use axum::http::request::Parts;
+use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use futures_util::{StreamExt as _, TryStreamExt as _};
@@ -119,10 +119,17 @@ fn unavailable(reason: &str) -> Response {
         .into_response()
 }
 
-async fn metadata(State(endpoint): State<Arc<Endpoint>>) -> Response {
+/// Such as `?tools=none`, or nothing. The metadata must name the resource exactly as its client does (RFC 9728, 3.3).
+fn resource_query(uri: &Uri) -> &'static str {
+    let queries = ["?tools=all", "?tools=none", "?tools=steps"];
+    queries.into_iter().find(|query| query.strip_prefix('?') == uri.query()).unwrap_or_default()
+}
+
+async fn metadata(State(endpoint): State<Arc<Endpoint>>, uri: Uri) -> Response {
     match endpoint.gateway.cluster.metadata().await {
         Ok(Value::Object(mut metadata)) => {
-            metadata.insert("resource".to_owned(), format!("{}/mcp", endpoint.gateway.public_url).into());
+            let resource = format!("{}/mcp{}", endpoint.gateway.public_url, resource_query(&uri));
+            metadata.insert("resource".to_owned(), resource.into());
             json_response(StatusCode::OK, Value::Object(metadata).to_string())
         }
         Ok(_) | Err(_) => unavailable("the cluster does not answer"),
@@ -131,6 +138,7 @@ async fn metadata(State(endpoint): State<Arc<Endpoint>>) -> Response {
 
 async fn mcp(State(endpoint): State<Arc<Endpoint>>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
+    let query = resource_query(&parts.uri);
     // Two headers count as none, as at the cluster, which answers a request without a token.
     let mut tokens = parts.headers.get_all(header::AUTHORIZATION).iter();
     let authorization = tokens.next().filter(|_| tokens.next().is_none()).cloned();
@@ -139,7 +147,7 @@ async fn mcp(State(endpoint): State<Arc<Endpoint>>, request: Request) -> Respons
         Ok((body, _permit)) => Box::pin(endpoint.answer(&agent, parts, body)).await,
         Err(response) => response,
     };
-    agent.denial.get().map_or(response, |denial| endpoint.deny(denial))
+    agent.denial.get().map_or(response, |denial| endpoint.deny(denial, query))
 }
 
 impl Endpoint {
@@ -187,6 +195,7 @@ impl Endpoint {
             }
             ("tools/list", _) => self.to_sdk(agent, parts, &body).await,
             ("prompts/list" | "prompts/get", _) if self.gateway.has_prompts() => self.to_sdk(agent, parts, &body).await,
+            ("completion/complete", _) if self.gateway.has_completions() => self.to_sdk(agent, parts, &body).await,
             ("resources/read", Some(Params { uri, .. })) if !self.gateway.servers_of_resource(uri).is_empty() => {
                 self.to_sdk(agent, parts, &body).await
             }
@@ -268,7 +277,7 @@ impl Endpoint {
             return unavailable("the answer of the cluster broke off");
         };
         if status == StatusCode::UNAUTHORIZED {
-            return self.deny(&Denial { status, challenge, body });
+            return self.deny(&Denial { status, challenge, body }, resource_query(&parts.uri));
         }
         if is_extended
             && let Ok(mut message) = serde_json::from_slice::<Value>(&body)
@@ -285,13 +294,16 @@ impl Endpoint {
     }
 
     /// The cluster's refusal of a token. A client accepts only metadata that name the URL which it has called.
-    fn deny(&self, Denial { status, challenge, body }: &Denial) -> Response {
+    fn deny(&self, Denial { status, challenge, body }: &Denial, query: &str) -> Response {
         let mut response = json_response(*status, body.clone());
         let own = challenge.as_ref().and_then(|challenge| {
             let (start, rest) = challenge.to_str().ok()?.split_once("resource_metadata=\"")?;
             let (_, end) = rest.split_once('"')?;
-            HeaderValue::try_from(format!("{start}resource_metadata=\"{}{METADATA}\"{end}", self.gateway.public_url))
-                .ok()
+            HeaderValue::try_from(format!(
+                "{start}resource_metadata=\"{}{METADATA}{query}\"{end}",
+                self.gateway.public_url
+            ))
+            .ok()
         });
         response.headers_mut().extend(own.map(|challenge| (header::WWW_AUTHENTICATE, challenge)));
         response

@@ -20,6 +20,7 @@ use super::sessions::{Connected, Sessions};
 use crate::child::Children;
 use crate::log::log;
 use crate::tools::{Tool, ToolServer, Toolbox};
+use crate::transport;
 
 const COMPARE_INTERVAL: Duration = Duration::from_secs(30);
 /// However many calls fail.
@@ -41,6 +42,7 @@ pub struct Link {
     toolbox: Arc<Toolbox>,
     children: Children,
     may_keep_state: AtomicBool,
+    needs_login: AtomicBool,
 }
 
 /// Of the main connection.
@@ -70,6 +72,7 @@ impl Link {
             toolbox: toolbox.clone(),
             children: Children::for_check("tool server"),
             may_keep_state: toolbox.server(name).ok().flatten().is_none_or(|server| server.may_keep_state()).into(),
+            needs_login: false.into(),
         };
         link.report(link.problem().as_deref());
         link
@@ -77,6 +80,11 @@ impl Link {
 
     pub fn may_keep_state(&self) -> bool {
         self.may_keep_state.load(Ordering::Relaxed)
+    }
+
+    /// Whether the last connection has failed because of its login.
+    pub fn needs_login(&self) -> bool {
+        self.needs_login.load(Ordering::Relaxed)
     }
 
     pub fn problem(&self) -> Option<String> {
@@ -116,6 +124,10 @@ impl Link {
         stop.run_until_cancelled(Box::pin(async { tokio::join!(self.keep_open(), self.watch_sessions()) })).await;
         self.state.send_replace(State::Down("the gateway stops".to_owned()));
         self.sessions.close();
+        let server = self.toolbox.server(&self.name).ok().flatten();
+        if let Some(login) = server.as_deref().and_then(ToolServer::login) {
+            login.wait_for_refresh().await;
+        }
         self.children.wait().await;
     }
 
@@ -134,8 +146,9 @@ impl Link {
     }
 
     pub async fn connect(&self, server: Arc<ToolServer>) -> anyhow::Result<Arc<Connected>> {
-        let (connection, tools) =
-            server.connect(&self.children).await.map_err(|error| anyhow!(server.explain(&error)))?;
+        let connected = server.connect(&self.children).await;
+        self.needs_login.store(connected.as_ref().is_err_and(transport::is_login_error), Ordering::Relaxed);
+        let (connection, tools) = connected.map_err(|error| anyhow!(server.explain(&error)))?;
         self.may_keep_state.store(server.may_keep_state(), Ordering::Relaxed);
         Ok(Arc::new(Connected::new(server, connection, self.changed(&tools))))
     }

@@ -22,6 +22,8 @@ use crate::tools::{CallResult, Connection, Liveness, Outcome, ProgressSender, To
 
 /// For a main connection that is being made, and for a free slot.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A read waits longer for its slot, since no claim or lease depends on its start.
+const READ_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 /// For all servers at the gateway's start, and for a new session.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -53,6 +55,10 @@ async fn main_connection(link: &Link) -> Result<Arc<Connected>, String> {
     match state {
         State::Up(main) => Ok(main),
         State::Connecting => Err(format!("The tool server {} is starting.", link.name)),
+        State::Down(_) if link.needs_login() => Err(format!(
+            "The gateway has no valid token for the tool server {0}. If this lasts, an owner must run: quorate gateway login {0}",
+            link.name
+        )),
         // The cause is for operators, and can name hosts and files.
         State::Down(_) => Err(format!("The tool server {} is down.", link.name)),
     }
@@ -104,13 +110,27 @@ impl Pool {
 
     /// Without a session, the call gets the main connection.
     pub async fn reserve(&self, tool: &Tool, session: Option<&Session>) -> Result<Slot<'_>, String> {
+        self.reserve_within(RESERVE_TIMEOUT, tool, session).await
+    }
+
+    /// For a read without a claim.
+    pub async fn reserve_read(&self, tool: &Tool, session: Option<&Session>) -> Result<Slot<'_>, String> {
+        self.reserve_within(READ_QUEUE_TIMEOUT, tool, session).await
+    }
+
+    async fn reserve_within(
+        &self,
+        limit: Duration,
+        tool: &Tool,
+        session: Option<&Session>,
+    ) -> Result<Slot<'_>, String> {
         let link = self.link(tool)?;
         let connected = match session {
             Some(session) => session.connected.get_or_try_init(|| unused_connection(link)).await?.clone(),
             None => main_connection(link).await?,
         };
         connected.mark_used();
-        let permit = timeout(RESERVE_TIMEOUT, link.slots.acquire()).await.ok().and_then(Result::ok);
+        let permit = timeout(limit, link.slots.acquire()).await.ok().and_then(Result::ok);
         let permit = permit.ok_or_else(|| format!("The tool server {} has too many running calls.", tool.server))?;
         self.check_unchanged(tool)?;
         check_unchanged(&connected, tool)?;

@@ -1,10 +1,8 @@
 //! One connection to a tool server: sends a call, and tells what its answer shows about the connection.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::OptionFuture;
 use rmcp::ServiceError;
 use rmcp::model::{CallToolRequestParams, CallToolResponse, CallToolResult};
 use serde_json::{Map, Value};
@@ -15,7 +13,6 @@ use super::progress::{ProgressRouter, ProgressSender};
 use super::secrets::Secrets;
 use super::servers::Tool;
 use crate::child::Exit;
-use crate::credentials::ClientCredentials;
 use crate::transport::{self, Mcp};
 
 const QUESTION: &str = "the tool asks for input, such as sampling or elicitation, which is not supported";
@@ -25,7 +22,6 @@ pub struct Connection {
     pub(super) mcp: Mcp,
     pub(super) call_timeout: Duration,
     pub(super) secrets: Arc<Secrets>,
-    pub(super) credentials: Option<Arc<ClientCredentials>>,
     pub(super) progress: Arc<ProgressRouter>,
     pub(super) _process: Option<Exit>,
 }
@@ -58,11 +54,6 @@ impl Connection {
         self.secrets.hide_in(self.mcp.peer_info()?.instructions.clone()).filter(|text| !text.trim().is_empty())
     }
 
-    pub(super) async fn current_secrets(&self) -> Cow<'_, Secrets> {
-        let token = OptionFuture::from(self.credentials.as_ref().map(|own| own.last_token())).await.flatten();
-        self.secrets.with(token)
-    }
-
     /// Makes one call, and returns its result without credentials.
     pub async fn send(
         &self,
@@ -78,7 +69,7 @@ impl Connection {
         let _subscription = match progress {
             Some(sender) => {
                 let receipt = meta.get("quorate/receipt").and_then(Value::as_str).map(str::to_owned);
-                let secrets = self.current_secrets().await.with(receipt).into_owned();
+                let secrets = self.secrets.with(receipt).into_owned();
                 Some(self.progress.subscribe(&mut meta, sender.clone(), secrets))
             }
             None => None,
@@ -90,7 +81,7 @@ impl Connection {
             if may_write { self.write(call).await } else { self.mcp.call_tool(call).await.map_err(FailedRound::First) }
         };
         let answer = timeout(self.call_timeout, Box::pin(answer)).await;
-        let secrets = self.current_secrets().await;
+        let secrets = &self.secrets;
         let (mut result, error) = match answer {
             Ok(Ok(answer)) => return (CallResult::of_answer(secrets.hide_in(answer)), Liveness::Alive),
             Ok(Err(FailedRound::First(error))) => {

@@ -3,8 +3,8 @@
 use anyhow::anyhow;
 use rmcp::ServiceError;
 use rmcp::model::{
-    ErrorCode, ErrorData, GetPromptRequestParams, GetPromptResult, Prompt, ReadResourceRequestParams,
-    ReadResourceResult, Resource, ResourceTemplate,
+    CompleteRequestParams, CompleteResult, ErrorCode, ErrorData, GetPromptRequestParams, GetPromptResult, Prompt,
+    ReadResourceRequestParams, ReadResourceResult, Resource, ResourceTemplate,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -60,18 +60,26 @@ impl Connection {
         self.fetch(Box::pin(self.mcp.read_resource(ReadResourceRequestParams::new(uri)))).await
     }
 
+    /// A server without completions suggests nothing.
+    pub async fn complete(&self, request: CompleteRequestParams) -> Result<CompleteResult, ErrorData> {
+        if self.mcp.peer_info().is_none_or(|server| server.capabilities.completions.is_none()) {
+            return Ok(CompleteResult::default());
+        }
+        self.fetch(Box::pin(self.mcp.complete(request))).await
+    }
+
     async fn fetch<T: Serialize + DeserializeOwned>(
         &self,
         request: impl Future<Output = Result<T, ServiceError>>,
     ) -> Result<T, ErrorData> {
         let answer = timeout(self.call_timeout, request).await;
-        let secrets = self.current_secrets().await;
+        let secrets = &self.secrets;
         let failure = |reason: &str| ErrorData::internal_error(secrets.hide(reason), None);
         match answer {
             Ok(Ok(result)) => serde_json::from_value(secrets.hide_in(json!(result)))
                 .map_err(|_| failure("the answer is invalid without its credentials")),
             Ok(Err(ServiceError::McpError(error))) => {
-                Err(ErrorData::new(error.code, secrets.hide(&error.message), None))
+                Err(ErrorData::new(error.code, secrets.hide(&error.message), secrets.hide_in(error.data)))
             }
             Ok(Err(error)) => Err(failure(&transport::explain(&error.into()))),
             Err(_) => Err(failure("the tool server does not answer")),

@@ -9,13 +9,13 @@ use reqwest::redirect::{Action, Attempt, Policy};
 use reqwest::{Client, StatusCode};
 use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage};
 use rmcp::transport::streamable_http_client::{
-    AuthRequiredError, SseError, StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpPostResponse,
+    SseError, StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpPostResponse,
 };
 use sse_stream::Sse;
 
+use super::authorization::Authorization;
 use super::progress::{self, ProgressRouter};
 use super::readable::readable;
-use crate::credentials::ClientCredentials;
 use crate::exact::{self, Headers};
 use crate::log::shorten;
 use crate::transport::{self, HttpError, Mcp};
@@ -47,7 +47,7 @@ fn redirect(attempt: Attempt) -> Action {
 #[derive(Clone)]
 pub struct ToolClient {
     pub http: Client,
-    pub credentials: Option<Arc<ClientCredentials>>,
+    pub authorization: Arc<Authorization>,
     /// Whether the server has listed its tools without a session id.
     pub is_sessionless: Arc<AtomicBool>,
     pub progress: Arc<ProgressRouter>,
@@ -55,6 +55,10 @@ pub struct ToolClient {
 
 impl ToolClient {
     pub async fn connect(&self, url: &str, headers: Headers) -> anyhow::Result<Mcp> {
+        // A connection can wait longer than a call. And a command that gave up would exit during the refresh.
+        if let Authorization::Login(login) = &*self.authorization {
+            login.check().await;
+        }
         // With a new session, rmcp would send the request again.
         let config = StreamableHttpClientTransportConfig::with_uri(url).reinit_on_expired_session(false);
         // A call that waited in a queue of rmcp would time out with an unknown outcome. Callers limit their number.
@@ -73,29 +77,14 @@ impl ToolClient {
         StreamableHttpPostResponse::Sse(events.boxed(), session)
     }
 
-    async fn token(&self) -> Result<Option<String>, HttpError> {
-        let Some(credentials) = &self.credentials else { return Ok(None) };
-        let token = credentials.token().await;
-        token.map(Some).map_err(|error| HttpError::AuthRequired(AuthRequiredError::new(format!("{error:#}"))))
-    }
-}
-
-impl StreamableHttpClient for ToolClient {
-    type Error = reqwest::Error;
-
-    async fn post_message(
+    async fn post(
         &self,
         uri: Arc<str>,
         mut message: ClientJsonRpcMessage,
         session: Option<Arc<str>>,
-        _: Option<String>,
-        headers: Headers,
+        token: Option<String>,
+        headers: &Headers,
     ) -> Result<StreamableHttpPostResponse, HttpError> {
-        let token = self.token().await?;
-        if matches!(&message, JsonRpcMessage::Request(sent) if matches!(sent.request, ClientRequest::ListToolsRequest(_)))
-        {
-            self.is_sessionless.store(session.is_none(), Ordering::Relaxed);
-        }
         let result = if exact::is_call(&message) {
             let wants_progress = progress::set_token(&mut message);
             let response = exact::post(&self.http, &uri, &message, session, token.clone(), headers.clone()).await?;
@@ -104,12 +93,42 @@ impl StreamableHttpClient for ToolClient {
         } else {
             self.http.post_message(uri, message, session, token.clone(), headers.clone()).await
         };
-        if result.as_ref().is_err_and(|error| transport::status(error) == Some(401))
-            && let (Some(credentials), Some(token)) = (&self.credentials, &token)
-        {
-            credentials.discard(token).await;
+        match result.map_err(|error| without_secrets(error, token.as_deref(), headers)) {
+            Err(error) if is_unauthorized(&error) => Err(self.authorization.refused(token.as_deref(), error).await),
+            result => result,
         }
-        result.map_err(|error| without_secrets(error, token.as_deref(), &headers))
+    }
+}
+
+fn is_unauthorized(error: &HttpError) -> bool {
+    transport::status(error) == Some(401)
+}
+
+impl StreamableHttpClient for ToolClient {
+    type Error = reqwest::Error;
+
+    async fn post_message(
+        &self,
+        uri: Arc<str>,
+        message: ClientJsonRpcMessage,
+        session: Option<Arc<str>>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Result<StreamableHttpPostResponse, HttpError> {
+        let mut token = self.authorization.token().await?;
+        if matches!(&message, JsonRpcMessage::Request(sent) if matches!(sent.request, ClientRequest::ListToolsRequest(_)))
+        {
+            self.is_sessionless.store(session.is_none(), Ordering::Relaxed);
+        }
+        // A saved token can have been revoked or replaced. Only the caller of a tool may decide to send its call again.
+        if token.is_some() && self.authorization.login().is_some() && !exact::is_call(&message) {
+            match Box::pin(self.post(uri.clone(), message.clone(), session.clone(), token, &headers)).await {
+                Err(error) if is_unauthorized(&error) => (),
+                answer => return answer,
+            }
+            token = self.authorization.token().await?;
+        }
+        self.post(uri, message, session, token, &headers).await
     }
 
     async fn delete_session(
@@ -119,7 +138,11 @@ impl StreamableHttpClient for ToolClient {
         _: Option<String>,
         headers: Headers,
     ) -> Result<(), HttpError> {
-        let token = self.token().await?;
+        let token = match self.authorization.login() {
+            // The process may be about to exit, and would then lose the result of a refresh.
+            Some(login) => login.last_token().map_err(transport::login_error)?,
+            None => self.authorization.token().await?,
+        };
         self.http.delete_session(uri, session, token, headers).await
     }
 
@@ -131,7 +154,7 @@ impl StreamableHttpClient for ToolClient {
         _: Option<String>,
         headers: Headers,
     ) -> Result<BoxStream<'static, Result<Sse, SseError>>, HttpError> {
-        let token = self.token().await?;
+        let token = self.authorization.token().await?;
         self.http.get_stream(uri, session, last_event, token, headers).await
     }
 }

@@ -6,6 +6,7 @@
 //! This module knows nothing of models.
 
 mod actions;
+mod authorization;
 mod caller;
 mod config;
 mod connection;
@@ -15,6 +16,7 @@ mod filter;
 mod http;
 mod journal;
 pub mod key_argument;
+pub mod login;
 mod outcome;
 mod progress;
 mod readable;

@@ -7,7 +7,8 @@
 //! write with the placeholder is refused, since it would replace the real credential.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use reqwest::Url;
 use serde::Serialize;
@@ -35,8 +36,36 @@ const NAMES: [(&str, usize); 10] = [
     ("_pat", 8),
 ];
 
+/// Of one server. A slow call can repeat a token that has been replaced since.
+const TOKENS_MAX: usize = 16;
+
+/// The latest OAuth tokens, by server. All clones share them.
+#[derive(Clone, Default)]
+pub struct Tokens(Arc<Mutex<BTreeMap<String, VecDeque<String>>>>);
+
+impl Tokens {
+    pub fn remember<'a>(&self, server: &str, tokens: impl IntoIterator<Item = &'a str>) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let latest = all.entry(server.to_owned()).or_default();
+        for token in tokens.into_iter().filter(|token| token.len() >= PASSWORD_BYTES_MIN && !is_word(token)) {
+            latest.retain(|other| other != token);
+            latest.push_front(token.to_owned());
+        }
+        latest.truncate(TOKENS_MAX);
+    }
+
+    fn all(&self) -> Vec<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().flatten().cloned().collect()
+    }
+
+    pub fn hide(&self, text: &str) -> String {
+        hide_in_text(text, &self.all())
+    }
+}
+
 #[derive(Clone, Default)]
 pub struct Secrets {
+    tokens: Tokens,
     /// The longest come first, since one can contain another.
     values: Vec<String>,
     /// Credentials that ordinary data can contain. They are hidden only in logs and in the errors of connections.
@@ -52,8 +81,8 @@ fn is_word(text: &str) -> bool {
 }
 
 impl Secrets {
-    pub fn of<'a>(servers: impl Iterator<Item = &'a ServerConfig>) -> Self {
-        let mut secrets = Self::default();
+    pub fn of<'a>(servers: impl Iterator<Item = &'a ServerConfig>, tokens: &Tokens) -> Self {
+        let mut secrets = Self { tokens: tokens.clone(), ..Self::default() };
         for (name, value) in std::env::vars_os() {
             if let Some((name, value)) = name.to_str().zip(value.to_str())
                 && !credentials::VARIABLES.contains(&name)
@@ -146,7 +175,7 @@ impl Secrets {
 
     /// Why a tool that may write must not get these arguments.
     pub fn refusal(&self, arguments: &Value) -> Option<String> {
-        (!self.values.is_empty() && arguments.to_string().contains(HIDDEN)).then(|| {
+        (!self.current().is_empty() && arguments.to_string().contains(HIDDEN)).then(|| {
             format!(
                 "The arguments contain {HIDDEN}, which stands for a hidden credential. Writing it would destroy the real value. \
                  Leave that part out, or change only the text around it."
@@ -156,38 +185,45 @@ impl Secrets {
 
     /// For a log, or the error of a connection.
     pub fn hide(&self, text: &str) -> String {
-        self.words.iter().fold(self.hide_in_data(text), |text, word| text.replace(word, HIDDEN))
+        self.words.iter().fold(hide_in_text(text, &self.current()), |text, word| text.replace(word, HIDDEN))
     }
 
-    fn hide_in_data(&self, text: &str) -> String {
-        self.values.iter().fold(text.to_owned(), |text, secret| text.replace(secret, HIDDEN))
+    fn current(&self) -> Vec<String> {
+        let mut secrets = self.tokens.all();
+        secrets.extend_from_slice(&self.values);
+        secrets
     }
 
     /// In each text of a message. If the message is invalid without its secrets, nothing is left of it.
     pub fn hide_in<T: Default + Serialize + DeserializeOwned>(&self, message: T) -> T {
-        if self.values.is_empty() {
+        let secrets = self.current();
+        if secrets.is_empty() {
             return message;
         }
         let mut value = serde_json::to_value(&message).unwrap_or_default();
-        if self.hide_in_value(&mut value) { serde_json::from_value(value).unwrap_or_default() } else { message }
+        if hide_in_value(&mut value, &secrets) { serde_json::from_value(value).unwrap_or_default() } else { message }
     }
+}
 
-    /// Returns whether there was a secret.
-    fn hide_in_value(&self, value: &mut Value) -> bool {
-        let has_secret = |text: &str| self.values.iter().any(|secret| text.contains(secret));
-        match value {
-            Value::String(text) if has_secret(text) => *text = self.hide_in_data(text),
-            Value::Object(fields) if fields.keys().any(|name| has_secret(name)) => {
-                *fields =
-                    std::mem::take(fields).into_iter().map(|(name, inner)| (self.hide_in_data(&name), inner)).collect();
-                fields.values_mut().for_each(|inner| _ = self.hide_in_value(inner));
-            }
-            Value::Object(fields) => {
-                return fields.values_mut().fold(false, |any, inner| self.hide_in_value(inner) | any);
-            }
-            Value::Array(items) => return items.iter_mut().fold(false, |any, inner| self.hide_in_value(inner) | any),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return false,
+fn hide_in_text(text: &str, secrets: &[String]) -> String {
+    secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, HIDDEN))
+}
+
+/// Returns whether there was a secret.
+fn hide_in_value(value: &mut Value, secrets: &[String]) -> bool {
+    let has_secret = |text: &str| secrets.iter().any(|secret| text.contains(secret));
+    match value {
+        Value::String(text) if has_secret(text) => *text = hide_in_text(text, secrets),
+        Value::Object(fields) if fields.keys().any(|name| has_secret(name)) => {
+            *fields =
+                std::mem::take(fields).into_iter().map(|(name, inner)| (hide_in_text(&name, secrets), inner)).collect();
+            fields.values_mut().for_each(|inner| _ = hide_in_value(inner, secrets));
         }
-        true
+        Value::Object(fields) => {
+            return fields.values_mut().fold(false, |any, inner| hide_in_value(inner, secrets) | any);
+        }
+        Value::Array(items) => return items.iter_mut().fold(false, |any, inner| hide_in_value(inner, secrets) | any),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return false,
     }
+    true
 }

@@ -13,13 +13,14 @@ use rmcp::service::{ClientLifecycleMode, ClientServiceExt};
 use serde_json::Value;
 use tokio::time::timeout;
 
+use super::authorization::Authorization;
 use super::config::{self, ServerConfig};
 use super::connection::Connection;
 use super::http::{self, ToolClient};
-use super::secrets::Secrets;
+use super::login::Login;
+use super::secrets::{Secrets, Tokens};
 use super::stdio::Pipes;
 use crate::child::{self, Child, Children, Exit};
-use crate::credentials::{ClientCredentials, Secret};
 use crate::exact::Headers;
 use crate::log::log;
 use crate::transport::{self, Mcp};
@@ -71,6 +72,7 @@ pub struct Servers {
 struct Source {
     file: PathBuf,
     http: reqwest::Client,
+    tokens: Tokens,
     /// The entries that were invalid at the start, each with its mistake.
     left_out: BTreeMap<String, String>,
 }
@@ -86,11 +88,10 @@ impl Source {
         for (name, entry) in entries.into_iter().filter(|(name, _)| !self.left_out.contains_key(name)) {
             configs.insert(name.clone(), entry.context(name)?);
         }
-        let secrets = Arc::new(Secrets::of(configs.values()));
+        let secrets = Arc::new(Secrets::of(configs.values(), &self.tokens));
         let servers = configs.into_iter().map(|(name, config)| {
             let same = known.get(&name).filter(|server| server.config == config).cloned();
-            let server =
-                same.unwrap_or_else(|| Arc::new(ToolServer::new(name.clone(), config, &self.http, secrets.clone())));
+            let server = same.unwrap_or_else(|| Arc::new(ToolServer::new(name.clone(), config, self, secrets.clone())));
             (name, server)
         });
         Ok(servers.collect())
@@ -102,7 +103,12 @@ impl Servers {
         let entries = config::read(file)?;
         let mistakes =
             entries.iter().filter_map(|(name, entry)| Some((name.clone(), format!("{:#}", entry.as_ref().err()?))));
-        let source = Source { file: file.to_owned(), http: http::client(ca_file)?, left_out: mistakes.collect() };
+        let source = Source {
+            file: file.to_owned(),
+            http: http::client(ca_file)?,
+            tokens: Tokens::default(),
+            left_out: mistakes.collect(),
+        };
         let known = source.servers(entries, &ByName::new())?;
         // All servers have the same list.
         for warning in known.values().take(1).flat_map(|server| server.secrets.warnings()) {
@@ -147,21 +153,27 @@ enum Address<'a> {
 }
 
 impl ToolServer {
-    fn new(name: String, config: ServerConfig, http: &reqwest::Client, secrets: Arc<Secrets>) -> Self {
+    fn new(name: String, config: ServerConfig, source: &Source, secrets: Arc<Secrets>) -> Self {
         for key in &config.ignored {
             log!("--mcp-config: {name}: the key {key} has no effect");
         }
-        let credentials = config.grant.clone().map(|grant| {
-            Arc::new(ClientCredentials::new(http, grant.url, grant.id, Secret::Fixed(grant.secret), grant.parameters))
-        });
-        let client =
-            ToolClient { http: http.clone(), credentials, is_sessionless: Arc::default(), progress: Arc::default() };
+        let client = ToolClient {
+            http: source.http.clone(),
+            authorization: Authorization::of(&name, &config, &source.file, &source.http, &source.tokens).into(),
+            is_sessionless: Arc::default(),
+            progress: Arc::default(),
+        };
         Self { name, config, client, secrets, discovers: false.into(), must_have_tools: false.into() }
     }
 
     /// A program can, and so can an HTTP server that issues session ids or has not answered yet.
     pub fn may_keep_state(&self) -> bool {
         !self.config.is_stateless && !self.client.is_sessionless.load(Ordering::Relaxed)
+    }
+
+    /// `None` if it is a program, or its entry has other credentials.
+    pub fn login(&self) -> Option<&Login> {
+        self.client.authorization.login()
     }
 
     pub fn expect_tools(&self) {
@@ -264,12 +276,10 @@ impl ToolServer {
     }
 
     fn connection(&self, mcp: Mcp, process: Option<Exit>) -> Connection {
-        let (secrets, credentials) = (self.secrets.clone(), self.client.credentials.clone());
         Connection {
             mcp,
             call_timeout: self.config.call_timeout,
-            secrets,
-            credentials,
+            secrets: self.secrets.clone(),
             progress: self.client.progress.clone(),
             _process: process,
         }

@@ -45,7 +45,7 @@ for line in sys.stdin:
     match request["method"]:
         case "initialize":
             about = {"serverInfo": {"name": "desk", "version": "1"}, "instructions": "All amounts are in cents."}
-            offers: dict[str, object] = {"tools": {}, "prompts": {}, "resources": {}}
+            offers: dict[str, object] = {"tools": {}, "prompts": {}, "resources": {}, "completions": {}}
             result = json.dumps({"protocolVersion": "2025-11-25", "capabilities": offers, **about}).encode()
         case "tools/list":
             tools = json.loads(Path("desk-tools.json").read_text())
@@ -58,6 +58,9 @@ for line in sys.stdin:
         case "prompts/get":
             text = f"{request['params']['name']} {request['params']['arguments']['who']}"
             result = json.dumps({"messages": [{"role": "user", "content": {"type": "text", "text": text}}]}).encode()
+        case "completion/complete":
+            text = f"{request['params']['ref']['name']} {request['params']['argument']['value']}"
+            result = json.dumps({"completion": {"values": [text]}}).encode()
         case "resources/list":
             result = json.dumps({"resources": [{"name": "account", "uri": "desk://account"}]}).encode()
         case "resources/templates/list":

@@ -24,6 +24,9 @@ async fn accepted_prompts_pass() {
     let prompt = agent.request("prompts/get", &params.to_string()).await.0;
     assert_eq!(prompt["result"]["messages"][0]["content"]["text"], "greet [secret]");
     assert_contains(&agent.request("prompts/get", r#"{"name":"desk__other"}"#).await.error(), "no such prompt");
+    let typed = json!({ "ref": { "type": "ref/prompt", "name": "desk__greet" }, "argument": { "name": "who", "value": SECRET } });
+    let completed = agent.request("completion/complete", &typed.to_string()).await.0;
+    assert_eq!(completed["result"]["completion"]["values"], json!(["greet [secret]"]));
     let unknown = Agent { token: "wrong".to_owned(), ..agent };
     for method in ["prompts/list", "prompts/get"] {
         let request = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": params });
@@ -50,4 +53,6 @@ async fn accepted_resources_are_read_in_the_session_of_the_agent() {
 
     site.hold_with("{}\ntools: { propose: { desk/resources.read: { writes: true } } }");
     assert_contains(&read(&agent, "desk://account").await.error(), "The bindings do not let");
+    let typed = json!({ "ref": { "type": "ref/resource", "uri": "desk://pages/{id}" }, "argument": { "name": "id", "value": "" } });
+    assert_contains(&agent.request("completion/complete", &typed.to_string()).await.error(), "The bindings do not let");
 }

@@ -31,7 +31,7 @@ pub fn tool(name: &str, only_reads: bool) -> Value {
     json!({ "name": name, "description": "A tool.", "inputSchema": schema, "annotations": { "readOnlyHint": only_reads } })
 }
 
-async fn answer(State(shop): State<Arc<Shop>>, headers: HeaderMap, body: String) -> axum::response::Response {
+pub async fn answer(State(shop): State<Arc<Shop>>, headers: HeaderMap, body: String) -> axum::response::Response {
     let request: Value = serde_json::from_str(&body).unwrap();
     let Some(id) = request.get("id") else { return StatusCode::ACCEPTED.into_response() };
     let result = match request["method"].as_str().unwrap() {
@@ -68,7 +68,7 @@ async fn answer(State(shop): State<Arc<Shop>>, headers: HeaderMap, body: String)
     json_of(&json!({ "jsonrpc": "2.0", "id": id, "result": result }))
 }
 
-fn json_of(message: &Value) -> axum::response::Response {
+pub fn json_of(message: &Value) -> axum::response::Response {
     ([("content-type", "application/json")], message.to_string()).into_response()
 }
 
@@ -227,9 +227,9 @@ impl Site {
         Self { fixture, shop, gateways: Vec::new() }
     }
 
-    fn words(&self, options: &str) -> Vec<String> {
+    pub fn words(&self, options: &str) -> Vec<String> {
         let (folder, binary) = (self.fixture.path("").display().to_string(), binary().display().to_string());
-        let start = ["env", "-u", "QUORATE_SERVER", "-C", &folder, &binary, "gateway"];
+        let start = ["env", "-u", "QUORATE_SERVER", "-C", &folder, "QUORATE_TOOL_LOGINS=logins", &binary, "gateway"];
         start
             .into_iter()
             .chain(options.split_whitespace())

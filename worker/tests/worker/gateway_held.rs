@@ -184,7 +184,10 @@ async fn a_tool_server_that_is_slow_or_dead_stops_no_other() {
     site.shop.answers.send_replace(false);
     let slow = held(&agent, payment(48)).await;
     site.wait_for_payments(1).await;
-    assert_contains(&agent.call(FIND, json!({})).await.error(), "too many running calls");
+    let reader = agent.clone();
+    let mut queued = tokio::spawn(async move { reader.call(FIND, json!({})).await });
+    let early = tokio::time::timeout(std::time::Duration::from_secs(3), &mut queued).await;
+    assert!(early.is_err(), "the read must wait for the only slot");
     agent.call("books__read", json!({})).await.ok();
 
     agent.call("books__stop", json!({ "forever": true })).await.error();
@@ -194,6 +197,7 @@ async fn a_tool_server_that_is_slow_or_dead_stops_no_other() {
     site.fixture.wait_for("gateway-0.log", "make: waiting: The tool server books").await;
     site.shop.answers.send_replace(true);
     assert_eq!(agent.result_of(&slow).await.ok(), "payment 1");
+    queued.await.unwrap().ok();
 
     std::fs::remove_file(site.fixture.path("ledger.dead")).unwrap();
     eventually("the booking", async || site.fixture.read("ledger") == "one\n").await;

@@ -19,6 +19,7 @@ mod gateway_desk;
 mod gateway_fixture;
 mod gateway_held;
 mod gateway_init;
+mod gateway_login;
 mod gateway_order;
 mod gateway_progress;
 mod gateway_schemas;

@@ -5,6 +5,7 @@ mcpGateway:
   image: registry.example.com/gateway:1.0
   secret: tools
   tokenSecret: gateway-key
+  loginsClaim: gateway-logins
   hold: agent-calls
   publicUrl: https://tools.example.com
   tlsSecret: tools-certificate

@@ -85,6 +85,8 @@ spec:
             {{- with .args }}{{ toYaml . | nindent 12 }}{{ end }}
           env:
             - { name: HOME, value: /tmp }
+            {{- /* Without the volume, this is read-only. A login then fails, and is not lost with its pod. */}}
+            - { name: QUORATE_TOOL_LOGINS, value: /var/lib/gateway/logins }
             {{- with .env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - { name: mcp, containerPort: 8090 }
@@ -113,6 +115,9 @@ spec:
             {{- if .tlsSecret }}
             - { name: tls, mountPath: /etc/gateway-tls, readOnly: true }
             {{- end }}
+            {{- if .loginsClaim }}
+            - { name: logins, mountPath: /var/lib/gateway }
+            {{- end }}
             {{- with .extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - { name: tmp, emptyDir: {} }
@@ -123,6 +128,9 @@ spec:
         {{- with $secret }}
         - { name: {{ $volume }}, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}
+        {{- end }}
+        {{- with .loginsClaim }}
+        - { name: logins, persistentVolumeClaim: { claimName: {{ quote . }} } }
         {{- end }}
         {{- with .extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 ---

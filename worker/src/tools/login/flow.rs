@@ -1,0 +1,105 @@
+//! The authorization code flow. rmcp does the discovery and PKCE, and checks the state and the issuer.
+
+use std::path::Path;
+
+use anyhow::{Context, bail, ensure};
+use reqwest::Url;
+use rmcp::transport::auth::{
+    AuthorizationCallback, AuthorizationManager, AuthorizationMetadata, CredentialStore as _, InMemoryCredentialStore,
+    OAuthClientConfig,
+};
+
+use super::Login;
+use super::file::Saved;
+
+const CLIENT_NAME: &str = "Quorate gateway";
+const OFFLINE_ACCESS: &str = "offline_access";
+
+pub struct ClientOptions {
+    /// Without one, the client registers itself.
+    pub id: Option<String>,
+    pub secret: Option<String>,
+    /// If it is empty, the tool server names them.
+    pub scopes: Vec<String>,
+    pub redirect_uri: String,
+}
+
+/// A sign-in that waits for its person.
+pub struct Flow<'a> {
+    /// The page for the person's browser.
+    pub url: Url,
+    login: &'a Login,
+    manager: AuthorizationManager,
+    store: InMemoryCredentialStore,
+    provider: AuthorizationMetadata,
+    client_secret: Option<String>,
+}
+
+pub struct SignedIn<'a> {
+    pub file: &'a Path,
+    pub can_refresh: bool,
+}
+
+fn parameter(url: &Url, name: &str) -> Option<String> {
+    url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
+}
+
+impl<'a> Flow<'a> {
+    pub async fn start(login: &'a Login, options: ClientOptions) -> anyhow::Result<Self> {
+        // Nobody should sign in for tokens that cannot be saved.
+        drop(login.file.lock().await?);
+        let store = InMemoryCredentialStore::new();
+        let mut manager = login.provider.manager(&store).await?;
+        let found = manager.resolve_metadata().await?;
+        ensure!(found.source.is_discovered(), "it has no OAuth metadata; if it needs a key, put that into its headers");
+        let provider = found.metadata;
+        manager.set_metadata(provider.clone());
+
+        let scopes = if options.scopes.is_empty() { manager.select_initial_scopes(&[]).await } else { options.scopes };
+        let scopes: Vec<_> = scopes.iter().flat_map(|scope| scope.split_whitespace()).collect();
+        let redirect_uri = &options.redirect_uri;
+        let client = if let Some(id) = options.id {
+            let mut client = OAuthClientConfig::new(id, redirect_uri);
+            client.client_secret = options.secret;
+            client
+        } else {
+            let advice = || {
+                format!("register a client with the redirect URI {redirect_uri} at its provider, and set --client-id")
+            };
+            manager.register_client(CLIENT_NAME, redirect_uri, &scopes).await.with_context(advice)?
+        };
+        let client_secret = client.client_secret.clone();
+        manager.configure_client(client)?;
+
+        let mut url = Url::parse(&manager.get_authorization_url(&scopes).await?)?;
+        login.provider.check_scheme(&url)?;
+        if scopes.contains(&OFFLINE_ACCESS) {
+            // Without it, an OpenID provider ignores that scope.
+            url.query_pairs_mut().append_pair("prompt", "consent");
+        }
+        Ok(Self { url, login, manager, store, provider, client_secret })
+    }
+
+    /// Whether a redirect belongs to this sign-in, and not to an old tab or another site.
+    pub fn expects(&self, redirect: &Url) -> bool {
+        parameter(redirect, "state") == parameter(&self.url, "state")
+    }
+
+    pub async fn finish(self, redirect: &Url) -> anyhow::Result<SignedIn<'a>> {
+        if let Some(error) = parameter(redirect, "error") {
+            bail!("the provider has refused: {}", parameter(redirect, "error_description").unwrap_or(error));
+        }
+        let AuthorizationCallback { code, csrf_token, issuer, .. } =
+            AuthorizationCallback::from_redirect_url(redirect.as_str())?;
+        self.manager.exchange_code_for_token_with_issuer(&code, &csrf_token, issuer.as_deref()).await?;
+        let saved = Saved {
+            provider: self.provider,
+            resource: parameter(&self.url, "resource").unwrap_or_default(),
+            client_secret: self.client_secret,
+            credentials: self.store.load().await?.context("the provider has sent no token")?,
+        };
+        let locked = self.login.file.lock().await?;
+        locked.write(&saved).await?;
+        Ok(SignedIn { file: locked.path, can_refresh: saved.refresh_token().is_some() })
+    }
+}

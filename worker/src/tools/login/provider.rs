@@ -1,0 +1,86 @@
+//! Lets rmcp talk to the authorization server of a tool server, with our CAs and proxies.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use oauth2::{HttpRequest, HttpResponse};
+use reqwest::{Client, Request, Url};
+use rmcp::transport::auth::{
+    AuthError, AuthorizationManager, CredentialStore as _, InMemoryCredentialStore, OAuthClientConfig, OAuthHttpClient,
+    OAuthHttpClientFuture, OAuthHttpRequest,
+};
+
+use super::file::Saved;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+
+#[derive(Clone)]
+pub struct Provider {
+    server_url: String,
+    http: Client,
+}
+
+impl Provider {
+    pub fn new(server_url: &str, http: &Client) -> Self {
+        Self { server_url: server_url.to_owned(), http: http.clone() }
+    }
+
+    /// It puts the tokens that it gets into `store`.
+    pub async fn manager(&self, store: &InMemoryCredentialStore) -> anyhow::Result<AuthorizationManager> {
+        let http = Arc::new(self.clone());
+        let mut manager = AuthorizationManager::new_with_oauth_http_client(&self.server_url, http).await?;
+        manager.set_credential_store(store.clone());
+        Ok(manager)
+    }
+
+    /// Replaces the tokens, or removes them if the provider has ended the login.
+    pub async fn refresh(&self, saved: &mut Saved) -> anyhow::Result<()> {
+        let store = InMemoryCredentialStore::new();
+        store.save(saved.credentials.clone()).await?;
+        let mut manager = self.manager(&store).await?;
+        if saved.resource != Url::parse(&self.server_url)?.as_str() {
+            // rmcp learns another resource indicator only from a discovery.
+            manager.resolve_metadata().await?;
+        }
+        manager.set_metadata(saved.provider.clone());
+        let mut client = OAuthClientConfig::new(&saved.credentials.client_id, &self.server_url);
+        client.client_secret.clone_from(&saved.client_secret);
+        manager.configure_client(client)?;
+        match manager.refresh_token().await {
+            Ok(_) => saved.credentials = store.load().await?.context("the provider has sent no token")?,
+            Err(AuthError::TokenRefreshRejected(_)) => saved.credentials.token_response = None,
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    /// Only a tool server without TLS may name a provider without TLS.
+    pub fn check_scheme(&self, url: &Url) -> anyhow::Result<()> {
+        let is_allowed = url.scheme() == "https" || url.scheme() == Url::parse(&self.server_url)?.scheme();
+        ensure!(is_allowed, "the provider {} must use HTTPS", url.origin().ascii_serialization());
+        Ok(())
+    }
+
+    async fn send(&self, request: HttpRequest) -> anyhow::Result<HttpResponse> {
+        let mut request = Request::try_from(request)?;
+        self.check_scheme(request.url())?;
+        *request.timeout_mut() = Some(REQUEST_TIMEOUT);
+        let mut response = self.http.execute(request).await.map_err(reqwest::Error::without_url)?;
+        let mut answer = HttpResponse::default();
+        *answer.status_mut() = response.status();
+        answer.headers_mut().clone_from(response.headers());
+        while let Some(chunk) = response.chunk().await? {
+            answer.body_mut().extend_from_slice(&chunk);
+            ensure!(answer.body().len() <= RESPONSE_BYTES_MAX, "the answer of the provider has more than 1 MiB");
+        }
+        Ok(answer)
+    }
+}
+
+impl OAuthHttpClient for Provider {
+    fn execute(&self, request: OAuthHttpRequest) -> OAuthHttpClientFuture<'_> {
+        Box::pin(async move { Ok(self.send(request.request).await?) })
+    }
+}

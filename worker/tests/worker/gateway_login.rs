@@ -1,0 +1,172 @@
+//! Sign-in: of a gateway at a tool server, and of an agent at a gateway. `make gateway-login-proof` uses a real provider.
+
+use std::collections::HashMap;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+
+use crate::fixture::{LONG_LEASE_S, assert_contains, download, eventually, serve};
+use crate::gateway_desk::desk_tools;
+use crate::gateway_fixture::{self, Agent, FIND, HOLD, PAY, Site, json_of};
+
+const COMMAND: &str = "quorate gateway login shop";
+const FOUND: &str = "found with Bearer [secret]";
+
+/// Only the latest tokens work, and the use of an older refresh token ends them.
+#[derive(Default)]
+struct Grant {
+    issued: usize,
+    access: Option<String>,
+    refresh: Option<String>,
+}
+
+type SharedGrant = Arc<Mutex<Grant>>;
+
+fn fields(form: &str) -> HashMap<String, String> {
+    form_urlencoded::parse(form.as_bytes()).into_owned().collect()
+}
+
+async fn metadata(headers: HeaderMap) -> Response {
+    let url = format!("http://{}", headers["host"].to_str().unwrap());
+    json_of(&json!({ "issuer": url, "authorization_endpoint": url, "token_endpoint": format!("{url}/token") }))
+}
+
+async fn token(State(grant): State<SharedGrant>, form: String) -> Response {
+    // Without a lock, the other gateway would now send the same refresh token.
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    let mut grant = grant.lock().unwrap();
+    if fields(&form).get("refresh_token").is_some_and(|sent| Some(sent) != grant.refresh.as_ref()) {
+        *grant = Grant { issued: grant.issued, ..Grant::default() };
+        return (StatusCode::BAD_REQUEST, json_of(&json!({ "error": "invalid_grant" }))).into_response();
+    }
+    grant.issued += 1;
+    grant.access = Some(format!("access-token-{}", grant.issued));
+    grant.refresh = Some(format!("refresh-token-{}", grant.issued));
+    json_of(&json!({ "token_type": "Bearer", "access_token": grant.access, "refresh_token": grant.refresh }))
+}
+
+async fn demand_token(State(grant): State<SharedGrant>, request: Request, next: Next) -> Response {
+    let sent = request.headers().get("authorization").and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    if sent.is_none() || sent != grant.lock().unwrap().access.as_deref() {
+        return (StatusCode::UNAUTHORIZED, [("www-authenticate", "Bearer")]).into_response();
+    }
+    next.run(request).await
+}
+
+async fn protect_shop(site: &Site) -> SharedGrant {
+    let grant = SharedGrant::default();
+    let shop = post(gateway_fixture::answer).with_state(site.shop.clone());
+    let routes = axum::Router::new()
+        .route("/mcp", shop.layer(from_fn_with_state(grant.clone(), demand_token)))
+        .route("/.well-known/oauth-authorization-server", get(metadata))
+        .route("/token", post(token).with_state(grant.clone()));
+    site.add_server("shop", json!({ "url": format!("{}/mcp", serve(routes).await) }));
+    grant
+}
+
+/// Pastes the redirect of another sign-in, and then its own with this `result`. Returns the file of the tokens, or the errors.
+async fn log_in(site: &Site, result: &str) -> Result<PathBuf, String> {
+    let words = site.words("login shop --client-id=gateway --port=0");
+    let mut command = tokio::process::Command::new(&words[0]);
+    command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut login = command.kill_on_drop(true).spawn().unwrap();
+    let mut lines = BufReader::new(login.stdout.take().unwrap()).lines();
+    let mut file = PathBuf::new();
+    while let Some(line) = lines.next_line().await.unwrap() {
+        if let Some((_, query)) = line.split_once('?') {
+            let asked = fields(query);
+            let pasted =
+                format!("{0}?code=c&state=old\n{0}?{result}&state={1}\n", asked["redirect_uri"], asked["state"]);
+            login.stdin.as_mut().unwrap().write_all(pasted.as_bytes()).await.unwrap();
+        } else if let Some(path) = line.strip_prefix("Saved the tokens in ") {
+            file = site.fixture.path(path.trim_end_matches('.'));
+        }
+    }
+    let output = login.wait_with_output().await.unwrap();
+    if output.status.success() { Ok(file) } else { Err(String::from_utf8(output.stderr).unwrap()) }
+}
+
+async fn wait_for_answer(agent: &Agent, text: &str) {
+    eventually(text, async || agent.call(FIND, json!({})).await.text().contains(text)).await;
+}
+
+#[tokio::test]
+async fn two_gateways_share_a_login_until_it_is_revoked() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    let grant = protect_shop(&site).await;
+    site.add_desk(json!({ "stateless": true }), &desk_tools());
+    assert_contains(&site.command("init --name first-try").await.unwrap(), COMMAND);
+    let file = log_in(&site, "code=c").await.unwrap();
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    site.init().await;
+    site.apply("agent-calls");
+    let one = site.start(HOLD).await;
+    let other = site.start(HOLD).await;
+
+    grant.lock().unwrap().access = None;
+    tokio::join!(wait_for_answer(&one, FOUND), wait_for_answer(&other, FOUND));
+    assert_eq!(grant.lock().unwrap().issued, 2);
+    assert_eq!(one.desk("echo", "refresh-token-2").await.ok(), "[secret]");
+
+    let held = one.ask(PAY, json!({ "amount": 48 })).await;
+    *grant.lock().unwrap() = Grant { issued: 2, ..Grant::default() };
+    site.fixture.approve_actions(held.id()).await;
+    wait_for_answer(&one, COMMAND).await;
+    assert_contains(&other.ask(FIND, json!({})).await.error(), "not made");
+    assert!(site.shop.payments().is_empty());
+
+    log_in(&site, "code=c").await.unwrap();
+    assert_eq!(other.result_of(held.id()).await.ok(), "payment 1");
+}
+
+#[tokio::test]
+async fn a_login_that_cannot_work_names_the_fix_and_keeps_its_refresh_token() {
+    let site = Site::before_init(LONG_LEASE_S).await;
+    let error_of = async |options| site.command(options).await.unwrap_err();
+    assert_contains(&error_of("login other").await, "choose from shop");
+    assert_contains(&error_of("login shop").await, "the header Authorization");
+    let grant = protect_shop(&site).await;
+    assert_contains(&error_of("login shop --port=0").await, "set --client-id");
+    assert_contains(&log_in(&site, "error=access_denied").await.unwrap_err(), "has refused: access_denied");
+
+    let file = log_in(&site, "code=c").await.unwrap();
+    site.init().await;
+    grant.lock().unwrap().access = None;
+    // Unlike permissions, a folder in its place also stops root.
+    std::fs::create_dir(file.with_extension("new")).unwrap();
+    assert_contains(&error_of("accept").await, "cannot write");
+    std::fs::remove_dir(file.with_extension("new")).unwrap();
+    site.command("accept").await.unwrap();
+
+    std::fs::write(file, "{").unwrap();
+    assert_contains(&error_of("accept").await, "is damaged");
+    // The same name with another URL.
+    protect_shop(&site).await;
+    assert_contains(&error_of("accept").await, "nobody has signed in");
+}
+
+#[tokio::test]
+async fn the_metadata_name_exactly_the_url_that_a_client_has_called() {
+    let mut site = Site::new().await;
+    for base in [site.start("").await.url, site.direct("bot").url] {
+        for query in ["", "?tools=none", "?tools=steps", "?tools=all"] {
+            let stranger = Agent { url: format!("{base}{query}"), token: "wrong".to_owned() };
+            for method in ["ping", "tools/list"] {
+                let refusal = stranger.post(json!({ "jsonrpc": "2.0", "id": 1, "method": method }).to_string()).await;
+                let url = refusal.headers()["www-authenticate"].to_str().unwrap().split('"').nth(1).unwrap();
+                let metadata: Value = serde_json::from_str(&download(url).await).unwrap();
+                assert_eq!(metadata["resource"], stranger.url);
+            }
+        }
+    }
+}
