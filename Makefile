@@ -171,7 +171,7 @@ bench-journal: setup ## Measure the time and the log entries that the journal ad
 bench-actions: setup ## Measure the time and the log entries of an action, in runs with 100 and 1,000 of them
 	@tests/services/worker-proof actions
 
-bench-gateway: ## Compare the time that the gateway adds with FastMCP and ContextForge, and measure its memory (ARGS="--rounds 8", BINARY=)
+bench-gateway: ## Compare the time that the gateway adds with FastMCP and ContextForge, measure its memory, and let 200 agents read at once (ARGS="--rounds 8", BINARY=)
 	@$(if $(BINARY),,scripts/setup --archive && . scripts/env && cargo build --locked --release -p quorate &&) \
 	  timeout --foreground 3600 python3 -B tests/services/gateway/bench.py --binary "$(or $(BINARY),$$CARGO_TARGET_DIR/release/quorate)" $(ARGS)
 
@@ -231,6 +231,16 @@ worker-model-proof: setup ## Let a real model on llama.cpp do a step and a backt
 
 frameworks-proof: setup ## Let four real agent frameworks and the official SDKs work through a gateway, with a model that tries to steal (ARGS=langchain, BINARY=)
 	@BINARY="$(BINARY)" tests/clients/frameworks/run $(ARGS)
+
+assistants-proof: setup ## Let the real Claude Code and Codex do 30 writes each through a gateway, without a network (ARGS="--wait 300", BINARY=)
+	@BINARY="$(BINARY)" tests/services/actions/run gateway_readme
+	@BINARY="$(BINARY)" tests/services/actions/run assistants $(ARGS)
+
+gateway-login-proof: setup ## Sign two gateways in at a real OpenID provider, and refresh and revoke their tokens (BINARY=)
+	@BINARY="$(BINARY)" tests/services/actions/run gateway_login
+
+gateway-conformance-proof: setup ## Compare the official conformance suite of MCP with and without a gateway (BINARY=)
+	@BINARY="$(BINARY)" tests/services/actions/run gateway_conformance $(ARGS)
 
 worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement, tools
 	@tests/services/worker-proof agentd

@@ -5,6 +5,7 @@
 import { appendFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
 import { Server } from "@modelcontextprotocol/sdk/server/index.js";
 import { StreamableHTTPServerTransport } from "@modelcontextprotocol/sdk/server/streamableHttp.js";
 import { CallToolRequestSchema, ListToolsRequestSchema } from "@modelcontextprotocol/sdk/types.js";
@@ -66,7 +67,8 @@ function result(value) {
 }
 
 /** @param {import("@modelcontextprotocol/sdk/types.js").CallToolRequest} request */
-function call({ params }) {
+async function call({ params }) {
+  if (params.arguments?.delay_s) await setTimeout(Number(params.arguments.delay_s) * 1000);
   if (params.name !== "get_order") {
     append("ledger.jsonl", { tool: params.name, arguments: params.arguments });
     entries += 1;

@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import uuid
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,10 +15,14 @@ from bed import Bed, Json, free_port, request, wait_for
 HOLD = "agent-calls"
 
 
-def prepare(bed: Bed, rules: dict[str, str], escalations: str = "g_ops") -> str:
+def environment_of(bed: Bed) -> dict[str, str]:
+    return {"PATH": os.environ["PATH"], "QUORATE_TOOL_LOGINS": str(bed.folder / "logins")}
+
+
+def prepare(bed: Bed, rules: dict[str, str], escalations: str = "g_ops", options: Sequence[str] = ()) -> str:
     """Does what an owner does with mcp.json. `rules` replace those that `init` writes. Returns what it has printed."""
-    command = [str(bed.binary), "gateway", "init", "--mcp-config=mcp.json"]
-    environment = {"PATH": os.environ["PATH"]}
+    command = [str(bed.binary), "gateway", "init", "--mcp-config=mcp.json", *options]
+    environment = environment_of(bed)
     printed = subprocess.check_output(
         command, cwd=bed.folder, env=environment, stderr=subprocess.STDOUT, text=True, timeout=120
     )
@@ -47,7 +52,7 @@ class Gateway:
         command = [str(self.bed.binary), "gateway", "--mcp-config=mcp.json", f"--hold={HOLD}"]
         command += [f"--server={servers}", "--token-file=gateway.key"]
         command += [f"--listen=127.0.0.1:{self.port}", f"--metrics-listen=127.0.0.1:{self.status_port}"]
-        environment = {"PATH": os.environ["PATH"]}
+        environment = environment_of(self.bed)
         with self.log.open("a") as log:
             self.process = subprocess.Popen(command, cwd=self.bed.folder, env=environment, stdout=log, stderr=log)
         self.bed.workers.append(self.process)

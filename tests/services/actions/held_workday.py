@@ -29,7 +29,8 @@ class HeldWorkday:
         self.last_writes: dict[str, Call] = {}
         servers = {name: entry | {"stateless": not has_sessions} for name, entry in workplace.servers().items()}
         (bed.folder / "mcp.json").write_text(json.dumps({"mcpServers": servers}))
-        prepare(bed, {}, escalations="g_finance")
+        # The errors of the other servers wait for an owner, and must stop no work either.
+        prepare(bed, {}, escalations="g_finance", options=["--final-errors=files"])
         self.tokens = {agent: token_of(bed, agent) for agent in AGENTS}
         self.approver = bed.browser("fin@example.com", "g_finance")
         self.gateways = [Gateway(bed), Gateway(bed)]

@@ -1,4 +1,4 @@
-"""Measures the time that gateways add to a tool call, and the memory of ours with many agents.
+"""Measures the time that gateways add to a tool call, and how ours copes with many agents.
 
 The last line is JSON. The exit status is 1 if a goal is missed.
 """
@@ -13,6 +13,7 @@ import signal
 import statistics
 import sys
 import tempfile
+import threading
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -33,6 +34,9 @@ tools: { work: { ledger/get_order: {}, ledger/add_note: { success: { /status: { 
 CALLS_MAX = 900
 WARM_UP_CALLS = 20
 CONNECTING_THREADS = 8
+READERS = 200
+# More readers than the gateway has slots must wait for these seconds.
+SLOW_READ_S = 3
 WRITE_SHARE_MAX = 0.25
 MEMORY_MIB_MAX = 200
 ROW = "{name:28} adds {added_ms:6.2f} ms  p50 {p50_ms:6.2f}  p99 {p99_ms:6.2f}"
@@ -158,7 +162,34 @@ def measure_memory(bed: Bed, gateway: Endpoint, agents: int) -> dict[str, float]
     return figures
 
 
-def judge(times: dict[str, dict[str, float]], memory: dict[str, float]) -> Json:
+def measure_readers(bed: Bed, gateway: Endpoint) -> dict[str, float]:
+    """All agents read at the same moment, first from a fast tool and then from a slow one. None tries again."""
+    print(f"{READERS} agents read at once", file=sys.stderr)
+    tokens = [bed.token("--agent", f"reader-{number}") for number in range(READERS)]
+    clients = [Client(gateway, token) for token in tokens]
+    together = threading.Barrier(READERS)
+    refusals: list[str] = []
+
+    def read(client: Client, delay_s: int) -> float:
+        together.wait()
+        start = time.perf_counter()
+        try:
+            client.call(client.name_of(READ), {"order": "A-17", "delay_s": delay_s})
+        except (AssertionError, OSError) as error:
+            refusals.append(str(error))
+        return round(time.perf_counter() - start, 2)
+
+    with ThreadPoolExecutor(READERS) as threads:
+        fast = max(threads.map(lambda client: read(client, 0), clients))
+        slow = max(threads.map(lambda client: read(client, SLOW_READ_S), clients))
+    for client in clients:
+        client.close()
+    for reason in set(refusals):
+        print(f"refused {refusals.count(reason)} times: {reason}", file=sys.stderr)
+    return {"agents": READERS, "refused": len(refusals), "fast_tool_max_s": fast, "slow_tool_max_s": slow}
+
+
+def judge(times: dict[str, dict[str, float]], memory: dict[str, float], readers: dict[str, float]) -> Json:
     added = {name: figures["added_ms"] for name, figures in times.items()}
     read_share = max(added["quorate_read"], added["quorate_read_in_claim"]) / added["fastmcp_read"]
     write_share = added["quorate_write_in_claim"] / added["contextforge_write"]
@@ -166,6 +197,7 @@ def judge(times: dict[str, dict[str, float]], memory: dict[str, float]) -> Json:
         "read": read_share <= 1,
         "write": write_share <= WRITE_SHARE_MAX,
         "memory": memory["rss_peak_mib"] <= MEMORY_MIB_MAX,
+        "readers": readers["refused"] == 0,
     }
     return {
         "read_share": round(read_share, 3),
@@ -202,8 +234,10 @@ def main() -> int:
         for name, figures in times.items():
             print(ROW.format(name=name, **figures), flush=True)
         memory = measure_memory(bed, gateway, options.agents)
-    verdict = judge(times, memory)
-    print(json.dumps({"rounds": options.rounds, "calls": options.calls, **times, "memory": memory, **verdict}))
+        readers = measure_readers(bed, gateway)
+    verdict = judge(times, memory, readers)
+    results = {**times, "memory": memory, "readers": readers}
+    print(json.dumps({"rounds": options.rounds, "calls": options.calls, **results, **verdict}))
     return 1 if verdict["missed"] else 0
 
 
