@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 /// What an operator accepts with [`StoreChange::Waive`].
-pub const WAIVER_RISK: &str = "A call that another cluster has announced only in this store can be made a second time. So can a call \
+pub const WAIVER_RISK: &str = "A call that another cluster has first announced in this store can be made a second time. So can a call \
     that this cluster makes without an announcement, after a later restore. If a restored cluster has replaced this one, both can \
     make calls, fire schedules and send messages.";
 

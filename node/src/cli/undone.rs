@@ -4,6 +4,7 @@ use anyhow::ensure;
 use clap::Args;
 use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRequest, UndoneEntry};
 use quorate_proto::FeatureLevels;
+use quorate_proto::stores::WAIVER_RISK;
 use quorate_service::backup::unknown_writes;
 use quorate_service::operations::unknown_announcements;
 use quorate_statemachine::undone::{UndoneKind, UndoneList};
@@ -81,6 +82,12 @@ pub(super) async fn release(client: &Client, yes: bool, consent: &Consent) -> an
         eprintln!(
             "{}\n",
             preview_text(&serde_json::from_str(&preview)?, "If that is wrong, retention deletes too early.")
+        );
+    }
+    if consent.accept_data_loss {
+        eprintln!(
+            "With --accept-data-loss, a silent cluster counts as stopped. The release also waives each store that was emptied, and \
+             each earlier one that is gone. {WAIVER_RISK}\n"
         );
     }
     confirm("Release the cluster?", yes)?;

@@ -13,6 +13,7 @@ mod claim;
 mod cluster;
 mod content;
 mod failures;
+mod folder;
 mod held;
 mod held_call;
 mod history;
@@ -21,6 +22,7 @@ mod http;
 mod in_claim;
 mod instructions;
 mod link;
+mod login;
 mod metrics;
 mod pool;
 mod portable;
@@ -31,8 +33,10 @@ mod sessions;
 mod setup;
 mod status;
 mod steps;
+mod tasks;
 mod tools;
 mod turn;
+mod withdrawal;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -51,6 +55,7 @@ use self::admission::Admission;
 pub use self::args::GatewayArgs;
 use self::cluster::Cluster;
 use self::failures::FailureCache;
+pub use self::login::GatewayLoginArgs;
 use self::metrics::Metrics;
 use self::pool::Pool;
 pub use self::setup::{GatewayAcceptArgs, GatewayInitArgs};
@@ -121,6 +126,7 @@ impl Gateway {
         if let Some(process) = gateway.args.hold.clone() {
             gateway.warn_of_shared_state(&process).await;
             gateway.calls.spawn(gateway.clone().claim_steps_of_sessions());
+            gateway.calls.spawn(gateway.clone().expire_calls());
             gateway.calls.spawn(gateway.clone().take_steps(process));
         }
         Ok(gateway)

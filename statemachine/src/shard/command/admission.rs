@@ -22,6 +22,9 @@ use crate::store::Fatal;
 const FIRST_PAUSE: Span = Span(2000);
 const DOUBLINGS_MAX: u32 = 3;
 const DOUBLINGS_MAX_AT_LEVEL_5: u32 = 5;
+/// After an hour, the pause grows once more. The give-backs of a step then last for an outage of six days.
+const SHORT_PAUSES_MAX: u32 = 225;
+const LONG_PAUSE: Span = Span(55_000);
 
 /// Records the call if it may begin. `follow` then gets its number, and adds what belongs to it.
 pub(super) fn begin(
@@ -69,7 +72,8 @@ fn wait(call: &Call, change: &Change, token: &Token, reason: String, pause: Opti
     let earlier = give_backs::of_step(call.store, &change.head, token.step)?.1.count;
     let has_stores = read::feature_level(call.store)? >= FeatureLevels::STORES;
     let doublings = earlier.min(if has_stores { DOUBLINGS_MAX } else { DOUBLINGS_MAX_AT_LEVEL_5 });
-    let pause = pause.unwrap_or(Span(FIRST_PAUSE.0 << doublings));
+    let is_long = has_stores && earlier >= SHORT_PAUSES_MAX;
+    let pause = pause.unwrap_or(if is_long { LONG_PAUSE } else { Span(FIRST_PAUSE.0 << doublings) });
     let (writes, _) = give_back::execute(call, token, Some(&reason), pause)?;
     Ok((writes, Reply::Waiting { until: call.at.plus(pause), reason }))
 }

@@ -1,6 +1,6 @@
 //! What this node has seen of its stores and its peers, and the blockers that follow from it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_proto::stores::History;
@@ -14,7 +14,7 @@ use crate::backup::contract::Violation;
 use crate::standing::Standing;
 
 /// A failed announcement stays in the status for this long. An action that waits tries again sooner.
-const CALL_FAILURE_TIME: Duration = Duration::from_secs(40);
+const CALL_FAILURE_TIME: Duration = Duration::from_secs(70);
 /// Leaders do not move for a single failed request.
 const HANDOVER_AFTER: Duration = Duration::from_secs(5);
 
@@ -27,8 +27,10 @@ pub(super) struct Findings {
     pub(super) replacement: Option<Replacement>,
     pub(super) is_confirmed: bool,
     pub(super) has_unblocked_peer: bool,
-    /// The URLs of the stores whose fault an operator has seen in the refusal of a release.
-    pub(super) stopped_a_release: BTreeSet<String>,
+    /// How many releases this node has tried.
+    pub(super) releases: u64,
+    /// By URL: the number of the last release in which that store has failed.
+    pub(super) failed_in_release: BTreeMap<String, u64>,
     blocked_since: Option<Instant>,
     pub(super) stores: BTreeMap<String, StoreFindings>,
 }

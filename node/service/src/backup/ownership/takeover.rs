@@ -100,6 +100,7 @@ enum Step {
 impl Stores {
     /// Changes no owner while an old cluster objects in any store. Returns what the history must have before the cluster acts.
     pub async fn take_over(&self, takeover: &Takeover) -> Result<Vec<StoreChange>, Refusal> {
+        self.findings().releases += 1;
         let mut history = self.refresh();
         // A restore by an earlier release has left no history.
         if let Some(source) = &takeover.source {
@@ -253,10 +254,12 @@ impl<'a> Attempt<'a> {
     }
 
     /// An operator who gives up the old cluster's writes has not given up a store that fails just now. So the store must have been
-    /// gone since the start, or have stopped a release before. Otherwise it stops this one.
+    /// gone since the start, or have stopped the previous release. Otherwise it stops this one.
     fn may_waive(&self) -> bool {
         let mut findings = self.stores.findings();
-        let has_stopped_release = !findings.stopped_a_release.insert(self.url.clone());
+        let release = findings.releases;
+        let last_failure = findings.failed_in_release.insert(self.url.clone(), release);
+        let has_stopped_release = last_failure.is_some_and(|last| last + 1 >= release);
         let is_gone = !self.has_answered && !findings.of(&self.url).has_answered;
         self.accepts_data_loss() && (has_stopped_release || is_gone)
     }
