@@ -35,11 +35,22 @@ pub enum KnownStore {
 #[serde(rename_all = "camelCase")]
 pub enum StoreChange {
     /// A needed store keeps its first mark.
-    Use { url: String, mark: String },
-    Move { url: String },
-    Waive { url: String },
-    Replace { clusters: BTreeSet<String> },
-    UndoTakeover { cluster: String },
+    Use {
+        url: String,
+        mark: String,
+    },
+    Move {
+        url: String,
+    },
+    Waive {
+        url: String,
+    },
+    Replace {
+        clusters: BTreeSet<String>,
+    },
+    UndoTakeover {
+        cluster: String,
+    },
 }
 
 /// The one spelling of a store's URL.
