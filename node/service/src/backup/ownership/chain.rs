@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use futures_util::future::try_join3;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload};
 use quorate_env::object_storage::{OpenStore, promptly, read_small};
@@ -29,6 +30,8 @@ use crate::backup::contract::may_lack_create_only;
 pub(super) const MARK: &str = "calls/mark";
 const MARK_BYTES: usize = 16;
 const FIRST: &str = ".quorate-owner";
+/// A node acts only after it has read the whole chain, and each restore adds about five links.
+const READ_AHEAD: usize = 16;
 const OVERWRITE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The content of [`FIRST`].
@@ -100,9 +103,11 @@ impl Chain {
             self.links.clear();
             next = read(store, &self.next_path()).await?;
         }
+        let later = stream::iter(self.links.len() + 2..);
+        let mut later = later.map(|number| async move { read(store, &link_path(number)).await }).buffered(READ_AHEAD);
         while let Some(link) = next {
             self.links.push(link);
-            next = read(store, &self.next_path()).await?;
+            next = later.try_next().await?.flatten();
         }
         Ok(())
     }
@@ -119,7 +124,7 @@ impl Chain {
     }
 
     fn next_path(&self) -> Path {
-        format!("{FIRST}-{}", self.links.len() + 1).into()
+        link_path(self.links.len() + 1)
     }
 
     /// Creates the next link, unless another cluster is faster. The last link says who it was.
@@ -208,6 +213,10 @@ impl Chain {
             Some(cluster)
         })
     }
+}
+
+fn link_path(number: usize) -> Path {
+    format!("{FIRST}-{number}").into()
 }
 
 pub(super) async fn open(open_store: &OpenStore, url: &str) -> anyhow::Result<Store> {
