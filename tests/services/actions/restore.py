@@ -1,6 +1,6 @@
 """A cluster with 500 approved payments is lost after it has made 40 that its backup lacks.
 
-    tests/services/backup-proof tests/services/actions/run restore
+    tests/services/backup-proof tests/services/actions/run restore [NODES]
 
 The operator has the bank's statement. The bank pays each request, and ignores idempotency keys.
 """
@@ -41,6 +41,10 @@ def model(task: Json, messages: list[Json]) -> list[Call] | Json:
     return {"summary": "Proposed."} if messages else [proposal]
 
 
+def progress(text: str) -> None:
+    print(time.strftime("%T"), text, file=sys.stderr, flush=True)
+
+
 def statement(bed: Bed) -> str:
     """Returns the name of a file with all payments so far."""
     day = time.strftime("%Y-%m-%d", time.gmtime())
@@ -55,11 +59,14 @@ def lose_cluster(old: Bed, orders: list[str]) -> list[str]:
     """Returns the runs."""
     old.apply("refund", PROCESS, BINDINGS)
     runs = [old.call("start_run", {"process": "refund", "inputs": {"order": order}})["run"]["id"] for order in orders]
+    progress("The runs have started.")
     proposer = old.start_worker("--step=assess", *old.model_options(model))
     assert settle(old, runs) == runs
     proposer.terminate()
+    progress("The refunds are proposed.")
     approve(old, runs)
     old.operate("backup", "now")
+    progress("They are approved, and in the backup.")
     # These claims are lost, too. They leave the worker only the first runs.
     for run in runs[PAID:]:
         claim = {"runId": run, "stepId": "pay", "requestId": str(uuid.uuid4())}
@@ -83,6 +90,7 @@ def prove(old: Bed, store_port: int) -> Json:
 
     with restore(old, url, store_port) as new:
         new.cluster.wait_until_ready()
+        progress("The cluster is restored.")
         # The agents do not wait for the operator.
         new.start_worker(*PAYER)
         table = json.loads(new.operate("runs", "restored", "--json"))["items"]
@@ -94,6 +102,7 @@ def prove(old: Bed, store_port: int) -> Json:
         options = ["--release", "--statement", statement(old), "--confirm-limits", "--confirm-runs", "Asked them."]
         assert "Nothing is left to do." in new.operate("cluster", "finish-restore", *options)
         finish_s = round(time.monotonic() - start)
+        progress("The restore is finished.")
         violations = [f"{run} waits for a person" for run in settle(new, runs)]
 
         log = new.folder / "log.jsonl"
@@ -113,7 +122,8 @@ def prove(old: Bed, store_port: int) -> Json:
 
 def main() -> int:
     store_port = port_of_store()
-    with bank.with_cluster(Path(sys.argv[1]), TOOLS, nodes=3, lease_s=LEASE_S, shards=3) as old:
+    nodes = int(sys.argv[2]) if len(sys.argv) > 2 else 3
+    with bank.with_cluster(Path(sys.argv[1]), TOOLS, nodes=nodes, lease_s=LEASE_S, shards=3) as old:
         result = prove(old, store_port)
     print(json.dumps(result))
     return 1 if result["violations"] else 0
