@@ -116,6 +116,7 @@ def restore(old: Bed, url: str, store_port: int) -> Bed:
     folder.mkdir()
     shutil.copy(old.folder / "mcp.json", folder)
     new = Bed(old.binary, folder, 1, LEASE_S)
+    new.cluster.set(shards=old.node.settings["shards"])
     use_store(new, url, store_port)
     config = new.node.folder / "quorate.yaml"
     config.write_text(json.dumps(new.node.settings))
