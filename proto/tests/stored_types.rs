@@ -32,7 +32,8 @@ const SOURCES: [&str; 13] = [
 ];
 /// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON, the next two
 /// are answers of an issuer, and the others are stored in a `Named`.
-const JSON_TYPES: [&str; 25] = [
+const JSON_TYPES: [&str; 26] = [
+    "NodeProgress(",
     "GroupProgress(",
     "Answer(",
     "Endpoints(",
@@ -62,8 +63,11 @@ const JSON_TYPES: [&str; 25] = [
 /// With these attributes, postcard writes the same bytes faster.
 const NEUTRAL_ATTRIBUTES: [&str; 2] = [r#"#[serde(with="serde_bytes")]"#, r#"#[serde(with="codec::byte_rows")]"#];
 /// Other types now write the bytes of these. A test below compares them. `ActionRule`, `Limit` and `CallRow` have only gained fields that
-/// serde skips, and `Tier` groups two fields of the first. `Settle` has another name, and `OpenRun` only reads a view.
-const REPLACED: [&str; 10] = [
+/// serde skips, and `Tier` groups two fields of the first. `Settle` has another name, and `OpenRun` only reads a view. `Link` is JSON, which
+/// has no positions, and its new field has a default.
+const REPLACED: [&str; 12] = [
+    r#"Link 02 Takeover(cluster: String, replaced: Vec<String>)#[serde(rename_all="camelCase")]"#,
+    r#"Link 03 Unreadable()#[serde(rename_all="camelCase")]"#,
     "ActionRule(proposed_in: BTreeSet<String>, approval: String, approval_if: Checks, require: Checks, reads_if: Checks, \
     show: BTreeMap<String,Show>, receipt: bool, limits: BTreeMap<String,Limit>)",
     "CounterCommand 01 Settle(Vec<(UseId,Hold,Fate)>)",

@@ -93,7 +93,7 @@ catalog_keys! {
     RetiredVersion("", "", 0), Absence("", false, ""), NameCount(""), SignIn("", Timestamp(0), ""), PersonCount(""),
     AgentKey("", ""), AgentKeyOrg(""), AbsenceAuthor("", false, ""), Auditors(""), WritePauses(""),
     Schedule("", "", ""), ScheduleHistory("", "", ""), ScheduleRevision,
-    Bindings("", ""), BindingsChanges, Proposal("", ""), SessionsEnded("", ""), Restore, RestoreSource, LimitsRestored("", ""), Undone(0), Suggestion("", "", ""), SuggestedSource("", "", "")
+    Bindings("", ""), BindingsChanges, Proposal("", ""), SessionsEnded("", ""), Restore, RestoreSource, Stores, LimitsRestored("", ""), Undone(0), Suggestion("", "", ""), SuggestedSource("", "", "")
 }
 
 /// The kinds that were found so far.
