@@ -35,7 +35,7 @@ impl Cluster {
     async fn wait_for_blockers(&self, index: usize, expected: &[&str]) {
         let reasons = async || {
             let status = self.admin(index, "GET", "/cluster", "").await;
-            Value::from_iter(status["blockers"].as_array().unwrap().iter().map(|blocker| blocker["reason"].clone()))
+            status["blockers"].as_array().unwrap().iter().map(|blocker| blocker["reason"].clone()).collect::<Value>()
         };
         wait_for(reasons, |reasons| *reasons == json!(expected)).await;
     }

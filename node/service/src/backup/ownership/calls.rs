@@ -28,10 +28,9 @@ impl CallStores for Stores {
         for (url, role) in self.roles(&history).into_iter().filter(|(_, role)| *role != Role::Files) {
             let is_waived = history.is_waived(&url);
             match self.known_fault(&url, role).await? {
-                None => {}
                 Some(fault) if !is_waived => return Err(fault.reason(role)),
                 Some(Fault::Fails(_)) => continue,
-                Some(Fault::NoCreateOnly(_) | Fault::Emptied) => {}
+                Some(Fault::NoCreateOnly(_) | Fault::Emptied) | None => {}
             }
             let store = match self.open(&url).await.map_err(|error| self.report(Some(&url), error)) {
                 Err(_) if is_waived => continue,

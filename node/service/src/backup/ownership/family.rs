@@ -35,7 +35,7 @@ struct FoundStore {
 
 /// Adds the relatives and the stores that a chain names.
 pub(super) fn learn(history: &mut History, chain: &Chain) {
-    let relatives = chain.relatives(&Vec::from_iter(history.replaced.iter().cloned()));
+    let relatives = chain.relatives(&history.replaced.iter().cloned().collect::<Vec<_>>());
     // The last link about a store has its present mark.
     let named: BTreeMap<_, _> = chain.stores_of(&relatives).collect();
     for (url, mark) in named {

@@ -186,7 +186,7 @@ impl<'a> Attempt<'a> {
     }
 
     async fn run(&mut self, step: Step, history: &History) -> Result<(), String> {
-        let replaced = Vec::from_iter(history.replaced.iter().cloned());
+        let replaced = history.replaced.iter().cloned().collect::<Vec<_>>();
         let done = timeout(STEP_TIMEOUT, async {
             match (step, self.store.clone()) {
                 (Step::Read, _) => self.read(history).await,
@@ -283,7 +283,7 @@ impl<'a> Attempt<'a> {
         if self.accepts_data_loss() || !self.is_open() {
             return Ok(());
         }
-        let known = Vec::from_iter(history.replaced.iter().cloned());
+        let known = history.replaced.iter().cloned().collect::<Vec<_>>();
         let relatives = self.chain.relatives(&known);
         let unseen = relatives.iter().find(|id| !known.contains(id) && self.chain.has_acted(id));
         if let Some(old) = self.chain.answer_to(self.cluster()).or(unseen) {

@@ -341,7 +341,7 @@ impl Storage {
                 Err(StorageError::Store(object_store::Error::NotFound { .. })) => {}
                 Err(error @ StorageError::Store(_)) => return Err(error),
                 Err(StorageError::Seal(error)) => {
-                    tracing::debug!(%error, "cannot read the progress of a node's backup")
+                    tracing::debug!(%error, "cannot read the progress of a node's backup");
                 }
             }
         }
