@@ -86,6 +86,8 @@ async fn a_node_follows_the_old_leader_to_the_new_one() {
     while !nodes[new].leads(SHARD) {
         nodes[old].transfer_leader(SHARD, nodes[new].node()).await;
     }
+    // The old leader learns of the new one a moment later. Until then, the caller would have to ask it again.
+    write(&nodes[old], 1).await.unwrap();
     proposed.store(0, Ordering::Relaxed);
     write(&nodes[caller], 0).await.unwrap();
     assert_eq!(proposed.load(Ordering::Relaxed), 2, "one request to each leader");
