@@ -73,6 +73,7 @@ impl Server {
     }
 
     /// The same for `quorate dev`: `/readyz` fails until `is_prepared` is set.
+    #[expect(clippy::too_many_lines, reason = "it only connects the parts of a server")]
     pub async fn start_unprepared(options: Options, is_prepared: Arc<AtomicBool>) -> anyhow::Result<Self> {
         let ((public_listener, public_address), (admin_listener, admin_address)) =
             listeners::bind(options.listen, options.admin_listen, &options.live)?;

@@ -7,7 +7,6 @@ use axum::http::StatusCode;
 use axum::http::header::CACHE_CONTROL;
 use axum::response::IntoResponse;
 use axum::routing::get;
-use quorate_env::other_cluster::CLUSTER_ID_PATH;
 use quorate_raft::raft::Problems;
 
 use super::observe::Metrics;
@@ -33,7 +32,7 @@ pub fn public_health(readiness: Readiness) -> Router {
 /// For the public listener, with any `Host`. A restored cluster asks there whether the cluster that it replaces still runs.
 pub fn cluster_id(id: &str) -> Router {
     let line = format!("{id}\n");
-    Router::new().route(CLUSTER_ID_PATH, get(move || std::future::ready(([(CACHE_CONTROL, "no-store")], line))))
+    Router::new().route("/cluster-id", get(move || std::future::ready(([(CACHE_CONTROL, "no-store")], line))))
 }
 
 /// For the administration listener. `/readyz` answers 503 while clients should call other nodes. Its body has one line for

@@ -187,7 +187,7 @@ impl<'a> Attempt<'a> {
 
     async fn run(&mut self, step: Step, history: &History) -> Result<(), String> {
         let replaced = history.replaced.iter().cloned().collect::<Vec<_>>();
-        let done = timeout(STEP_TIMEOUT, async {
+        let work = Box::pin(async {
             match (step, self.store.clone()) {
                 (Step::Read, _) => self.read(history).await,
                 (Step::Challenge, Some(store)) if self.is_open() => self.challenge(store, replaced).await,
@@ -197,7 +197,7 @@ impl<'a> Attempt<'a> {
             }
         });
         let silent = |_| Err(anyhow!("it does not answer"));
-        let Err(error) = done.await.unwrap_or_else(silent) else { return Ok(()) };
+        let Err(error) = timeout(STEP_TIMEOUT, work).await.unwrap_or_else(silent) else { return Ok(()) };
         let is_in_settings = self.stores.setting_of(&self.url).is_some();
         if error.is::<Objection>() {
             return Err(format!("{}: {error}", self.name()));
