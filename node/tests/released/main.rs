@@ -113,6 +113,11 @@ async fn continues_where_it_stopped(sample: &Sample) {
     let start = if sample.recording.get("isRestored").is_some() { Start::Restored } else { Start::WhereItStopped };
     if start == Start::Restored {
         demo.send(&json!({ "method": "POST", "path": "/retention/resume", "body": "" })).await;
+        // The recording is continued as without a backup. Otherwise each call that the release has only announced would go to a person.
+        if sample.recording.get("actions").is_some() {
+            let waiver = json!({ "url": format!("file://{}", sample.path("backup").display()) });
+            demo.send(&json!({ "method": "POST", "path": "/backup/waive", "body": waiver.to_string() })).await;
+        }
     }
     services.wait_for_notifications(&sample.recording["notifications"]).await;
     for client in &clients {
