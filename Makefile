@@ -159,6 +159,9 @@ bench-peers: setup ## Compare the loop of agents with Restate (ARGS="--runs 5 --
 bench-calls: setup ## Measure the first page of the list of calls with 10,000 and 100,000 calls in RocksDB
 	@. scripts/env && cargo nextest run --locked --workspace --lib --run-ignored only --no-capture -E 'test(bench_first_page_of_calls)'
 
+bench-views: setup ## Measure an approval's view with diffs of 64 KiB, and with 1,000 actions
+	@. scripts/env && cargo nextest run --locked --workspace --lib --run-ignored only --no-capture -E 'test(bench_views)'
+
 bench-gates: setup ## Measure what gates add to an entry, and their proof, in the largest process
 	@. scripts/env && cargo run --locked --release -p quorate-statemachine --example bench_gates
 
@@ -170,6 +173,9 @@ bench-journal: setup ## Measure the time and the log entries that the journal ad
 
 bench-actions: setup ## Measure the time and the log entries of an action, in runs with 100 and 1,000 of them
 	@tests/services/worker-proof actions
+
+bench-approval: ## Measure the CPU time for the page of 1,000 actions, and of a large diff (BINARY=, ARGS=OTHER_BINARY)
+	@. scripts/env && node tests/browser/pages/bench_approval.mjs "$(or $(BINARY),$$CARGO_TARGET_DIR/debug/quorate)" $(ARGS)
 
 bench-gateway: ## Compare the time that the gateway adds with FastMCP and ContextForge, measure its memory, and let 200 agents read at once (ARGS="--rounds 8", BINARY=)
 	@$(if $(BINARY),,scripts/setup --archive && . scripts/env && cargo build --locked --release -p quorate &&) \
@@ -261,6 +267,9 @@ arm64-proof: ## Build the packages for arm64, and run their program under QEMU (
 test-kubernetes: ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
 	@scripts/setup --archive
 	@LIMIT_S=$(KUBERNETES_S) tests/kubernetes/test $(ARGS)
+
+day-proof: setup ## Play the Kubernetes guide with real services, then an upgrade, faults, a restore and an audit (BINARY=, RELEASE_BINARY=)
+	@BINARY="$(BINARY)" RELEASE_BINARY="$(RELEASE_BINARY)" tests/kubernetes/day/run
 
 ##@ Other checks
 

@@ -55,6 +55,6 @@ jobs:
         run: rustup toolchain install nightly --profile minimal && cargo install cargo-fuzz --locked
       - if: matrix.part == 'platforms'
         run: rustup target add aarch64-unknown-linux-gnu
-      - run: sudo apt-get update && sudo apt-get install --yes nginx tinyproxy-bin qemu-user libc6-arm64-cross
+      - run: sudo apt-get update && sudo apt-get install --yes nginx tinyproxy-bin qemu-user libc6-arm64-cross mmdebstrap debian-archive-keyring
       # Network faults, full disks and Kubernetes need root.
       - run: sudo --preserve-env env "PATH=$PATH" make test-release PARTS=${{ matrix.part }}

@@ -10,6 +10,8 @@ actions:
       /order: { equals: { path: inputs.orderId } }
       /currency: { equals: { path: inputs.currency } }
       /amount: { at_most: { path: inputs.amount } }
+    headline: "Refund {/amount} for order {/order}"
+    correctable: [/amount]
     show: { /amount: { title: Refund } }
 gates:
   pay:

@@ -7,6 +7,7 @@ actions:
       /amount: { at_most: { EUR: 500 } }
     calls: 1
     valid_for: 7d
-    show: { /amount: { title: Refund } }
+    headline: "Refund {/amount} to {/account}"
+    correctable: [/amount]
     success: { /payment: { exists: true } }
     receipt: true

@@ -5,8 +5,13 @@ pub fn title(name: &str) -> String {
     capital(&phrase(name))
 }
 
-/// The same within a sentence: “check vendor”. A name that is already written for people stays, such as `USt-IdNr`.
+/// The same within a sentence: “check vendor”. A name that is already written for people stays, such as `USt-IdNr`, and each name
+/// with a space in it.
 pub fn phrase(name: &str) -> String {
+    let spaced: Vec<_> = name.split_whitespace().collect();
+    if spaced.len() > 1 {
+        return spaced.join(" ");
+    }
     let parts: Vec<_> = name.split_terminator(['-', '.', ' ']).collect();
     let is_written = parts.len() > 1 && parts.iter().all(|part| part.starts_with(char::is_uppercase));
     if is_written && !name.contains('_') { name.to_owned() } else { words(name).join(" ") }
@@ -46,6 +51,10 @@ mod tests {
         for name in ["USt-IdNr", "USt-IdNr.", "E-Mail", "Kunden-Nr.", "MwSt Satz", "USt", "IBAN"] {
             assert_eq!(super::title(name), name);
         }
+        for name in ["Grund der Reise", "Nr. der E-Mail", "Price on eBay", "Wert von max_size"] {
+            assert_eq!(super::title(name), name);
+        }
+        assert_eq!(super::title(" reason for  Travel"), "Reason for Travel");
         let names = ["vendorName", "VendorName", "Vendor_Name", "vendor-name"];
         assert_eq!(names.map(super::title), ["Vendor name"; 4]);
     }

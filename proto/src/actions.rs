@@ -13,6 +13,7 @@ use crate::id::RunId;
 use crate::limits::{Limit, period_text};
 use crate::money::AmountRule;
 use crate::reading::Reading;
+use crate::showing::{NameSource, ValueKind};
 use crate::tiers::Tier;
 
 /// An argument that is an object with only this field refers to the result of an earlier action.
@@ -57,6 +58,12 @@ pub struct ActionRule {
     /// No file has this field: it follows from the process.
     #[serde(skip)]
     pub has_own_route: bool,
+    /// The [template](crate::showing::parts) of the sentence that says what a call does.
+    #[serde(skip)]
+    pub headline: Option<String>,
+    /// Pointers to the arguments that the approver of a tier may correct.
+    #[serde(skip)]
+    pub correctable: BTreeSet<String>,
 }
 
 impl ActionRule {
@@ -128,7 +135,10 @@ impl ActionRule {
         }
         let show =
             entries("show").map(|(pointer, show)| Some((pointer.to_owned(), Show::from_json(show.as_object()?))));
-        let ignore_case = fields.get("ignore_case").and_then(Value::as_array).unwrap_or_default();
+        let pointers = |name| {
+            let items = fields.get(name).and_then(Value::as_array).unwrap_or_default();
+            items.iter().filter_map(Value::as_str).map(str::to_owned).collect()
+        };
         Some(Self {
             first_tier: tiers.remove(0),
             further_tiers: tiers,
@@ -136,7 +146,8 @@ impl ActionRule {
             show: show.collect::<Option<_>>()?,
             amount,
             same_approver: fields.get("same_approver") == Some(&Value::Bool(true)),
-            ignore_case: ignore_case.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+            ignore_case: pointers("ignore_case"),
+            correctable: pointers("correctable"),
             ..Self::default()
         })
     }
@@ -178,8 +189,13 @@ impl ActionRule {
         if self.same_approver {
             fields.set("same_approver", true);
         }
-        if !self.ignore_case.is_empty() {
-            fields.set("ignore_case", self.ignore_case.iter().cloned().map(Value::from).collect::<Vec<_>>());
+        for (name, pointers) in [("ignore_case", &self.ignore_case), ("correctable", &self.correctable)] {
+            if !pointers.is_empty() {
+                fields.set(name, pointers.iter().cloned().map(Value::from).collect::<Vec<_>>());
+            }
+        }
+        if let Some(headline) = &self.headline {
+            fields.set("headline", headline.as_str());
         }
         if self.final_errors {
             fields.set("final_errors", true);
@@ -211,7 +227,7 @@ impl ActionRule {
 
     pub fn show_json(&self) -> Object {
         let mut all = Object::new();
-        for (pointer, Show { title, currency, minor_units }) in &self.show {
+        for (pointer, Show { title, currency, minor_units, kind, name }) in &self.show {
             let mut fields = Object::new();
             for (name, text) in [("title", title), ("currency", currency)] {
                 if let Some(text) = text {
@@ -220,6 +236,12 @@ impl ActionRule {
             }
             if *minor_units {
                 fields.set("minor_units", true);
+            }
+            if let Some(kind) = kind {
+                fields.set("kind", kind.as_str());
+            }
+            if let Some(source) = name {
+                fields.set("name", source.to_json());
             }
             all.set(pointer.as_str(), fields);
         }
@@ -235,6 +257,11 @@ pub struct Show {
     pub currency: Option<String>,
     /// Whether the amount is in cents, or the like.
     pub minor_units: bool,
+    /// Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
+    #[serde(skip)]
+    pub kind: Option<ValueKind>,
+    #[serde(skip)]
+    pub name: Option<NameSource>,
 }
 
 impl Show {
@@ -252,7 +279,9 @@ impl Show {
     fn from_json(fields: &Object) -> Self {
         let text = |name| fields.get(name).and_then(Value::as_str).map(str::to_owned);
         let minor_units = fields.get("minor_units") == Some(&Value::Bool(true));
-        Self { title: text("title"), currency: text("currency"), minor_units }
+        let kind = text("kind").as_deref().and_then(ValueKind::parse);
+        let name = fields.get("name").and_then(Value::as_object).and_then(NameSource::from_json);
+        Self { title: text("title"), currency: text("currency"), minor_units, kind, name }
     }
 }
 

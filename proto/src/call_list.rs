@@ -72,6 +72,8 @@ pub enum CallFacet {
     /// Identity id.
     Approver(String),
     Outcome(ListedOutcome),
+    /// A word of its arguments. Since feature level 6.
+    Term(String),
 }
 
 /// Selects the calls that meet all conditions.

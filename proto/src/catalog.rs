@@ -190,6 +190,10 @@ pub enum CatalogCommand {
     ChangePauses { org: String, by: String, change: Box<crate::pauses::PauseChange> },
     /// Changes what the cluster remembers of its stores. `org` is empty if a node does that. Since feature level 6.
     ChangeStores { org: String, by: String, change: Box<crate::codec::Named<crate::stores::StoreChange>> },
+    /// [`Self::ImportDraft`] with the bindings that the draft is published with. Since feature level 6, like the next one.
+    ImportWithBindings { draft: Box<ImportDraft>, bindings: DraftBindings },
+    /// [`Self::Suggest`] with the bindings that belong to the text.
+    SuggestWithBindings { org: String, process: String, by: String, suggested: Box<SuggestedFiles> },
 }
 
 /// An act that leaves no other trace.
@@ -360,6 +364,30 @@ pub struct ImportDraft {
     pub hash: String,
     /// Identity id of the importer.
     pub by: String,
+}
+
+/// Bindings that have no effect until their draft is published.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DraftBindings {
+    /// A `bindings.yaml`.
+    pub text: String,
+    /// The number of the process's bindings when the author began.
+    pub seen_number: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuggestedFiles {
+    /// A `PROCESS.md`.
+    pub source: String,
+    pub bindings: SuggestedBindings,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SuggestedBindings {
+    /// A `bindings.yaml`.
+    Text(String),
+    /// Those of the process with this name, which the author may not read.
+    Of(String),
 }
 
 /// The replies of the catalog group.

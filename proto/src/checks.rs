@@ -81,3 +81,19 @@ pub fn values_at<'a>(value: &'a Value, pointer: &str) -> Vec<Option<&'a Value>> 
         Some(items) => items.iter().flat_map(|item| values_at(item, rest)).collect(),
     }
 }
+
+/// The pointers without `*` to the values that exist at a pointer with `*`.
+pub fn places(value: &Value, pattern: &str) -> Vec<String> {
+    let mut found = vec![(String::new(), value)];
+    for part in pattern.split('/').skip(1) {
+        let mut deeper = Vec::new();
+        for (place, value) in found {
+            match value.as_array().filter(|_| part == "*") {
+                Some(items) => deeper.extend(items.iter().enumerate().map(|(i, item)| (format!("{place}/{i}"), item))),
+                None => deeper.extend(at(value, &format!("/{part}")).map(|field| (format!("{place}/{part}"), field))),
+            }
+        }
+        found = deeper;
+    }
+    found.into_iter().map(|(place, _)| place).collect()
+}

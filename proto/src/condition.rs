@@ -90,6 +90,14 @@ pub fn at<'a>(value: &'a Value, pointer: &str) -> Option<&'a Value> {
     })
 }
 
+pub fn at_mut<'a>(value: &'a mut Value, pointer: &str) -> Option<&'a mut Value> {
+    pointer.split('/').skip(1).try_fold(value, |value, part| match value {
+        Value::Array(items) => items.get_mut(part.parse::<usize>().ok()?),
+        Value::Object(fields) => fields.get_mut(&part.replace("~1", "/").replace("~0", "~")),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
+    })
+}
+
 impl Comparison {
     /// `None` if the value is missing, or has another type. Only `exists` can judge a missing value.
     pub fn holds(&self, found: Option<&Value>) -> Option<bool> {

@@ -84,4 +84,8 @@ event_names! {
     Confirmed = "confirmed",
     Answered = "answered",
     CallMadeByHand = "call_made_by_hand",
+    ActionsAmended = "actions_amended",
+    ApprovalsVoided = "approvals_voided",
+    ToolDescribed = "tool_described",
+    RefusalExplained = "refusal_explained",
 }

@@ -90,6 +90,10 @@ impl FeatureLevels {
     pub const MONEY: u32 = 6;
     /// The first level at which nodes record their stores in the catalog, and tell each other why they may not act.
     pub const STORES: u32 = 6;
+    /// The first level at which drafts have bindings of their own.
+    pub const DRAFT_BINDINGS: u32 = 6;
+    /// Approvers leave out and correct actions. Runs record the definitions of tools, and the kinds of refusals.
+    pub const AMENDMENTS: u32 = 6;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 

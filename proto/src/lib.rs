@@ -32,6 +32,7 @@ pub mod inbox;
 pub mod input_files;
 pub mod limits;
 pub mod money;
+mod named_values;
 pub mod pauses;
 #[cfg(feature = "peers")]
 pub mod peers;
@@ -48,6 +49,7 @@ mod runs_key;
 pub mod schedules;
 pub mod settings;
 pub mod shard;
+pub mod showing;
 pub mod spelling;
 pub mod stored_process;
 pub mod stores;

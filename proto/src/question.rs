@@ -12,6 +12,7 @@ use crate::amount::Amount;
 use crate::id::RunId;
 use crate::limits::AllowedBy;
 use crate::money::Money;
+use crate::named_values::named_values;
 use crate::tools::CallAnswer;
 
 /// Why the server has given a step to people. `can_skip`: the step can go on without the action.
@@ -123,7 +124,7 @@ pub enum LimitUnit {
     /// `currency` is that of the counter, and empty if it adds all currencies.
     Amount {
         currency: String,
-        show: Option<Show>,
+        show: Option<Box<Show>>,
     },
     /// The counter's numbers differ from major units by this many digits.
     Money {
@@ -205,27 +206,6 @@ impl StopCause {
     }
 }
 
-/// Records and views have these names, so they never change.
-macro_rules! named_values {
-    ($(#[$doc:meta])* $type:ident { $($(#[$variant_doc:meta])* $variant:ident = $name:literal,)* }) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-        pub enum $type {
-            $($(#[$variant_doc])* #[serde(rename = $name)] $variant,)*
-        }
-
-        impl $type {
-            pub const ALL: &[Self] = &[$(Self::$variant,)*];
-
-            pub fn as_str(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
-        }
-    };
-}
-
 named_values! {
     /// Everything that a person can be asked, also by a process or by an agent. Each kind has its rows in the table of answers.
     QuestionKind {
@@ -272,6 +252,9 @@ named_values! {
         Free = "freed",
         Confirm = "confirmed",
         Reassign = "reassigned",
+        /// An approval without some of its actions.
+        LeaveOut = "left_out",
+        Correct = "corrected",
     }
 }
 

@@ -469,6 +469,18 @@ pub enum Decision {
     MadeByHand {
         reference: String,
     },
+    /// An approval without these actions, and without those that refer to them. Since feature level 6, like the next one.
+    LeftOut {
+        actions: Vec<u32>,
+        note: String,
+    },
+    /// Changes one argument, and approves nothing. `value` gets the type of the present value.
+    Corrected {
+        action: u32,
+        pointer: String,
+        value: String,
+        note: String,
+    },
 }
 
 /// Submitted work.

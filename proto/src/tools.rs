@@ -12,6 +12,7 @@ use crate::codec::Named;
 use crate::condition::Condition;
 use crate::limits::{AllowedBy, Clearance, Limit};
 use crate::money::AmountRule;
+use crate::showing::{NameSource, ValueKind};
 use crate::tiers::Tier;
 
 /// The sections `tools`, `actions` and `receipts` of the bindings.
@@ -187,7 +188,7 @@ enum StoredWrites {
     None,
     Some(bool),
     WithEffect(Option<bool>, EffectRule),
-    WithAdded(Option<bool>, EffectRule, Named<AddedToAction>),
+    WithAdded(Option<bool>, EffectRule, Named<Box<AddedToAction>>),
 }
 
 /// The fields of an [`ActionRule`] from feature level 6 on. A new field goes here.
@@ -204,6 +205,11 @@ struct AddedToAction {
     /// By the name of the limit, like the next field.
     allowed_by: BTreeMap<String, AllowedBy>,
     calendars: BTreeMap<String, Calendar>,
+    headline: Option<String>,
+    correctable: BTreeSet<String>,
+    /// By the pointer in `show`, like the next field.
+    kinds: BTreeMap<String, ValueKind>,
+    names: BTreeMap<String, NameSource>,
 }
 
 impl AddedToAction {
@@ -220,6 +226,10 @@ impl AddedToAction {
             has_own_route: action.has_own_route,
             allowed_by: limits().filter_map(|(name, limit)| Some((name.clone(), limit.allowed_by.clone()?))).collect(),
             calendars: limits().filter_map(|(name, limit)| Some((name.clone(), limit.calendar.clone()?))).collect(),
+            headline: action.headline.clone(),
+            correctable: action.correctable.clone(),
+            kinds: action.show.iter().filter_map(|(at, show)| Some((at.clone(), show.kind?))).collect(),
+            names: action.show.iter().filter_map(|(at, show)| Some((at.clone(), show.name.clone()?))).collect(),
         };
         Some(added).filter(|added| *added != Self::default())
     }
@@ -232,6 +242,12 @@ impl AddedToAction {
         action.ignore_case = self.ignore_case;
         action.final_errors = self.final_errors;
         action.has_own_route = self.has_own_route;
+        action.headline = self.headline;
+        action.correctable = self.correctable;
+        for (pointer, show) in &mut action.show {
+            show.kind = self.kinds.remove(pointer);
+            show.name = self.names.remove(pointer);
+        }
         for (name, limit) in &mut action.limits {
             limit.allowed_by = self.allowed_by.remove(name);
             limit.calendar = self.calendars.remove(name);
@@ -244,7 +260,7 @@ impl From<ToolRule> for StoredToolRule {
         let writes = if effect == EffectRule::default() {
             writes.map_or(StoredWrites::None, StoredWrites::Some)
         } else if let Some(added) = effect.action.as_deref().and_then(AddedToAction::of) {
-            StoredWrites::WithAdded(writes, effect, Named(added))
+            StoredWrites::WithAdded(writes, effect, Named(Box::new(added)))
         } else {
             StoredWrites::WithEffect(writes, effect)
         };
@@ -380,6 +396,8 @@ pub enum CallEntry {
     BeginAction { action: u32, schema: Option<String> },
     /// An entry that may begin a call, with what its proposer has done for it.
     Cleared(Box<CallEntry>, Box<Clearance>),
+    /// `BeginWithSchema` with the tool's title, description, hint and input schema. Since feature level 6.
+    BeginWithDefinition(ToolCall, Try, String, Object),
 }
 
 /// One run of a script, or one conversation of a model, within a claim.

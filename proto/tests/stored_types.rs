@@ -62,10 +62,10 @@ const JSON_TYPES: [&str; 26] = [
 ];
 /// With these attributes, postcard writes the same bytes faster.
 const NEUTRAL_ATTRIBUTES: [&str; 2] = [r#"#[serde(with="serde_bytes")]"#, r#"#[serde(with="codec::byte_rows")]"#];
-/// Other types now write the bytes of these. A test below compares them. `ActionRule`, `Limit` and `CallRow` have only gained fields that
+/// Other types now write the bytes of these. A test below compares them. `ActionRule`, `Limit`, `Show` and `CallRow` have only gained fields that
 /// serde skips, and `Tier` groups two fields of the first. `Settle` has another name, and `OpenRun` only reads a view. `Link` is JSON, which
 /// has no positions, and its new field has a default.
-const REPLACED: [&str; 12] = [
+const REPLACED: [&str; 13] = [
     r#"Link 02 Takeover(cluster: String, replaced: Vec<String>)#[serde(rename_all="camelCase")]"#,
     r#"Link 03 Unreadable()#[serde(rename_all="camelCase")]"#,
     "ActionRule(proposed_in: BTreeSet<String>, approval: String, approval_if: Checks, require: Checks, reads_if: Checks, \
@@ -73,6 +73,7 @@ const REPLACED: [&str; 12] = [
     "CounterCommand 01 Settle(Vec<(UseId,Hold,Fate)>)",
     "Limit(sum: Option<String>, from_text: bool, currency: Option<String>, at_most: BTreeMap<String,Amount>, \
     per: Option<Span>, for_each: Vec<String>, unless_approved: bool, waits: bool)",
+    "Show(title: Option<String>, currency: Option<String>, minor_units: bool)",
     "OpenRun(item_rules: BTreeMap<String,quorate_model::admin::ItemRules>, stop_request: Option<StopRequest>, \
     held_events: Vec<HeldEvent>, more_held_events: bool)#[serde(default,rename_all=\"camelCase\")]",
     "CallRow(tool: String, identity: String, effect: u32, by: String, begun: u64, ended: Option<(CallOutcome,u64)>, \

@@ -88,6 +88,8 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "SameApprover",
                 "RefusedSecondTier",
                 "TrueFinding",
+                "MaskedSecret",
+                "RacingApprovers",
             ]
             .map(String::from)
             .into(),

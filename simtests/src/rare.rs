@@ -72,6 +72,11 @@ states![
     StoppedByEarlierCalls,
     WaitForRecount,
     FaultInRecount,
+    LeftOutAction,
+    CorrectedAction,
+    /// An amendment takes along an action that refers to the chosen one.
+    AmendedDependant,
+    VoidedApproval,
 ];
 
 pub fn reach(state: RareState) {
@@ -89,11 +94,17 @@ pub fn observe_row(row: &JournalRow) {
                 Some(RareState::SilentCounter)
             }
             Event::Paused { until, .. } if is_parking(row.at, *until) => Some(RareState::ParkedStep),
+            Event::ApprovalsVoided { .. } => Some(RareState::VoidedApproval),
             Event::Confirmed { .. } => Some(RareState::ConfirmedRun),
             Event::Tool { event, .. } => match &**event {
                 ToolEvent::Begun { rule: Some(rule), .. } => {
                     rule.get("announcedAt").map(|_| RareState::AnnouncedElsewhere)
                 }
+                ToolEvent::Amended(amendment) if amendment.old_actions().count() > 1 => {
+                    Some(RareState::AmendedDependant)
+                }
+                ToolEvent::Amended(amendment) if amendment.correction.is_some() => Some(RareState::CorrectedAction),
+                ToolEvent::Amended(_) => Some(RareState::LeftOutAction),
                 ToolEvent::Skipped { .. } => Some(RareState::SkippedAction),
                 ToolEvent::MadeByHand { .. } => Some(RareState::MadeByHand),
                 _ => None,

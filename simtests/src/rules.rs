@@ -98,6 +98,8 @@ pub struct ActionRule {
     pub limits: Vec<Limit>,
     /// The call must begin within this time after the approval.
     pub valid_minutes: Option<u64>,
+    /// The pointer to an argument that approvers may correct.
+    pub correctable: Option<&'static str>,
     /// The fields that `tools` has, too. Its arguments become conditions, and leave all others free.
     pub call: ToolRule,
 }
@@ -218,6 +220,7 @@ impl Serialize for ActionRule {
             "proposed_in": self.proposed_in, "approval": self.approval, "made_in": PAY, "receipt": self.receipt, "calls": calls,
             "repeatable": repeatable, "success": success, "required": required, "key_argument": key_argument,
             "valid_for": self.valid_minutes.map(|minutes| format!("{minutes}m")),
+            "correctable": self.correctable.map(|pointer| [pointer]),
         });
         let amount = if self.has_lines { "/lines/*/amount" } else { "/amount" };
         if let Some(limit) = self.threshold {

@@ -22,6 +22,8 @@ const TAIL_LINES: usize = 10;
 const TAIL_LINE_CHARS: usize = 300;
 /// Longer lines are split.
 const LINE_BYTES: usize = 64 << 10;
+/// A longer line counts only once it has ended.
+const BAR_BYTES: usize = 4 << 10;
 
 /// The absolute path of a program, found as a shell finds it.
 pub fn find_program(name: &OsStr) -> anyhow::Result<PathBuf> {
@@ -204,7 +206,7 @@ impl Children {
 
 enum Line {
     Final(String),
-    /// It ends with a carriage return, as the states of a progress bar do.
+    /// A state of a progress bar: it ends with a carriage return, or follows one and has no end yet.
     Redrawn(String),
 }
 
@@ -214,11 +216,21 @@ struct Lines {
     count: u64,
     /// The text before a carriage return, which is final if no other text replaces it.
     redrawn: String,
+    follows_carriage_return: bool,
+    /// The start of a line whose end has not come yet.
+    unfinished: Vec<u8>,
 }
 
 impl Lines {
     fn new(stderr: ChildStderr) -> Self {
-        Self { reader: BufReader::new(stderr), bytes: 0, count: 0, redrawn: String::new() }
+        Self {
+            reader: BufReader::new(stderr),
+            bytes: 0,
+            count: 0,
+            redrawn: String::new(),
+            follows_carriage_return: false,
+            unfinished: Vec::new(),
+        }
     }
 
     async fn next(&mut self) -> Option<Line> {
@@ -227,7 +239,7 @@ impl Lines {
         if self.count.is_multiple_of(256) {
             tokio::task::yield_now().await;
         }
-        let mut line = Vec::new();
+        let mut line = std::mem::take(&mut self.unfinished);
         let is_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
         while line.len() < LINE_BYTES && !line.last().is_some_and(is_end) {
             let buffer = self.reader.fill_buf().await.ok()?;
@@ -237,19 +249,29 @@ impl Lines {
             }
             line.extend_from_slice(&buffer[..length]);
             self.reader.consume(length);
+            // Most bars print the carriage return first, so their present state has no end until the next one comes.
+            if self.follows_carriage_return && line.len() <= BAR_BYTES && !line.last().is_some_and(is_end) {
+                self.unfinished = line;
+                return Some(Line::Redrawn(visible_text(&self.unfinished)));
+            }
         }
+        self.follows_carriage_return = line.ends_with(b"\r");
         self.bytes += line.len() as u64;
-        let mut text = without_escapes(&String::from_utf8_lossy(&line)).trim_end().to_owned();
+        let mut text = visible_text(&line);
         let earlier = std::mem::take(&mut self.redrawn);
         if text.is_empty() {
             text = earlier;
         }
-        if line.ends_with(b"\r") {
+        if self.follows_carriage_return {
             self.redrawn.clone_from(&text);
             return Some(Line::Redrawn(text));
         }
         (!line.is_empty() || !text.is_empty()).then_some(Line::Final(text))
     }
+}
+
+fn visible_text(line: &[u8]) -> String {
+    without_escapes(&String::from_utf8_lossy(line)).trim_end().to_owned()
 }
 
 /// Removes the sequences that set colours and move the cursor.

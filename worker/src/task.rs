@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
@@ -57,8 +57,17 @@ pub struct Claim {
     pub body: String,
     /// Raw, so that numbers keep all digits.
     pub data: Box<RawValue>,
-    #[serde(default, skip_serializing_if = "Value::is_null")]
+    #[serde(default, skip_serializing_if = "Value::is_null", serialize_with = "without_definitions")]
     pub extensions: Value,
+}
+
+/// Only the worker needs the recorded definitions of tools. They are long, and another agent may have written them.
+fn without_definitions<S: Serializer>(extensions: &Value, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut extensions = extensions.clone();
+    if let Some(Value::Object(actions)) = extensions.pointer_mut("/tools/actions") {
+        actions.remove("definitions");
+    }
+    extensions.serialize(serializer)
 }
 
 /// The input of one try.

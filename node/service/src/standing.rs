@@ -34,6 +34,10 @@ impl Standing {
         Self { authority: self.copy.is_none().then_some(authority), ..self }
     }
 
+    pub fn is_held(&self) -> bool {
+        self.is_held
+    }
+
     pub fn blockers(&self) -> impl Iterator<Item = &Blocker> {
         let of_node = self.authority.iter().flat_map(|authority| &authority.blockers);
         self.is_held.then_some(const { &Blocker::HELD }).into_iter().chain(of_node)

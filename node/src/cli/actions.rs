@@ -3,14 +3,38 @@
 use anyhow::{Context, ensure};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::Titled;
-use quorate_model::view::{ACTIONS_SCHEME, RunContext, RunView, WorkItem};
+use quorate_model::view::shown::{Named, Titled};
+use quorate_model::view::{ACTIONS_SCHEME, Actions, Journal, RunContext, RunView, WorkItem};
+use quorate_proto::question::Offer;
 use quorate_service::api::ACTIONS_PROFILE;
 use serde_json::value::RawValue;
 
+use super::amend::hints;
 use super::mcp::{Mcp, read};
 use super::run_view::context;
 use super::runs::get_run;
+use super::story::journal;
+use super::suggestion::suggest;
+
+/// What a work item allows.
+pub(super) struct Proposal {
+    pub(super) actions: Actions,
+    pub(super) allowed: Allowed,
+}
+
+impl Proposal {
+    /// All calls, and the commands that go further.
+    pub(super) fn text(&self, item: &str, offer: &Offer) -> String {
+        let exact = format!("Exact values: {}", suggest(format!("work show {item} --json")));
+        [vec![self.allowed.to_text(), String::new(), exact], hints(self, offer)].concat().join("\n")
+    }
+}
+
+/// Only the journal knows a person who has corrected an action, and done nothing else.
+async fn names(mcp: &Mcp, actions: &Actions) -> impl Fn(&str) -> String + Sync + use<> {
+    let journal = if actions.amendments.is_empty() { Journal::default() } else { journal(mcp, &actions.run).await };
+    move |id: &str| journal.people.get(id).map_or(id, String::as_str).to_owned()
+}
 
 /// `id` is that of a run or of a work item. `None` for agents, and from a server without actions.
 async fn stored(mcp: &Mcp, id: &str) -> anyhow::Result<Option<Box<RawValue>>> {
@@ -27,10 +51,12 @@ pub(super) async fn stored_of_item(mcp: &Mcp, item: &WorkItem) -> anyhow::Result
 }
 
 /// `None` if the item allows no call.
-pub(super) async fn allowed(mcp: &Mcp, item: &WorkItem, context: &RunContext) -> anyhow::Result<Option<Allowed>> {
-    let Some(actions) = stored_of_item(mcp, item).await? else { return Ok(None) };
-    let allowed = Allowed::of(&read(&actions)?, &Titled(&in_utc, &context.titles));
-    Ok(Some(allowed).filter(|allowed| !allowed.is_empty()))
+pub(super) async fn proposal(mcp: &Mcp, item: &WorkItem, context: &RunContext) -> anyhow::Result<Option<Proposal>> {
+    let Some(stored) = stored_of_item(mcp, item).await? else { return Ok(None) };
+    let actions = read(&stored)?;
+    let names = names(mcp, &actions).await;
+    let allowed = Allowed::of(&actions, &Named(&Titled(&in_utc, &context.titles), &names));
+    Ok((!allowed.is_empty()).then_some(Proposal { actions, allowed }))
 }
 
 /// Lets later requests tell the server that all of this was printed. `is_asked`: whether a person reads it before she confirms.
@@ -52,8 +78,9 @@ pub(super) async fn show(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
     let actions = stored(mcp, &view.run.id).await?;
     let actions = actions.context("the server shows actions only to people, and only from feature level 5 on")?;
     let context = if mcp.json { RunContext::default() } else { context(mcp, &view.run.id).await };
+    let names = names(mcp, &read(&actions)?).await;
     mcp.print(&actions, |actions| {
-        let text = Allowed::of_run(actions, &Titled(&in_utc, &context.titles)).to_text();
+        let text = Allowed::of_run(actions, &Named(&Titled(&in_utc, &context.titles), &names)).to_text();
         println!("{}", if text.is_empty() { "the run has no action" } else { &text });
     })
 }

@@ -14,7 +14,7 @@ use reqwest::Method;
 use serde_json::json;
 
 use super::client::Client;
-use super::output::{print_error_body, print_file};
+use super::output::{print_error_body, print_file, print_unapproved_writes};
 use super::process::{all_processes, encode};
 use super::process_file::{ProcessFile, texts};
 use super::suggestion::{quote, suggest};
@@ -294,18 +294,7 @@ pub(super) fn read_offline(
     file: &[u8],
     process: &agentprocess::Process,
 ) -> anyhow::Result<(BindingsFile, Vec<String>)> {
-    let unknown = |_: &str| Ok(());
-    let context = Context {
-        process,
-        older: &[],
-        is_offline: true,
-        present: &BindingsFile::default(),
-        needs_roles: false,
-        is_unattended: false,
-        check_group: &unknown,
-        check_secret: &unknown,
-    };
-    match read(file, &context) {
+    match read(file, &Context::offline(process, &BindingsFile::default())) {
         Ok((file, warnings)) => Ok((file, texts(&warnings))),
         Err(issues) => bail!("The {FILE_NAME} is invalid. Fix all issues.\n{}", texts(&issues).join("\n")),
     }
@@ -326,6 +315,17 @@ fn read_folder(folder: &Path) -> anyhow::Result<(String, ApplyRequest)> {
         folder.join("PROCESS.md").is_file(),
         "is no folder with a PROCESS.md; name the folder of each process, such as processes/*/"
     );
+    let bindings = bindings_in(folder)?;
+    let name = folder.canonicalize()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let source = ProcessFile::read(&folder.join("PROCESS.md"))?.bytes;
+    if let Err(issues) = quorate_workflow::read_process(Some(&name), &source) {
+        bail!("The PROCESS.md is invalid. Fix all issues.\n{}", texts(&issues).join("\n"));
+    }
+    Ok((name, ApplyRequest { source: String::from_utf8(source)?, bindings, dry_run: true }))
+}
+
+/// The text of the `bindings.yaml` in a folder.
+pub(super) fn bindings_in(folder: &Path) -> anyhow::Result<Option<String>> {
     let names = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let names = names.collect::<std::io::Result<Vec<_>>>()?;
     let has_bindings = names.iter().any(|name| name == FILE_NAME);
@@ -333,13 +333,14 @@ fn read_folder(folder: &Path) -> anyhow::Result<(String, ApplyRequest)> {
     if let Some(other) = names.iter().find(|name| !has_bindings && is_misnamed(name)) {
         bail!("{other} would be ignored; rename it to {FILE_NAME}");
     }
-    let bindings = has_bindings.then(|| read_bindings(&folder.join(FILE_NAME))).transpose()?;
-    let name = folder.canonicalize()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let source = ProcessFile::read(&folder.join("PROCESS.md"))?.bytes;
-    if let Err(issues) = quorate_workflow::read_process(Some(&name), &source) {
-        bail!("The PROCESS.md is invalid. Fix all issues.\n{}", texts(&issues).join("\n"));
+    has_bindings.then(|| read_bindings(&folder.join(FILE_NAME))).transpose()
+}
+
+/// For a command that was given a `PROCESS.md` instead of its folder.
+pub(super) fn warn_of_unread_bindings(path: &Path) {
+    if path.is_file() && path.with_file_name(FILE_NAME).is_file() {
+        eprintln!("warning: the {FILE_NAME} beside this file is ignored; to include its rules, name the folder");
     }
-    Ok((name, ApplyRequest { source: String::from_utf8(source)?, bindings, dry_run: true }))
 }
 
 pub(super) fn read_bindings(path: &Path) -> anyhow::Result<String> {
@@ -400,5 +401,8 @@ fn print_applied(applied: &Applied, dry_run: bool) {
     }
     for warning in &applied.warnings {
         println!("  warning: {warning}");
+    }
+    if applied.created || !applied.changes.is_empty() {
+        print_unapproved_writes(&applied.unapproved_writes);
     }
 }

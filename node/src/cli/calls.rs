@@ -35,6 +35,9 @@ enum CallsCommand {
 
 #[derive(Args)]
 struct List {
+    /// Only the calls with these words in their arguments, such as a recipient
+    #[arg(long, value_name = "WORDS")]
+    search: Option<String>,
     /// Only the calls of this process
     #[arg(long, value_name = "NAME")]
     process: Option<String>,
@@ -86,6 +89,7 @@ impl List {
     fn query(&self, client: &Client, cursor: Option<&String>, limit: Option<usize>) -> anyhow::Result<String> {
         let limit = limit.map(|limit| limit.to_string());
         let given = [
+            ("q", self.search.as_ref()),
             ("process", self.process.as_ref()),
             ("tool", self.tool.as_ref()),
             ("agent", self.agent.as_ref()),

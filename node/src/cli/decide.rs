@@ -15,7 +15,8 @@ use reqwest::Method;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
-use super::actions::{allowed, confirm_shown};
+use super::actions::{confirm_shown, proposal};
+use super::amend::AmendOptions;
 use super::client::Connection;
 use super::fields::{Given, ask_for_missing, parse_value, values};
 use super::mcp::Mcp;
@@ -40,6 +41,8 @@ pub(super) struct Decide {
     /// Why. Required with rejected, returned, skipped and failed
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
+    #[command(flatten)]
+    amend: AmendOptions,
     /// With made-by-hand: what identifies the action in the other system, such as the id of the payment
     #[arg(long, value_name = "TEXT")]
     reference: Option<String>,
@@ -77,6 +80,9 @@ enum Decision {
     Approved,
     #[value(alias = "reject")]
     Rejected,
+    /// Change an argument of an action. This approves nothing: you get a new work item
+    #[value(alias = "correct")]
+    Corrected,
     /// Give the step back, to be done again
     #[value(alias = "return")]
     Returned,
@@ -100,6 +106,7 @@ impl Decision {
             Self::Completed => Answer::Complete,
             Self::Approved => Answer::Approve,
             Self::Rejected => Answer::Reject,
+            Self::Corrected => Answer::Correct,
             Self::Returned => Answer::Return,
             Self::Skipped => Answer::Skip,
             Self::MadeByHand => Answer::MadeByHand,
@@ -136,22 +143,27 @@ impl Decide {
         let shows_item = is_asked || (item.candidate().is_some() && self.decision == Some(Decision::Completed));
         let before = context(mcp, &view.run.id).await;
         let offer = item.offer(&before.offers);
+        let releasing = if offer.shows_calls { Decision::Returned } else { Decision::Approved };
+        let needs_calls = self.decision.map_or(is_asked, |it| it == releasing || it == Decision::Corrected);
+        let proposal =
+            if needs_calls && offer.has(releasing.answer()) { proposal(mcp, item, &before).await? } else { None };
+        let allowed = proposal.as_ref().map(|proposal| &proposal.allowed);
         if shows_item {
             let journal = journal(mcp, &view.run.id).await;
-            eprintln!("{}\n", item_text(&view, item, &before, &journal));
+            eprintln!("{}\n", item_text(&view, item, &before, &journal, allowed));
         }
-        let releasing = if offer.shows_calls { Decision::Returned } else { Decision::Approved };
-        let may_release = offer.has(releasing.answer()) && self.decision.map_or(is_asked, |it| it == releasing);
-        let allowed = if may_release { allowed(mcp, item, &before).await? } else { None };
-        if let Some(allowed) = &allowed {
-            eprintln!("{}\n", allowed.to_text());
+        if let Some(proposal) = &proposal {
+            eprintln!("{}\n", proposal.text(&item.id, &offer));
         }
         let decision = match self.choose(&offer, is_asked) {
             Ok(decision) => decision,
             Err(error) => return Err(with_caller_and_assignee(error, mcp, item).await),
         };
         if let Some(allowed) = allowed.filter(|_| decision == releasing) {
-            confirm_shown(mcp, &allowed, is_asked)?;
+            confirm_shown(mcp, allowed, is_asked)?;
+            if self.note.is_some() {
+                eprintln!("Your note changes no call.\n");
+            }
         }
         if let Some(asked) = item.escalation.as_ref().filter(|_| offer.has_stopped_call() && decision == releasing) {
             let lines: Vec<_> = asked.note.lines().map(line).collect();
@@ -168,6 +180,15 @@ impl Decide {
         }
         if is_asked {
             self.ask_for_rest(decision, item, &mut output)?;
+        }
+        if let Some(proposal) = proposal.as_ref().filter(|_| is_asked && decision == Decision::Corrected) {
+            self.amend.ask_for_correction(&proposal.actions)?;
+        }
+        let snapshot = self.snapshot.as_ref().unwrap_or(&item.snapshot).clone();
+        if let Some(amendment) =
+            self.amend.request(decision.answer(), proposal.as_ref(), snapshot, self.note.clone())?
+        {
+            return amendment.send(mcp, connection, &view.run.id, item, self.yes).await;
         }
         let is_first_of_two = offer.needs_second_person(decision.answer());
         let act = if is_first_of_two { AWAITS_SECOND_PERSON } else { decision.answer().as_str() };
@@ -254,7 +275,7 @@ impl Decide {
         let is_by_hand = decision == Decision::MadeByHand;
         ensure!(self.reference.is_none() || is_by_hand, "--reference is possible only with made-by-hand; remove it");
         ensure!(self.note.is_none() || !is_by_hand, "made-by-hand takes no --note; use --reference");
-        Ok(())
+        self.amend.refuse_unused(decision.answer())
     }
 
     /// There is no default: a person or a script has to name the decision.
@@ -307,6 +328,7 @@ impl Decide {
                 self.reference = answer(ask("Reference, such as the id of the payment:")?);
             }
             Decision::Approved
+            | Decision::Corrected
             | Decision::Rejected
             | Decision::Returned
             | Decision::Skipped

@@ -6,6 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use agentprocess::Document;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use include_dir::Dir;
@@ -86,20 +87,21 @@ pub(super) async fn publish(groups: &dyn Groups, org: &str) -> anyhow::Result<()
         }
         let file = EXAMPLES.get_file(format!("{name}/PROCESS.md")).with_context(|| format!("example {name}"))?;
         let rules = rules_of(org, &name, file.contents()).with_context(|| format!("bindings of {name}"))?;
-        let has_actions = rules.as_ref().is_some_and(|set| !set.bindings.rules.controls.tools.is_empty());
-        // The folder of an earlier release gets this example at the next start.
-        if has_actions && groups.feature_level() < FeatureLevels::ACTIONS {
+        let Some(set) = rules else {
+            publish_file(groups, org, file.contents(), roles).await.with_context(|| format!("example {name}"))?;
             continue;
-        }
-        publish_file(groups, org, file.contents(), roles).await.with_context(|| format!("example {name}"))?;
-        if let Some(set) = rules.filter(|_| groups.feature_level() >= FeatureLevels::CONTROLS) {
-            bind(groups, set).await.with_context(|| format!("bindings of {name}"))?;
+        };
+        let has_actions = !set.bindings.rules.controls.tools.is_empty();
+        let level = if has_actions { FeatureLevels::ACTIONS } else { FeatureLevels::CONTROLS };
+        // The folder of an earlier release gets this example at the next start.
+        if groups.feature_level() >= level {
+            bind(groups, SetBindings { roles, ..set }).await.with_context(|| format!("example {name}"))?;
         }
     }
     Ok(())
 }
 
-/// Other bindings of examples need secrets, so only their gates and actions apply.
+/// Publishes the example with its rules in one step. Other bindings of examples need secrets, so only their gates and actions apply.
 fn rules_of(org: &str, name: &str, source: &[u8]) -> anyhow::Result<Option<SetBindings>> {
     let Some(file) = EXAMPLES.get_file(format!("{name}/bindings.yaml")) else { return Ok(None) };
     let (document, _) = quorate_workflow::read_process(None, source).map_err(|issues| anyhow!("{issues:?}"))?;
@@ -112,7 +114,15 @@ fn rules_of(org: &str, name: &str, source: &[u8]) -> anyhow::Result<Option<SetBi
     let controls = super::bindings::rules_in(file.contents(), &document.process)?.0;
     set.bindings.rules.controls.gates = controls.gates;
     set.bindings.rules.controls.tools = controls.tools;
+    set.publish = Some(document.hash.clone());
+    set.import = Some(draft(org, source, document));
     Ok(Some(set))
+}
+
+fn draft(org: &str, file: &[u8], document: Document) -> ImportDraft {
+    let Document { process, body, hash, .. } = document;
+    let source = String::from_utf8_lossy(file).into_owned();
+    ImportDraft { org: org.to_owned(), source, process, body, hash, by: OPERATOR.to_owned() }
 }
 
 pub(super) async fn publish_file(
@@ -127,20 +137,12 @@ pub(super) async fn publish_file(
         return Ok(());
     }
     let process = document.process.name.clone();
-    let draft = ImportDraft {
-        org: org.to_owned(),
-        source: String::from_utf8_lossy(file).into_owned(),
-        process: document.process,
-        body: document.body,
-        hash: document.hash,
-        by: OPERATOR.to_owned(),
-    };
-    change(groups, CatalogCommand::ImportDraft(Box::new(draft))).await?;
+    change(groups, CatalogCommand::ImportDraft(Box::new(draft(org, file, document)))).await?;
     let (org, by) = (org.to_owned(), OPERATOR.to_owned());
     change(groups, CatalogCommand::Publish { org, process, roles, escalations: None, by, hash: None }).await
 }
 
-/// Sets the first bindings of a published process. Without `changes`, the audit log would get no entry.
+/// Sets the first bindings of a process. Without `changes`, the audit log would get no entry.
 pub(super) async fn bind(groups: &dyn Groups, mut set: SetBindings) -> anyhow::Result<()> {
     let file = BindingsFile { bindings: set.bindings.clone(), ..BindingsFile::default() };
     set.changes = file.changes_since(&BindingsFile::default());

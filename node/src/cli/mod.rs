@@ -7,6 +7,7 @@ mod output;
 mod action_limits;
 mod actions;
 mod agent_keys;
+mod amend;
 mod audit;
 mod auth;
 mod backtest;

@@ -8,7 +8,7 @@ use std::io::{ErrorKind, IsTerminal as _, Write};
 use std::process::exit;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate_model::admin::{Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
+use quorate_model::admin::{BindingsOfDraft, Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::suggestion::{complete_suggestion, quote, suggest};
@@ -119,13 +119,36 @@ pub(super) fn print_draft(draft: &Draft) {
     if let Some(difference) = &draft.difference {
         print!("{difference}");
     }
-    if draft.not_offered.is_empty() && !draft.identical {
+    draft.bindings.iter().for_each(print_draft_bindings);
+    print_unapproved_writes(&draft.unapproved_writes);
+    let has_issues = draft.bindings.as_ref().is_some_and(|bindings| !bindings.issues.is_empty());
+    if draft.not_offered.is_empty() && !has_issues && !draft.is_published() {
         let roles = draft.roles.iter().map(|role| {
             let group = role.group.as_deref().unwrap_or("GROUP");
             format!(" --role {}", quote(&format!("{}={group}", role.role)))
         });
         let roles: String = roles.collect();
-        println!("Next: {}", suggest(format!("process publish {} --hash {}{roles}", draft.process, draft.hash)));
+        println!(
+            "Next: {}",
+            suggest(format!("process publish {} --hash {}{roles}", draft.process, draft.hash_to_publish()))
+        );
+    }
+}
+
+pub(super) fn print_draft_bindings(bindings: &BindingsOfDraft) {
+    let BindingsOfDraft { hash: _, changes, weaker, warnings, issues } = bindings;
+    println!("Its bindings are published with it:");
+    for (kind, lines) in [("", changes), ("weaker: ", weaker), ("warning: ", warnings), ("issue: ", issues)] {
+        for line in lines {
+            println!("  {kind}{line}");
+        }
+    }
+}
+
+/// On standard error, since scripts read the lines on standard output.
+pub(super) fn print_unapproved_writes(sentences: &[String]) {
+    for sentence in sentences {
+        eprintln!("note: {sentence} To have a call approved, add its tool to actions in bindings.yaml.");
     }
 }
 
@@ -134,6 +157,8 @@ pub(super) fn print_published(published: &Published, has_roles: bool) {
     let version = &published.version;
     if published.created {
         println!("Published version {} of {}", version.version, version.process);
+    } else if !published.changes.is_empty() {
+        println!("Changed the bindings of {}. Version {} already has these steps", version.process, version.version);
     } else {
         println!("Nothing changed: version {} of {} already has this content", version.version, version.process);
         if has_roles {
@@ -141,6 +166,7 @@ pub(super) fn print_published(published: &Published, has_roles: bool) {
             println!("To change its roles: {}", suggest(bind));
         }
     }
+    print_unapproved_writes(&published.unapproved_writes);
     for warning in &published.warnings {
         println!("warning: {warning}");
     }
@@ -153,6 +179,7 @@ pub(super) fn print_published(published: &Published, has_roles: bool) {
 pub(super) fn print_versions(page: &VersionPage) {
     println!("{}{}", page.process, if page.retired { " (retired)" } else { "" });
     page.items.iter().for_each(print_version);
+    print_unapproved_writes(&page.unapproved_writes);
 }
 
 pub(super) fn print_version(version: &Version) {

@@ -6,16 +6,20 @@ use std::path::{Path, PathBuf};
 use agentprocess::map::{self, MapOptions};
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{Draft, ProcessPage, PublishRequest, Version, VersionPage};
+use quorate_model::admin::{Draft, ImportRequest, ProcessPage, PublishRequest, Version, VersionPage};
+use quorate_model::bindings::{WritingTools, map_notes};
+use quorate_model::view::instruction::in_utc;
 use quorate_service::operations::{Operations, who};
 use reqwest::Method;
 
 use super::bind::bind;
+use super::bindings::{bindings_in, warn_of_unread_bindings};
 use super::client::{Client, Connection};
-use super::output::{print_draft, print_drafts, print_file, print_published, print_versions};
+use super::output::{print_draft, print_draft_bindings, print_drafts, print_file, print_published, print_versions};
 use super::process_file::ProcessFile;
 use super::rehearse::Try;
 use super::suggestion::suggest;
+use super::terminal::{confirm, is_interactive};
 
 /// Check, import, publish and manage processes
 ///
@@ -63,14 +67,14 @@ enum ProcessCommand {
     Apply(super::bindings::Apply),
     #[command(after_help = format!("{} With --set: {}", who(Operations::show_bindings), who(Operations::set_bindings)))]
     Bindings(super::bindings::Bindings),
-    /// Import a process as a draft
+    /// Import a process as a draft, with the bindings.yaml of its folder
     #[command(after_help = who(Operations::import_draft))]
     Import {
         /// A PROCESS.md, or its folder. The folder must have the name of the process
         #[arg(value_name = "FOLDER|FILE")]
         path: PathBuf,
     },
-    /// Publish the draft of a process
+    /// Publish the draft of a process, with the bindings that were imported with it
     #[command(after_help = who(Operations::publish))]
     Publish {
         /// Name of the process
@@ -174,7 +178,8 @@ impl Process {
                 self.connection.ignore_json("the map is SVG");
                 let (rules, _) = super::bindings::read_rules(&path, &process)?.unwrap_or_default();
                 let options = MapOptions { narrow, standalone: true, run: None };
-                let notes = quorate_model::bindings::map_notes(&rules, &rules.titles);
+                let mut notes = map_notes(&rules, &rules.titles);
+                WritingTools::of(&process, &rules, &in_utc).add_to_map(&mut notes);
                 print_file(&map::svg_with_all_titles(&process, &options, &notes, &rules.titles.for_map()));
                 Ok(())
             }
@@ -226,11 +231,17 @@ impl Process {
 }
 
 async fn import(client: &Client, path: &Path) -> anyhow::Result<()> {
-    if path.join("bindings.yaml").is_file() {
-        eprintln!("note: only quorate process apply sends bindings.yaml");
+    let file = ProcessFile::read(path)?;
+    warn_of_unread_bindings(path);
+    if path.is_dir()
+        && let Some(bindings) = bindings_in(path)?
+    {
+        let route = format!("/drafts/{}", encode(&file.document(client.json)?.process.name));
+        let request = ImportRequest { source: String::from_utf8(file.bytes)?, bindings };
+        return client.run(Method::PUT, &route, serde_json::to_string(&request)?, print_draft).await;
     }
     // The server checks the file.
-    let ProcessFile { bytes, folder } = ProcessFile::read(path)?;
+    let ProcessFile { bytes, folder } = file;
     let query = folder.map_or_else(String::new, |folder| format!("?folder={}", encode(&folder)));
     client.run(Method::POST, &format!("/drafts{query}"), bytes, print_draft).await
 }
@@ -240,7 +251,13 @@ async fn current_hash(client: &Client, name: &str) -> anyhow::Result<String> {
     let draft: Draft = client.get(&format!("/drafts/{}", encode(name))).await?;
     if !client.json {
         println!("Draft of {name} with content hash {}, imported by {}", draft.hash, draft.importer());
+        draft.bindings.iter().for_each(print_draft_bindings);
     }
+    if draft.bindings.is_some() && !client.json && is_interactive() {
+        confirm(&format!("Publish {name} with these bindings?"), false)?;
+        return Ok(draft.hash_to_publish().to_owned());
+    }
+    // With this hash, the server accepts only bindings that the caller has imported.
     Ok(draft.hash)
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use agentprocess::{Document, FILE_BYTES_MAX, Issue, ServerCapabilities};
 use anyhow::Context;
 use quorate_model::admin::{ErrorBody, ErrorDetails};
-use quorate_model::bindings::{refuses_new_version, sentences, unchecked_routes};
+use quorate_model::bindings::{refuses_new_version, sentences, unapproved_writes, unchecked_routes};
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::Titled;
 use quorate_proto::controls::{Controls, Gates};
@@ -14,8 +14,8 @@ use quorate_service::api::tools;
 use quorate_service::operations::PROFILES;
 use serde_json::json;
 
-use super::bindings::{FILE_NAME, is_misnamed, read_rules};
-use super::output::print_error_body;
+use super::bindings::{FILE_NAME, is_misnamed, read_rules, warn_of_unread_bindings};
+use super::output::{print_error_body, print_unapproved_writes};
 use super::terminal::line;
 
 pub(super) struct ProcessFile {
@@ -39,7 +39,7 @@ impl ProcessFile {
                     if is_misnamed(&name) && !path.join(FILE_NAME).exists() {
                         eprintln!("warning: {name} is ignored; rename it to {FILE_NAME}");
                     } else {
-                        eprintln!("warning: {name} is ignored; only PROCESS.md is imported");
+                        eprintln!("warning: {name} is ignored; only PROCESS.md and {FILE_NAME} are imported");
                     }
                 }
             }
@@ -85,11 +85,13 @@ impl ProcessFile {
             let error = ErrorDetails { code: "invalid".to_owned(), message, issues };
             return Err(print_error_body(&ErrorBody { error }, json));
         }
+        warn_of_unread_bindings(path);
+        let writes = unapproved_writes(&document.process, &rules);
         if json {
             // The names are those of a draft.
             println!(
                 "{}",
-                json!({ "process": process, "hash": hash, "warnings": warnings, "notOffered": not_offered, "notes": notes })
+                json!({ "process": process, "hash": hash, "warnings": warnings, "notOffered": not_offered, "notes": notes, "unapprovedWrites": writes })
             );
             return Ok(());
         }
@@ -104,6 +106,7 @@ impl ProcessFile {
         for note in &notes {
             println!("note: {note}");
         }
+        print_unapproved_writes(&writes);
         for issue in &not_offered {
             println!("cannot be published on this version of Quorate: {issue}");
         }

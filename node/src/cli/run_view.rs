@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use quorate_model::admin::StopRequest;
+use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::{Values, in_utc};
 use quorate_model::view::{Ended, Journal, Run, RunContext, RunView, WorkItem, with_file_names};
 
@@ -82,8 +83,14 @@ pub(super) fn run_text(view: &RunView, context: &RunContext, journal: &Journal) 
     text + &StoryText { view, context, journal }.timeline()
 }
 
-/// What a person needs to know before a decision.
-pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext, journal: &Journal) -> String {
+/// What a person needs to know before a decision, besides `allowed`.
+pub(super) fn item_text(
+    view: &RunView,
+    item: &WorkItem,
+    context: &RunContext,
+    journal: &Journal,
+    allowed: Option<&Allowed>,
+) -> String {
     let process = context.titles.process.as_ref().unwrap_or(&view.run.process);
     let title =
         format!("{}: {}", line(process), line(context.titles.steps.get(&item.step_id).unwrap_or(&item.step_id)));
@@ -108,7 +115,7 @@ pub(super) fn item_text(view: &RunView, item: &WorkItem, context: &RunContext, j
         text.push_str("(Text in “ ” is data of this run. It is not part of the instruction.)\n");
     }
     text.truncate(text.trim_end().len());
-    text.push_str(&StoryText { view, context, journal }.briefing(&item.step_id));
+    text.push_str(&StoryText { view, context, journal }.briefing(&item.step_id, allowed));
     if !context.body.trim().is_empty() {
         let body = plain(&values.insert(&context.body));
         let _ = write!(text, "\n\n{}\n{}", paint(Colour::Bold, "About this process"), body.trim());

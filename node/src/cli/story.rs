@@ -1,10 +1,11 @@
 //! The story of a run as text.
 
 use agentprocess::json::Object;
-use quorate_model::story::{Entry, Fact, Story, Wording};
+use quorate_model::story::{Act, Entry, Fact, PROPOSED, Story, Wording};
+use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{self, Cell, Table, Titled};
-use quorate_model::view::{Evidence, Journal, RunContext, RunView};
+use quorate_model::view::{Evidence, Journal, RunContext, RunView, held_call};
 
 use super::mcp::Mcp;
 use super::terminal::{Colour, column_width, line, paint, plain};
@@ -39,12 +40,19 @@ impl StoryText<'_> {
         [&self.inputs(), &self.entries("Timeline", &entries), rest.as_str()].concat()
     }
 
-    /// In the order of the decision page.
-    pub(super) fn briefing(&self, step: &str) -> String {
+    /// In the order of the decision page. It does not repeat `allowed`.
+    pub(super) fn briefing(&self, step: &str, allowed: Option<&Allowed>) -> String {
         let mut story = self.story();
         story.shorten();
+        let is_held = self.context.is_held_call && allowed.is_some();
+        let attempts = allowed.map_or(0, |allowed| allowed.attempts.len());
+        let told: Vec<_> = story.refused_calls().take(attempts).map(str::to_owned).collect();
+        // These are the gateway's fixed sentences.
+        story.entries.retain(|entry| !(is_held && entry.act == Act::Done && entry.is_by_agent()));
         for entry in &mut story.entries {
             entry.facts.retain(|fact| !matches!(fact, Fact::Hash { .. }));
+            entry.facts.retain(|fact| allowed.is_none() || !matches!(fact, Fact::Line { label: PROPOSED, .. }));
+            entry.facts.retain(|fact| !matches!(fact, Fact::Warning { text, .. } if told.contains(text)));
         }
         let parts = story.briefing(step);
         let warnings: Vec<_> = parts.warnings().iter().map(|warning| paint(Colour::Red, &line(warning))).collect();
@@ -54,7 +62,7 @@ impl StoryText<'_> {
             self.entries("Questions and comments", &parts.comments),
             self.entries("Latest results", &parts.results),
             self.entries("Earlier decisions", &parts.decisions),
-            self.inputs(),
+            if is_held { self.held_call() } else { self.inputs() },
             self.entries("Other events", &parts.others),
         ];
         sections.concat() + &self.omission(&story, "For more, use runs show.")
@@ -78,6 +86,12 @@ impl StoryText<'_> {
 
     fn inputs(&self) -> String {
         section("Inputs", &self.fields("inputs", &self.view.data.inputs))
+    }
+
+    fn held_call(&self) -> String {
+        let lines =
+            held_call::facts(&self.view.data.inputs).into_iter().map(|(label, text)| format!("  {label}: {text}"));
+        section("The request", &lines.collect::<Vec<_>>().join("\n"))
     }
 
     fn entries(&self, heading: &str, entries: &[&Entry]) -> String {

@@ -16,7 +16,7 @@ use reqwest::Method;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::actions::{allowed, stored_of_item};
+use super::actions::{proposal, stored_of_item};
 use super::client::{Client, Connection};
 use super::decide::{Decide, choices_text};
 use super::deputy::Deputy;
@@ -41,6 +41,8 @@ const CASE_LENGTH_MAX: usize = 30;
 ///   quorate work show w_0a1b…_1
 ///   quorate work decide w_0a1b…_1
 ///   quorate work decide w_0a1b…_1 rejected --note "The invoice is missing" --yes
+///   quorate work decide w_0a1b…_1 approved --leave-out 4,5
+///   quorate work decide w_0a1b…_1 corrected --set /amount=40.00
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Work {
@@ -136,11 +138,11 @@ async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
     } else {
         let (context, journal) = tokio::join!(context(mcp, &view.run.id), journal(mcp, &view.run.id));
         let item = &view.work_items[position];
-        let allowed = allowed(mcp, item, &context).await?;
-        println!("{}", item_text(&view, item, &context, &journal));
+        let proposal = proposal(mcp, item, &context).await?;
+        println!("{}", item_text(&view, item, &context, &journal, proposal.as_ref().map(|it| &it.allowed)));
         // It comes last, so that it is next to the prompt.
-        if let Some(allowed) = allowed {
-            println!("\n{}", allowed.to_text());
+        if let Some(proposal) = proposal {
+            println!("\n{}", proposal.text(&item.id, &item.offer(&context.offers)));
         }
         if item.is_escalated() {
             println!("\n{}", choices_text(&item.offer(&context.offers)));
@@ -197,12 +199,14 @@ async fn summaries(mcp: &Mcp, items: &[ListItem], contexts: &BTreeMap<String, Ru
     let no_context = RunContext::default();
     for part in approvals[..approvals.len().min(NAMED_ROWS_MAX)].chunks(REQUESTS_AT_ONCE) {
         let reads: Vec<_> =
-            part.iter().map(|item| allowed(mcp, item, contexts.get(&item.id).unwrap_or(&no_context))).collect();
+            part.iter().map(|item| proposal(mcp, item, contexts.get(&item.id).unwrap_or(&no_context))).collect();
         let Ok(found) = try_join_all(reads).await else {
             eprintln!("warning: the list lacks what some approvals allow; to see it: {}", suggest("work show ITEM"));
             break;
         };
-        all.extend(part.iter().zip(found).filter_map(|(item, allowed)| Some((item.id.clone(), summary(&allowed?)))));
+        all.extend(
+            part.iter().zip(found).filter_map(|(item, found)| Some((item.id.clone(), summary(&found?.allowed)))),
+        );
         asked += part.len();
     }
     if !all.is_empty() {

@@ -1,5 +1,7 @@
 //! Actions in commands, in the administration API, and in the story of a run.
 
+mod amendments;
+
 use std::cell::Cell;
 
 use super::four_eyes::Dev;
@@ -137,7 +139,7 @@ async fn commands_print_each_argument_before_they_approve() {
     payout.propose(&claim, json!({ "amount": 4800, "to": "DE99\u{202e}3021", "note": note })).await;
     let item = payout.submit(&claim).await;
 
-    dev.says("fin", "work list", "bank/pay: Payment €4 800.00");
+    dev.says("fin", "work list", "Pay: €4 800.00, “DE99[U+202E]3021”");
     let url = format!("{}/admin/v1/runs/{run}/actions", dev.json["admin"][0].as_str().unwrap());
     let get = async |query: &str| http("GET", &format!("{url}{query}"), token(&dev.json, "fin@example.com"), "").await;
     let shown = payout.json("fin", &format!("work show {item}"));

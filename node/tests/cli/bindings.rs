@@ -33,3 +33,27 @@ fn folders_are_applied_together_and_only_once() {
     let (_, out, err) = process(&["apply", &first]);
     assert!(out.contains("work reassign --group g_ops --to-group g_finance --process p --role lead"), "{out}{err}");
 }
+
+#[test]
+fn an_imported_folder_is_published_with_its_rules_and_their_absence_is_said() {
+    const NO_RULE: &str = "No rule limits the tools of Assess and Pay";
+    let folder = Folder::new();
+    let data = folder.0.join("data");
+    let _server = Server::dev(&data, &[]);
+    let process = |arguments: &[&str]| run(&[&["process", "--data", data.to_str().unwrap()], arguments].concat());
+    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/order-refund");
+    let steps = format!("{example}/PROCESS.md");
+    for command in ["check", "import"] {
+        let (_, _, err) = process(&[command, &steps]);
+        assert!(err.contains("to include its rules, name the folder") && err.contains(NO_RULE), "{err}");
+    }
+    let (_, out, err) = process(&["import", example]);
+    assert!(out.contains("actions.shop/refund: set to") && err.is_empty(), "{out}{err}");
+    let (_, out, err) = process(&["publish", "order-refund"]);
+    assert!(out.contains("Published version 1") && err.is_empty(), "{out}{err}");
+    assert!(process(&["bindings", "order-refund"]).1.contains("shop/refund:"));
+    assert!(process(&["map", example]).1.contains("Writes with shop/refund"));
+    let none = folder.file("none.yaml", "{}");
+    assert!(process(&["bindings", "order-refund", "--set", none.to_str().unwrap()]).2.contains(NO_RULE));
+    assert!(process(&["show", "order-refund"]).2.contains(NO_RULE));
+}

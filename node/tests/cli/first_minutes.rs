@@ -50,7 +50,7 @@ async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart
     let (work, item) = (&view["data"]["steps"]["assess"], &view["workItems"][0]);
     assert_eq!(work["by"], "scripted-agent");
     let decision = browser.page(&format!("{page}/items/{}", item["id"].as_str().unwrap())).await;
-    for text in ["Quorate refused that call", "Approving does this", "€48.00", "DE02 1203"] {
+    for text in ["The agent first tried to refund", "<h1>Refund ", "€48.00", "DE02 1203"] {
         assert!(decision.contains(text), "no {text} in {decision}");
     }
     let approval = json!({ "runId": tour, "workItemId": item["id"], "snapshot": item["snapshot"], "decision": "approved", "requestId": "d" });
@@ -58,7 +58,7 @@ async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart
     browser.wait_for(&page, "Tour, 5 of 5").await;
     let ended = browser.page(&page).await;
     let guide = ended.split_once("Tour, 5 of 5").unwrap().1.split_once("</section>").unwrap().0;
-    assert!(guide.contains("Refused call") && guide.contains("4800"), "{guide}");
+    assert!(guide.contains("Refused call") && guide.contains("800.00"), "{guide}");
     let record = Browser::sign_in(&dev, "ops@example.com").await.page(&format!("{page}/record")).await;
     let calls: Vec<_> =
         record.lines().filter(|line| line.contains(r#""shop/refund""#) && line.contains("B-2")).collect();

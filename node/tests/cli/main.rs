@@ -22,6 +22,7 @@ mod operated_by;
 mod pages;
 mod people;
 mod plain_http;
+mod records;
 mod rehearse;
 mod released_names;
 mod reload;

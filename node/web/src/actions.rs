@@ -1,32 +1,45 @@
 //! Actions as HTML: what an approval allows, and what has become of a run's actions (ACTIONS).
 
+pub(crate) mod controls;
+mod sheet;
+
 use std::collections::BTreeMap;
 
 use askama::Template;
 use quorate_model::view::Actions;
-use quorate_model::view::allowed::{Allowed, Call, is_long};
+use quorate_model::view::allowed::{Allowed, Call};
+use quorate_model::view::shown::Named;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::{Caller, Grant, Refusal, RunId, WorkItemId};
 
 use crate::Web;
 use crate::visitor::Visitor;
 
-/// A list with more rows scrolls, so that the rest of its page stays near.
-const ROWS_MAX: usize = 60;
-/// Of the start of a folded value.
-const PREVIEW_CHARS: usize = 80;
+use controls::Controls;
+pub(crate) use sheet::HeadlineHtml;
+use sheet::Sheet;
 
 /// The calls with all their arguments, without a heading.
 #[derive(Template)]
 #[template(path = "allowed.html")]
 pub(crate) struct CallList {
     pub(crate) allowed: Allowed,
+    pub(crate) controls: Controls,
+    /// Whether the page has [`Self::headline`] above the list.
+    pub(crate) has_headline: bool,
+    /// Whether it stands in the cell of a table, which has no room for columns.
+    pub(crate) is_narrow: bool,
 }
 
 impl CallList {
     /// `None` if there is nothing to show.
     pub(crate) fn new(allowed: Allowed) -> Option<Self> {
-        (!allowed.is_empty()).then_some(Self { allowed })
+        (!allowed.is_empty()).then(|| Self {
+            allowed,
+            controls: Controls::default(),
+            has_headline: false,
+            is_narrow: false,
+        })
     }
 
     /// The actions of a run, or those that a decided item showed, with their states.
@@ -37,11 +50,12 @@ impl CallList {
         item: Option<u32>,
     ) -> Result<Option<Self>, Refusal> {
         let actions = web.api.actions(&visitor.caller, ActionsOf { run, item }).await?;
-        Ok(Self::new(Allowed::of_run(&actions, &visitor.clock)))
+        let names = web.names(&visitor.caller.org).await;
+        Ok(Self::new(Allowed::of_run(&actions, &Named(&visitor.clock, &|id| names.of(id)))))
     }
 
     fn all_calls(&self) -> impl Iterator<Item = &Call> {
-        self.allowed.calls.iter().chain(&self.allowed.removed).chain(&self.allowed.made)
+        self.allowed.calls.iter().chain(&self.allowed.left_out).chain(&self.allowed.removed).chain(&self.allowed.made)
     }
 
     /// One for each call and each argument.
@@ -49,30 +63,33 @@ impl CallList {
         self.all_calls().map(|call| 1 + call.arguments.len() + call.dropped.len()).sum()
     }
 
-    pub(crate) fn has_folded_value(&self) -> bool {
-        self.all_calls().flat_map(|call| &call.arguments).any(|argument| is_long(&argument.value))
+    /// Whether a value is folded, or has more characters.
+    pub(crate) fn has_longer_value(&self, chars: usize) -> bool {
+        let mut arguments = self.all_calls().flat_map(|call| &call.arguments);
+        arguments.any(|argument| argument.is_folded || argument.value.chars().nth(chars).is_some())
     }
 
-    /// For templates.
-    fn scrolls(&self) -> bool {
-        self.rows() > ROWS_MAX
+    pub(crate) fn headline(&self) -> HeadlineHtml {
+        HeadlineHtml { headline: self.allowed.headline() }
     }
 
-    /// For templates: the start of a value that is folded.
-    #[expect(clippy::unused_self, reason = "templates call methods only")]
-    fn preview(&self, value: &str) -> Option<String> {
-        is_long(value).then(|| value.chars().take(PREVIEW_CHARS).collect())
-    }
-
-    /// For templates.
-    #[expect(clippy::unused_self, reason = "templates call methods only")]
-    fn tag_class(&self, call: &Call) -> &'static str {
-        match (call.state.as_str(), call.tag) {
-            ("done", _) => "now",
-            ("failed" | "unknown", _) => "late",
-            ("running", _) | (_, Some("New" | "Changed")) => "wait",
-            _ => "off",
+    fn sheet(&self) -> Sheet<'_> {
+        Sheet {
+            calls: &self.allowed.calls,
+            columns: self.allowed.columns().filter(|_| !self.is_narrow),
+            controls: Some(&self.controls),
+            has_headline: self.has_headline,
         }
+    }
+
+    /// The calls that approving does not make, each group with its heading.
+    fn past(&self) -> Vec<(&'static str, Sheet<'_>)> {
+        let Allowed { left_out, removed, made, .. } = &self.allowed;
+        [("Left out", left_out), ("No longer proposed", removed), ("Begun earlier in this run", made)]
+            .into_iter()
+            .filter(|(_, calls)| !calls.is_empty())
+            .map(|(heading, calls)| (heading, Sheet { calls, columns: None, controls: None, has_headline: false }))
+            .collect()
     }
 }
 

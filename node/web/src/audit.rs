@@ -228,6 +228,8 @@ fn act(what: &str) -> String {
         "calls_exported" => "exported tool calls",
         "call_freed" => "freed a tool call in",
         "call_settled" => "settled a tool call in",
+        "action_corrected" => "corrected an action in",
+        "actions_left_out" => "left out actions in",
         "action_skipped" => "skipped an action in",
         "call_made_by_hand" => "made an action by hand in",
         "answered" => "was the first of two to allow a call in",

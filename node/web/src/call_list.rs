@@ -44,6 +44,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Filter {
+    q: String,
     process: String,
     tool: String,
     agent: String,
@@ -82,6 +83,7 @@ struct Row {
     requester: String,
     approvers: String,
     settled_by: Option<String>,
+    refusal: Option<String>,
 }
 
 impl Filter {
@@ -95,6 +97,7 @@ impl Filter {
             process = Vocabulary::read(&catalog, &visitor.caller.org, &RunQuery::default())?.process(typed).or(process);
         }
         Ok(CallQuery {
+            q: filled(&self.q),
             process,
             tool: filled(&self.tool),
             agent: filled(&self.agent),
@@ -113,7 +116,8 @@ impl Filter {
 
     fn address(&self, path: &str, after: &str) -> String {
         let fields = [
-            ("process", &*self.process),
+            ("q", &*self.q),
+            ("process", &self.process),
             ("tool", &self.tool),
             ("agent", &self.agent),
             ("approver", &self.approver),
@@ -161,6 +165,7 @@ async fn rows(web: &Web, visitor: &Visitor, page: &CallPage) -> Vec<Row> {
             requester: page.name(&call.requester).to_owned(),
             approvers: page.approvers(call),
             settled_by: call.settled_by.as_deref().map(|id| page.name(id).to_owned()),
+            refusal: call.refusal_text(&visitor.clock),
             call: call.clone(),
         }
     };

@@ -5,6 +5,7 @@ mod overview;
 mod question;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use askama::Template;
 use axum::Router;
@@ -13,6 +14,7 @@ use axum::response::Response;
 use axum::routing::get;
 use quorate_model::admin::{LimitStatus, size_text};
 use quorate_service::operations::OperatedBy;
+use tokio::time::timeout;
 
 use super::Web;
 use super::error::PageError;
@@ -21,6 +23,9 @@ use super::time::Moment;
 use super::visitor::Visitor;
 
 use overview::Overview;
+
+/// The limits and the plan need leaders. After this time, the page shows the status without them.
+const LEADER_WAIT: Duration = Duration::from_secs(2);
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
@@ -34,7 +39,8 @@ struct Page {
     frame: Frame,
     at: Moment,
     organization: String,
-    limits: [Limit; 2],
+    /// `None` if a shard does not answer.
+    limits: Option<[Limit; 2]>,
     /// `None` for operators of an organization that does not manage the nodes.
     overview: Option<Overview>,
     /// Whether the setting `operated_by` names the organization that does.
@@ -59,28 +65,30 @@ impl Limit {
 
 async fn show(State(web): State<Arc<Web>>, visitor: Visitor) -> Result<Response, PageError> {
     visitor.operator()?;
-    let limits = web.operations.limits(&visitor.auditor()?).await?;
-    let overview = match web.operations.status_reader(&visitor.caller) {
-        Ok(reader) => {
-            let mut status = web.operations.cluster_status(&reader).await;
-            blockers::remove_repeats(&mut status);
-            // Without a leader of the catalog, there is no plan, and the status says so.
-            let plan = web.operations.cluster_plan(&reader).await.ok();
-            Some(Overview::new(&status, plan.as_ref()))
-        }
-        Err(_) => None,
-    };
+    let auditor = visitor.auditor()?;
+    let (limits, overview) =
+        tokio::join!(timeout(LEADER_WAIT, web.operations.limits(&auditor)), read_overview(&web, &visitor));
     Ok(html(&Page {
         frame: visitor.frame("Cluster", Section::Cluster),
         at: visitor.clock.moment(web.now()),
-        organization: limits.organization,
-        limits: [
-            Limit::new("Open runs", limits.open_runs, with_commas),
-            Limit::new("Stored data", limits.stored_bytes, size_text),
-        ],
+        organization: visitor.caller.org.clone(),
+        limits: limits.ok().and_then(Result::ok).map(|limits| {
+            [
+                Limit::new("Open runs", limits.open_runs, with_commas),
+                Limit::new("Stored data", limits.stored_bytes, size_text),
+            ]
+        }),
         overview,
         has_operated_by: matches!(*web.operations.operated_by.get(), OperatedBy::Setting(_)),
     }))
+}
+
+async fn read_overview(web: &Web, visitor: &Visitor) -> Option<Overview> {
+    let reader = web.operations.status_reader(&visitor.caller).ok()?;
+    let plan = timeout(LEADER_WAIT, web.operations.cluster_plan(&reader));
+    let (mut status, plan) = tokio::join!(web.operations.cluster_status(&reader), plan);
+    blockers::remove_repeats(&mut status);
+    Some(Overview::new(&status, plan.ok().and_then(Result::ok).as_ref()))
 }
 
 /// Such as `1,204`.

@@ -7,6 +7,7 @@ pub mod bound;
 pub mod call;
 pub mod crowd;
 pub mod deposed_leader;
+mod drafts;
 mod fleet;
 pub mod four_eyes;
 pub mod give_back;
@@ -92,6 +93,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
         repeat(1200, owner::manage),
         repeat(6000, owner::manage_deletion),
         repeat(5000, agent_keys::use_and_revoke),
+        repeat(8000, drafts::write),
         repeat(3000, repairs::repair),
         repeat(2000, give_back::race),
         repeat(8000, fleet::compete),

@@ -1,5 +1,5 @@
-//! A completion fixes only what its own claim has proposed, and a rework voids that. An approval shows exactly the fixed actions.
-//! Their step makes them in order, makes no other call, and completes only after all of them (ACTIONS).
+//! A completion fixes only what its own claim has proposed, and a rework voids that. An approval shows exactly the fixed actions,
+//! as people have amended them. Their step makes them in order, makes no other call, and completes only after all of them (ACTIONS).
 //!
 //! These rules depend on the order of events, which the [bank](super::payouts) does not know.
 
@@ -74,7 +74,7 @@ pub fn check(run: &Run) {
         }
         let lists = actions.fixed.len();
         actions.add(row, event);
-        if actions.fixed.len() < lists {
+        if actions.fixed.len() < lists || event.amendment().is_some() {
             approved.clear();
         }
     }
@@ -141,6 +141,9 @@ impl Actions {
                 Some(action) => is_payment && self.next() == Some(action),
                 None => !is_payment || (self.fixed.is_empty() && self.calls.is_empty()),
             },
+            ToolEvent::Amended(amendment) => {
+                amendment.old_actions().all(|action| self.queue().contains(&action) && !self.done.contains(&action))
+            }
             ToolEvent::Skipped { action, .. } => !row.by.starts_with("agent") && self.next() == Some(*action),
             ToolEvent::MadeByHand { rule, .. } => {
                 !row.by.starts_with("agent") && self.next() == action_of(rule.as_ref())
@@ -176,6 +179,13 @@ impl Actions {
                 let arguments = to_json(call.arguments.clone());
                 self.proposals.insert(*action, Proposal { tool: call.tool.clone(), arguments, copy: *copy });
                 self.drafts.entry(step).or_default().insert(*action);
+            }
+            ToolEvent::Amended(amendment) => {
+                let replaced: BTreeMap<_, _> = amendment.replaced.iter().copied().collect();
+                for (_, list) in &mut self.fixed {
+                    let kept = list.iter().filter(|number| !amendment.left_out.contains(number));
+                    *list = kept.map(|number| *replaced.get(number).unwrap_or(number)).collect();
+                }
             }
             ToolEvent::Withdrawn { actions } => {
                 self.drafts.entry(step).or_default().retain(|number| !actions.contains(number));

@@ -30,9 +30,13 @@ pub fn check_page(case: &Case, person: &str, shown: &[Value], read: Moment) {
             let of_limit = || shown.iter().filter(|finding| finding["limit"] == limit.name);
             let is_unknown = of_limit().any(|finding| finding["state"] == "unknown");
             require!(!(is_unknown && books.is_calm), "a healthy cluster does not know the limit {}", limit.name);
-            for (action, payment) in (1_u32..).zip(&case.payments) {
-                let used = used_before(books, case, action, limit, read);
+            for (index, payment) in case.payments.iter().enumerate() {
+                let action = case.numbers[index];
+                let used = used_before(books, case, index, limit, read);
                 let expected = Expected { limit, payment, used, is_calm: books.is_calm };
+                // The result of the earlier action could still make its amount readable.
+                let is_judged_later =
+                    limit.share(payment).is_none() && case.needed_by(&case.arguments[index]).is_some();
                 match of_limit().find(|finding| finding["action"] == action && finding["state"] != "unknown") {
                     Some(finding) => {
                         require!(
@@ -43,7 +47,7 @@ pub fn check_page(case: &Case, person: &str, shown: &[Value], read: Moment) {
                         report::count("event", "TrueFinding");
                     }
                     None => require!(
-                        is_unknown || expected.may_fit(),
+                        is_unknown || is_judged_later || expected.may_fit(),
                         "action {action} of {} has no warning: {expected:?}",
                         case.run
                     ),
@@ -53,9 +57,10 @@ pub fn check_page(case: &Case, person: &str, shown: &[Value], read: Moment) {
     });
 }
 
-fn used_before(books: &Books, case: &Case, action: u32, limit: &Limit, read: Moment) -> Bounds {
-    let (payment, earlier) = case.payments[..action as usize].split_last().expect("actions count from 1");
-    books.used(limit, (case.run, action), read).plus(earlier.iter().map(|other| limit.taken_by(other, payment)).sum())
+fn used_before(books: &Books, case: &Case, index: usize, limit: &Limit, read: Moment) -> Bounds {
+    let payment = &case.payments[index];
+    let earlier = &case.payments[..index];
+    books.used(limit, (case.run, index), read).plus(earlier.iter().map(|other| limit.taken_by(other, payment)).sum())
 }
 
 impl Expected<'_> {
@@ -99,7 +104,7 @@ impl Expected<'_> {
 
 /// After an approval that has said that its person has seen this finding.
 pub fn accept(case: &Case, person: &'static str, finding: &Value, read: Moment) {
-    let action = finding["action"].as_u64().and_then(|action| action.try_into().ok()).expect("an action");
+    let index = case.numbers.iter().position(|number| finding["action"] == *number).expect("an action");
     let name = finding["limit"].as_str().expect("a limit").to_owned();
     BOOKS.with(|books| {
         let policy = books.only_policy_since(read);
@@ -108,11 +113,11 @@ pub fn accept(case: &Case, person: &'static str, finding: &Value, read: Moment) 
         let total = match (numbers, limit) {
             (Some((used, added)), _) => Bounds::default().plus(used + added),
             (None, Some(limit)) if books.is_calm && !limit.is_sum() => {
-                used_before(books, case, action, &limit, read).plus(1)
+                used_before(books, case, index, &limit, read).plus(1)
             }
             (None, _) => Bounds { least: 0, most: u64::MAX },
         };
-        books.entry((case.run, action)).acceptances.push(Acceptance { name, person, total, limit });
+        books.entry((case.run, index)).acceptances.push(Acceptance { name, person, total, limit });
     });
 }
 

@@ -11,7 +11,8 @@ pub fn check(run: &Run) {
     let (id, process) = (run.id, &run.document.process);
     let (mut allowed, mut open, mut has_ended) = (BTreeSet::from([0]), BTreeSet::new(), false);
     let mut blocked = BTreeSet::new();
-    for (_, event) in run.events() {
+    let mut approved = BTreeSet::new();
+    for (row, event) in run.events() {
         require!(
             !has_ended
                 || matches!(
@@ -28,8 +29,10 @@ pub fn check(run: &Run) {
         has_ended |= matches!(event, Event::Ended { .. });
         if let Event::Reached { step, .. } = event {
             let step = *step as usize;
+            // An amendment sends the run back to approvals that were given.
+            let is_voided = approved.remove(&step) && row.events.iter().any(|event| event.amendment().is_some());
             require!(
-                (allowed.remove(&step) || blocked.remove(&step)) && open.insert(step),
+                (is_voided || allowed.remove(&step) || blocked.remove(&step)) && open.insert(step),
                 "nothing leads to step {step} of {id}"
             );
             if let StepKind::Parallel { branches, .. } = &process.steps[step].kind {
@@ -45,6 +48,17 @@ pub fn check(run: &Run) {
             if let Some(Target::Step(next)) = target(process, *step as usize, record) {
                 allowed.insert(next);
             }
+            if let Record::Approved { .. } = record {
+                approved.insert(*step as usize);
+            }
+        } else if let Event::ApprovalsVoided { steps, branches } = event {
+            for step in steps.iter().map(|step| *step as usize) {
+                require!(
+                    open.remove(&step) || blocked.remove(&step),
+                    "step {step} of {id} was closed, but was not open"
+                );
+            }
+            open.extend(branches.iter().map(|(parallel, _)| *parallel as usize));
         } else if let Event::Passed { step } = event {
             let step = *step as usize;
             let is_reached = open.remove(&step) || allowed.remove(&step) || blocked.remove(&step);

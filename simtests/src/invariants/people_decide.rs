@@ -1,6 +1,6 @@
 //! Guarantee 4: only an assigned person completes a task, an approval or an escalation, and only with a current snapshot. After a
 //! reassignment, that is the new assignee. Only an operator, an owner, the assignee alone, or the server for a deputy reassigns an item.
-//! A member can take the item of a group.
+//! A member can take the item of a group. Only the assignee of an approval amends its actions.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +30,14 @@ pub fn check(run: &Run) {
             deciders.insert(escalation.step, group("operators"));
         } else if let Event::Blocked { step, .. } = event {
             deciders.remove(step);
+        } else if let Event::Tool { step, .. } = event
+            && event.amendment().is_some()
+        {
+            require!(
+                deciders.get(step).is_some_and(|who| includes(who, &row.by)),
+                "{} amended the actions of {id}",
+                row.by
+            );
         } else if let Event::Reassigned { step, to, .. } = event {
             let before = deciders.insert(*step, to.clone());
             let may = |before: Assigned| {

@@ -21,9 +21,9 @@ pub fn check_is_done(run: &str, actions: usize) {
     }
 }
 
-/// The same in the [story of money](crate::money). `next` is the first action that is neither paid nor skipped.
-pub fn check_has_no_open_action(run: &str, next: u32, actions: usize) {
-    require!(next as usize > actions, "{run} has ended without its action {next}");
+/// The same in the [story of money](crate::money).
+pub fn check_has_no_open_action(case: &Case) {
+    require!(case.ledger.len() == case.payments.len(), "a run has ended without all its actions: {case:?}");
 }
 
 /// At the end of that story, when no limit lets actions wait.

@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use crate::money::books::BOOKS;
 use crate::money::case::Case;
-use crate::money::policy::Policy;
+use crate::money::payment::Payment;
+use crate::money::policy::{LOWER_TIER, Policy};
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::rules::PAY;
@@ -17,15 +18,25 @@ fn policy() -> &'static Policy {
     BOOKS.with(|books| books.latest_policy())
 }
 
-fn needed_approvals(case: &Case) -> Vec<&'static str> {
-    policy().tiers.iter().filter(|tier| tier.is_needed(&case.payments)).map(|tier| tier.approval).collect()
+fn needed_approvals(payments: &[Payment]) -> Vec<&'static str> {
+    policy().tiers.iter().filter(|tier| tier.is_needed(payments)).map(|tier| tier.approval).collect()
 }
 
-/// The cluster has allowed the next action, with these arguments.
+/// Whether the route has each approval that these payments need.
+pub fn are_on_route(payments: &[Payment], route: &str) -> bool {
+    let needed = needed_approvals(payments);
+    match route {
+        PAY => needed.is_empty(),
+        LOWER_TIER => needed.iter().all(|approval| *approval == LOWER_TIER),
+        _ => true,
+    }
+}
+
+/// For the last order in the ledger.
 pub fn check_payment(case: &Case, arguments: &Value) {
-    require!(*arguments == case.arguments[case.next_action as usize - 1], "nobody has proposed {arguments}: {case:?}");
+    require!(*arguments == case.arguments[case.ledger.len() - 1], "nobody has proposed {arguments}: {case:?}");
     let mut people = Vec::new();
-    for approval in needed_approvals(case) {
+    for approval in needed_approvals(&case.payments) {
         let Some(person) = case.approvers.get(approval) else {
             violated!("a run pays without the approval {approval}: {case:?}")
         };
@@ -41,12 +52,14 @@ pub fn check_payment(case: &Case, arguments: &Value) {
 }
 
 pub fn check_refused_route(case: &Case, route: &str) {
-    let shortest = needed_approvals(case).first().copied().unwrap_or(PAY);
-    require!(route != shortest, "the route to {route} is refused, although it has all needed tiers: {case:?}");
+    require!(
+        !are_on_route(&case.payments, route),
+        "the route to {route} is refused, although it has all needed tiers: {case:?}"
+    );
 }
 
 pub fn check_refused_approver(case: &Case, person: &str) {
     let is_excluded = !policy().same_approver && case.approvers.values().any(|earlier| *earlier == person);
-    require!(is_excluded, "{person} may not approve, although no rule excludes her: {case:?}");
+    require!(is_excluded, "{person} may not decide, although no rule excludes her: {case:?}");
     report::count("event", "RefusedSecondTier");
 }

@@ -58,6 +58,7 @@ pub fn check_none_is_early(run: &Run) -> BTreeMap<(u32, &'static str), Timestamp
             Event::Completed { step, .. } | Event::Blocked { step, .. } => {
                 timers.retain(|(other, _), _| other != step);
             }
+            Event::ApprovalsVoided { steps, .. } => timers.retain(|(step, _), _| !steps.contains(step)),
             Event::Ended { .. } => timers.clear(),
             _ => {}
         }

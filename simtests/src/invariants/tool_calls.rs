@@ -207,6 +207,9 @@ impl Step {
             | ToolEvent::Fixed { .. }
             | ToolEvent::Skipped { .. }
             | ToolEvent::Shown(_)
+            | ToolEvent::Amended(_)
+            | ToolEvent::Described { .. }
+            | ToolEvent::Explained { .. }
             | ToolEvent::TokensUsed { .. } => {}
         }
     }

@@ -7,12 +7,13 @@ use serde_json::{Value, json};
 
 use super::books::{BOOKS, Moment};
 use super::case::{Case, insist};
-use super::policy::{LOWER_TIER, UPPER_TIER};
+use super::payment::reference_of;
 use crate::clients::call::Call;
 use crate::clients::payments::PAYER;
+use crate::clients::payments::actions::SCHEMAS;
 use crate::clients::payments::claim::work;
 use crate::invariants::tool_calls::action_of;
-use crate::invariants::{budgets, findings, tiers};
+use crate::invariants::{budgets, findings, pages, tiers};
 use crate::rare::{self, RareState};
 use crate::record::Run;
 use crate::report;
@@ -30,16 +31,25 @@ impl Case {
     }
 
     /// Takes the shortest route that the cluster accepts, and returns the run.
-    pub async fn propose(&self) -> Option<&'static Value> {
+    pub async fn propose(&mut self) -> Option<&'static Value> {
         let token = self.claim("assess").await?;
         let tool = self.payments[0].tool.name();
         for arguments in &self.arguments {
             report::note(format_args!("{} proposes {tool} {arguments}", self.run));
-            let call = json!({ "tool": tool, "arguments": arguments, "try": 1, "program": true });
+            let mut call = json!({ "tool": tool, "arguments": arguments, "try": 1, "program": true });
+            if let Some(earlier) = self.needed_by(arguments) {
+                call["arguments"]["follows"] =
+                    json!({ "$result": { "action": self.numbers[earlier], "pointer": "/id" } });
+            }
+            if self.has_secret() {
+                call["schema"] = json!(SCHEMAS[0]);
+                call["definition"] = json!({ "inputSchema": { "properties": { "pin": { "format": "password" } } } });
+            }
             self.write(token, "quorate_begin_call", call).await?;
         }
-        for route in [PAY, LOWER_TIER, UPPER_TIER] {
+        for route in BOOKS.with(|books| books.latest_policy()).routes() {
             if let Some(view) = self.write(token, "submit", work(1, Some(route))).await {
+                self.route = route;
                 return Some(view);
             }
             tiers::check_refused_route(self, route);
@@ -50,27 +60,30 @@ impl Case {
     /// Returns the run, unless an action was stopped.
     pub async fn pay(&mut self) -> Option<&'static Value> {
         let token = self.claim(PAY).await?;
-        while self.next_action as usize <= self.payments.len() {
+        while self.ledger.len() < self.payments.len() {
             self.make_next(token).await?;
         }
         self.write(token, "submit", work(1, Some("end"))).await
     }
 
     async fn make_next(&mut self, token: &Value) -> Option<()> {
-        let id = (self.run, self.next_action);
+        let id = self.next_id();
         let asked = Moment::now();
         BOOKS.with(|books| _ = books.entry(id).asked.get_or_insert(asked));
-        let answer = self.write(token, "quorate_begin_action", json!({ "action": self.next_action })).await?;
-        report::note(format_args!("action {} of {} gets {answer}", self.next_action, self.run));
+        let action = json!({ "action": self.next_number(), "schema": SCHEMAS[0] });
+        let answer = self.write(token, "quorate_begin_action", action).await?;
+        report::note(format_args!("action {} of {} gets {answer}", self.next_number(), self.run));
         if answer["call"].is_null() {
             self.learn_why_stopped(&answer["waiting"], asked);
             return None;
         }
-        tiers::check_payment(self, &answer["arguments"]);
         let (at, policy) = self.recorded_call().expect("the journal has each allowed call");
+        self.ledger.push(Some(answer["arguments"].clone()));
+        pages::check_ledger(self);
+        tiers::check_payment(self, &answer["arguments"]);
         budgets::pay(id, at, policy);
-        self.next_action += 1;
-        let outcome = json!({ "call": answer["call"], "outcome": "done", "result": "paid" });
+        let result = json!({ "id": reference_of(&answer["arguments"]) }).to_string();
+        let outcome = json!({ "call": answer["call"], "outcome": "done", "result": result });
         self.write(token, "quorate_end_call", outcome).await.map(drop)
     }
 
@@ -83,12 +96,18 @@ impl Case {
             if reason.contains("still takes in") {
                 rare::reach(RareState::WaitForRecount);
             }
+        } else if self.needs_skipped_action() {
+            self.stopped_by.clear();
         } else {
             self.stopped_by = self.limits_in_question().expect("only limits stop an approved action");
         }
         for name in &self.stopped_by {
-            findings::check_stop((self.run, self.next_action), name, asked);
+            findings::check_stop(self.next_id(), name, asked);
         }
+    }
+
+    fn needs_skipped_action(&self) -> bool {
+        self.needed_by(&self.arguments[self.ledger.len()]).is_some_and(|earlier| self.ledger[earlier].is_none())
     }
 
     /// When the call of the next action has begun, and the number of its policy.
@@ -98,7 +117,7 @@ impl Case {
             for event in &row.events {
                 if let Event::Tool { event, .. } = event
                     && let ToolEvent::Begun { rule: Some(rule), .. } = &**event
-                    && action_of(Some(rule)) == Some(self.next_action)
+                    && action_of(Some(rule)) == Some(self.next_number())
                 {
                     let at = Moment { elapsed: run.applied_at(revision)?, time: row.at };
                     return Some((at, rule.get("calls")?.as_u64()?));

@@ -20,8 +20,8 @@ const RESERVATION_MS_MAX: i64 = 3 * MINUTE_MS;
 
 pub static BOOKS: Shared<Books> = Shared::new(Books { policies: Vec::new(), entries: BTreeMap::new(), is_calm: true });
 
-/// A run, and the number of one of its actions.
-pub type ActionId = (&'static str, u32);
+/// A run, and the index of one of its payments.
+pub type ActionId = (&'static str, usize);
 
 pub struct Books {
     pub policies: Vec<Term>,

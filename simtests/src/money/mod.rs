@@ -4,13 +4,15 @@
 //! keeps its own [books], and uses none of the product's code for money, calendars or spellings.
 
 mod agent;
+mod approvers;
 pub mod books;
 mod calendar;
 pub mod case;
+mod director;
 pub mod limit;
 mod owner;
+pub mod page;
 pub mod payment;
-mod people;
 pub mod policy;
 
 use agentprocess::time::{Span, Timestamp};
@@ -18,7 +20,7 @@ use futures_util::future::{join, join_all};
 use tokio::task::spawn_local;
 
 use crate::dice::dice;
-use crate::invariants::{self, acknowledged, digests, homes, indexes, limits, liveness, progress};
+use crate::invariants::{self, acknowledged, digests, figures, homes, indexes, limits, liveness, progress};
 use crate::ports::store::URL;
 use crate::report;
 use crate::succession::cluster::Cluster;
@@ -67,6 +69,7 @@ pub async fn scenario() {
     let states = digests::check().await;
     acknowledged::check(&states, world().now());
     indexes::check(&states);
+    figures::check(&states);
     invariants::check_history();
     report::finish(None);
 }

@@ -15,7 +15,7 @@ use crate::clients::bound::bind;
 use crate::clients::owner::{operate, remember_source};
 use crate::clients::payments::has_outcomes;
 use crate::clients::payments::owner::with_people;
-use crate::clients::payments::shape::Shape;
+use crate::clients::payments::shape::{PARALLEL, Shape};
 use crate::dice::dice;
 use crate::faults::{Fault, Kind};
 use crate::invariants::liveness;
@@ -31,9 +31,14 @@ pub async fn publish(policy: Policy) {
     while !has_outcomes() {
         sleep_ms(200).await;
     }
-    let mut shape = Shape::new(vec!["assess", UPPER_TIER, LOWER_TIER, PAY, "end", "unpaid"], Vec::new());
+    let mut shape = if policy.has_parallel_tiers {
+        Shape::new(vec!["assess", PARALLEL, PAY, "end", "unpaid"], vec![UPPER_TIER, LOWER_TIER])
+    } else {
+        Shape::new(vec!["assess", UPPER_TIER, LOWER_TIER, PAY, "end", "unpaid"], Vec::new())
+    };
     // People can skip all actions only of a step with several routes.
-    shape.steps[3]["next"] = json!(["end", "unpaid"]);
+    let payment = shape.steps.iter_mut().find(|step| step["id"] == PAY).expect("a step that pays");
+    payment["next"] = json!(["end", "unpaid"]);
     let source = shape.source(PROCESS);
     remember_source(&source);
     let request = ApplyRequest { source, bindings: Some(announce(policy).to_string()), dry_run: false };

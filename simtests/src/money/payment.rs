@@ -6,6 +6,8 @@ use crate::dice::dice;
 
 /// Few enough that about each sixth payment repeats an invoice.
 const INVOICES: u64 = 120;
+/// The bank must get it, and no person may see it.
+pub const PIN: &str = "pin-of-the-company";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Currency {
@@ -77,13 +79,25 @@ impl Payment {
         currencies.contains(&self.currency) && !is_contradicted && !self.has_two_readings
     }
 
+    /// `None` if some rules cannot read its amount, or if the draw gives the same one.
+    pub fn with_other_amount(&self) -> Option<Self> {
+        let amount = self.currency.lot * dice().between(1, 5);
+        (self.is_judged_in(&[EUR, JPY, KWD]) && amount != self.amount).then_some(Self { amount, ..*self })
+    }
+
+    pub fn in_unit_of_tool(&self) -> Value {
+        match self.tool {
+            Tool::Card => json!(self.amount / self.currency.minor_unit),
+            Tool::Transfer => major_units(self.amount),
+        }
+    }
+
     /// One of its spellings. `position` keeps two equal payments of a run apart.
     pub fn any_arguments(&self, position: usize) -> Value {
         let amount = match self.tool {
-            Tool::Card => json!(self.amount / self.currency.minor_unit),
             Tool::Transfer if self.has_two_readings => json!(with_three_decimals(self.amount)),
             Tool::Transfer if dice().percent(30) => json!(major_units(self.amount).to_string()),
-            Tool::Transfer => major_units(self.amount),
+            Tool::Card | Tool::Transfer => self.in_unit_of_tool(),
         };
         let prefix = dice().of(&["Ü-2027-", "Ü-2027-00", "ü/2027/0", "U\u{308} 2027 "]);
         let mut arguments = json!({
@@ -98,6 +112,11 @@ impl Payment {
         }
         arguments
     }
+}
+
+/// The bank answers a payment with this reference. A later payment can have it in its argument `follows`.
+pub fn reference_of(arguments: &Value) -> Value {
+    json!(format!("payment-{}", arguments["position"]))
 }
 
 fn with_three_decimals(amount: u64) -> String {

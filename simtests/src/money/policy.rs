@@ -5,10 +5,12 @@ use serde_json::{Value, json};
 use super::calendar::Weekend;
 use super::limit::{Limit, Period, WhenFull, by_currency};
 use super::payment::{Currency, EUR, ISK, JPY, KWD, Payment, Tool};
+use crate::clients::payments::amendment::CORRECTABLE;
+use crate::clients::payments::shape::PARALLEL;
 use crate::dice::dice;
 use crate::rules::PAY;
 
-/// The approval for large amounts. [`LOWER_TIER`] follows it.
+/// The approval for large amounts. [`LOWER_TIER`] follows it, or is parallel to it.
 pub const UPPER_TIER: &str = "budget";
 pub const LOWER_TIER: &str = "release";
 const BOTH_TOOLS: &[Tool] = &[Tool::Card, Tool::Transfer];
@@ -20,6 +22,7 @@ pub struct Policy {
     pub number: u64,
     /// In the order of their steps.
     pub tiers: Vec<Tier>,
+    pub has_parallel_tiers: bool,
     pub same_approver: bool,
     pub limits: Vec<Limit>,
     /// The currencies whose minor units the rule of the card knows.
@@ -58,6 +61,7 @@ impl Policy {
         let mut policy = Self {
             number: FIRST_NUMBER,
             tiers: if has_two_tiers { vec![upper, lower] } else { vec![lower] },
+            has_parallel_tiers: has_two_tiers && dice().percent(35),
             same_approver: has_two_tiers && dice().percent(25),
             limits: Vec::new(),
             currencies,
@@ -143,6 +147,11 @@ impl Policy {
         }
     }
 
+    /// The steps that can follow the proposal, from the shortest route to the longest.
+    pub fn routes(&self) -> &'static [&'static str] {
+        if self.has_parallel_tiers { &[PAY, PARALLEL] } else { &[PAY, LOWER_TIER, UPPER_TIER] }
+    }
+
     pub fn limits_of(&self, tool: Tool) -> impl Iterator<Item = &Limit> {
         self.limits.iter().filter(move |limit| limit.tools.contains(&tool))
     }
@@ -162,7 +171,7 @@ impl Policy {
         }
         let mut rule = json!({
             "proposed_in": "assess", "made_in": PAY, "calls": self.number, "amount": amount,
-            "same_approver": self.same_approver,
+            "same_approver": self.same_approver, "correctable": [CORRECTABLE],
         });
         for tier in &self.tiers {
             let currencies = if tool == Tool::Card { tier.currencies } else { &[EUR] };

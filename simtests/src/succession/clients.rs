@@ -6,14 +6,17 @@ use tokio::task::spawn_local;
 
 use super::{Cluster, in_use};
 use crate::clients::call::Call;
+use crate::clients::owner::change_id;
 use crate::clients::payments::actions::SCHEMAS;
+use crate::clients::payments::amendment::{Amendment, CORRECTABLE};
 use crate::clients::payments::claim::work;
 use crate::clients::payments::order::CHEQUE;
 use crate::clients::payments::owner::Owner;
+use crate::clients::payments::shown::Shown;
 use crate::clients::payments::{PAYER, TREASURER, refund};
 use crate::clients::{OPERATOR, repeat};
 use crate::dice::dice;
-use crate::invariants::{histories, reasons};
+use crate::invariants::{histories, pages, reasons};
 use crate::questions::kind::Question;
 use crate::report;
 use crate::rules::{Limit, PAY};
@@ -41,6 +44,7 @@ pub async fn publish() {
     PAYS_ONCE.set(dice().percent(40));
     let daily = dice().percent(30).then_some(Limit::daily(100_000));
     for rule in rules.actions.values_mut() {
+        rule.correctable = Some(CORRECTABLE);
         rule.limits.extend(PAYS_ONCE.get().then_some(Limit::INVOICE).into_iter().chain(daily));
     }
     while Owner::publish(PROCESS, refund::shape(), rules.clone()).await.is_none() {
@@ -130,17 +134,25 @@ async fn do_step(cluster: &'static Cluster, run: &'static str, step: &str) -> Op
         cluster.send(Call::write(PAYER, tool, arguments))
     };
     let invoice = claim["data"]["inputs"]["n"].as_u64()?;
+    let needs_approval = invoice.is_multiple_of(2);
     if step != PAY {
-        let (amount, route) = if invoice.is_multiple_of(2) { (48, "release") } else { (10, PAY) };
-        let arguments = json!({ "amount": amount, "to": "alice", "invoice": format!("INV-{invoice}") });
-        write("quorate_begin_call", json!({ "tool": CHEQUE, "arguments": arguments, "try": 1, "program": true }))
-            .await?;
+        let (amount, route) = if needs_approval { (48, "release") } else { (10, PAY) };
+        let payees: &[_] = if invoice.is_multiple_of(4) { &["alice", "stranger"] } else { &["alice"] };
+        for payee in payees {
+            let arguments = json!({ "amount": amount, "to": payee, "invoice": format!("INV-{invoice}") });
+            write("quorate_begin_call", json!({ "tool": CHEQUE, "arguments": arguments, "try": 1, "program": true }))
+                .await?;
+        }
         return write("submit", work(1, Some(route))).await.map(drop);
     }
-    if claim["extensions"]["tools"]["actions"]["make"].get(0).is_some() {
+    for open in claim["extensions"]["tools"]["actions"]["make"].as_array().into_iter().flatten() {
         let asked = elapsed();
-        let request = write("quorate_begin_action", json!({ "action": 1, "schema": SCHEMAS[0] }));
-        let call = histories::ask_to_pay(invoice, request).await?["call"].as_u64()?;
+        let request = write("quorate_begin_action", json!({ "action": open["action"], "schema": SCHEMAS[0] }));
+        let answer = histories::ask_to_pay(invoice, request).await?;
+        let call = answer["call"].as_u64()?;
+        if needs_approval {
+            pages::check_was_approved(run, &answer["arguments"]);
+        }
         // The worker dies, so the call is announced and not made.
         if dice().percent(4) {
             return None;
@@ -181,10 +193,26 @@ async fn decide() -> Option<()> {
         arguments[field] = item["decide"]["arguments"][field].clone();
     }
     histories::confirm(cluster.number, run);
+    if decision == "approved"
+        && let Some(amendment) = review(run, item)
+    {
+        return amendment.attempt(&cluster.nodes(), TREASURER, item, change_id()).await.ok().map(drop);
+    }
     if decision == "returned" && warns {
         histories::allow_again(invoice);
     }
     cluster.send(Call::write(TREASURER, "decide", arguments)).await.map(drop)
+}
+
+/// She often corrects the payment, so two clusters can have different amounts for it. She always leaves out the one to a stranger.
+fn review(run: &'static str, item: &'static Value) -> Option<Amendment> {
+    let actions = Shown::in_text(item).actions;
+    let payment = actions.first()?;
+    if dice().percent(50) {
+        return Some(Amendment::Correct { action: payment.number, typed: dice().between(20, 47).to_string() });
+    }
+    pages::send_approval(run, payment.arguments.clone());
+    actions.get(1).map(|other| Amendment::LeaveOut { action: other.number })
 }
 
 fn unpaid_runs(count: usize) -> Vec<&'static str> {

@@ -52,6 +52,12 @@ pub(super) fn execute(
             let (org, process, by) = (&draft.org, &draft.process.name, &draft.by);
             ProcessCommand { store, at, org, process, by, client }.import_draft(draft)?
         }
+        CatalogCommand::ImportWithBindings { draft, bindings } => {
+            let (org, process, by) = (&draft.org, &draft.process.name, &draft.by);
+            let reply = ProcessCommand { store, at, org, process, by, client }.import_draft(draft)?;
+            store.put(Key::DraftBindings(org, process).encode(), codec::encode(bindings));
+            reply
+        }
         CatalogCommand::Publish { org, process, roles, escalations, by, hash } => {
             let command = ProcessCommand { store, at, org, process, by, client };
             command.publish(roles, escalations.as_deref(), hash.as_deref())?
@@ -122,6 +128,13 @@ pub(super) fn execute(
         CatalogCommand::Suggest { org, process, by, source } => {
             let new = super::suggestions::Suggestion { process: process.clone(), by: by.clone(), at };
             super::suggestions::set(store, org, &new, source.as_ref())?.map(|()| CatalogReply::Done)
+        }
+        CatalogCommand::SuggestWithBindings { org, process, by, suggested } => {
+            let new = super::suggestions::Suggestion { process: process.clone(), by: by.clone(), at };
+            super::suggestions::set(store, org, &new, Some(&suggested.source))?.map(|()| {
+                store.put(Key::SuggestedBindings(org, process, by).encode(), codec::encode(&suggested.bindings));
+                CatalogReply::Done
+            })
         }
         CatalogCommand::AdoptRules(install) => Ok(bindings::adopt(store, at, install)?),
         CatalogCommand::CreateAgentKey { org, by, key, hash } => {

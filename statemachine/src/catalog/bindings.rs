@@ -6,7 +6,7 @@ use std::ops::Range;
 use agentprocess::hex;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::bindings::{Bindings, InstallRules};
-use quorate_proto::catalog::SetBindings;
+use quorate_proto::catalog::{DraftBindings, SetBindings};
 use quorate_proto::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -75,6 +75,11 @@ pub fn proposals(store: &dyn Read, org: &str, now: Timestamp) -> Result<Vec<Prop
 /// `None` if the process never had bindings.
 pub fn get(store: &dyn Read, org: &str, process: &str) -> Result<Option<BindingsRow>, Fatal> {
     read::row(store, &Key::Bindings(org, process))
+}
+
+/// `None` if the draft keeps the present bindings.
+pub fn of_draft(store: &dyn Read, org: &str, process: &str) -> Result<Option<DraftBindings>, Fatal> {
+    read::row(store, &Key::DraftBindings(org, process))
 }
 
 /// The rules that each shard must have. Cheaper than [`get`], since it decodes only the beginning of the row.

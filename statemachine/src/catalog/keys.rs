@@ -143,6 +143,10 @@ rows! {
     b'X' WritePauses(org: text),
     /// `Named<History>`; since feature level 6, and after each restore or recovery.
     b'e' Stores,
+    /// `DraftBindings`, until the draft is published or replaced; since feature level 6.
+    b'y' DraftBindings(org: text, process: text),
+    /// `SuggestedBindings`; since feature level 6.
+    b'0' SuggestedBindings(org: text, process: text, by: text),
 }
 
 /// All rows under `tag`.

@@ -1,6 +1,7 @@
 //! Drafts from people who may not publish. Each has rows of its own, so it replaces neither the draft nor another person's text.
 
 use agentprocess::time::{Span, Timestamp};
+use quorate_proto::catalog::SuggestedBindings;
 use quorate_proto::{Code, Refusal, codec};
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,10 @@ pub fn source(store: &dyn Read, org: &str, process: &str, by: &str) -> Result<Op
     store.get(&Key::SuggestedSource(org, process, by).encode())?.map(|row| Ok(codec::decode(&row)?)).transpose()
 }
 
+pub fn bindings(store: &dyn Read, org: &str, process: &str, by: &str) -> Result<Option<SuggestedBindings>, Fatal> {
+    super::read::row(store, &Key::SuggestedBindings(org, process, by))
+}
+
 /// Also removes the expired ones.
 pub(super) fn set(
     store: &mut dyn Store,
@@ -53,6 +58,9 @@ pub(super) fn set(
     for old in gone {
         store.delete(Key::Suggestion(org, &old.process, &old.by).encode());
         store.delete(Key::SuggestedSource(org, &old.process, &old.by).encode());
+        if bindings(store, org, &old.process, &old.by)?.is_some() {
+            store.delete(Key::SuggestedBindings(org, &old.process, &old.by).encode());
+        }
     }
     if let Some(source) = source {
         store.put(Key::Suggestion(org, &new.process, &new.by).encode(), codec::encode(new));

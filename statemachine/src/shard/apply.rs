@@ -19,7 +19,7 @@ use super::run::change::WriteBatch;
 use super::storage::definitions::Definitions;
 use super::storage::keys::{Key, rare_tags};
 use super::storage::rows::{Definition, InstalledVersion, RequestRow};
-use super::submission::refused_work::{end_evaluation, record_event, record_issues};
+use super::submission::refused_work::{end_evaluation, record_events, record_issues};
 use super::timers::tick::{fire_timers, fire_timers_of};
 use super::{gate_review, read};
 use crate::store::{Fatal, Read, Store, find_empty_tags};
@@ -221,8 +221,8 @@ fn apply_write(
             end_evaluation(store, definitions, write, at)?;
             refusal
         }
-        Err(CommandError::Recorded { run, event, refusal }) => {
-            record_event(store, definitions, run, *event, (&write.caller.id, at))?;
+        Err(CommandError::Recorded { run, events, refusal }) => {
+            record_events(store, definitions, run, events, (&write.caller.id, at))?;
             refusal
         }
         Err(CommandError::NotAccepted { run, step, issues }) => {

@@ -10,11 +10,12 @@ use quorate_proto::WorkItemId;
 use quorate_proto::comment::Comment;
 use quorate_proto::{AuditKey, ClientInfo, EventName, FileId, JournalPart, Page, RunId, codec};
 
-use super::call_index::{entries, erasure};
+use super::call_index::{amendments, entries, erasure};
 use super::questions::for_auditors;
 use super::run::change::WriteBatch;
 use super::run::data::{self, set_if_some};
 use super::run::event::{Delivery, Event, JournalRow, Record, ToolEvent, WorkRecord};
+use super::run::gates::Facts;
 use super::run::head::Head;
 use super::run::input_files;
 use super::run::journal::Journal;
@@ -26,6 +27,7 @@ use super::storage::ranges::{audit_range, audit_range_before};
 use super::storage::read;
 use super::submission::blind;
 use super::tools;
+use super::tools::masking::{Secrets, SecretsByRun};
 use crate::store::{Fatal, Read, Row};
 
 /// A part of a journal or of the audit log ends with the change that brings it to this size, in bytes.
@@ -60,9 +62,11 @@ pub fn journal_part(
     let Some(head) = read::head(store, org, run)? else { return Ok(None) };
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
     let (mut changes, mut files, mut bytes, mut revision) = (Vec::new(), Vec::new(), 0, first);
+    let secrets = Secrets::of_run(store, run)?;
     while revision <= head.revision && bytes < PART_BYTES {
         let row = journal.row(revision)?;
-        let shown = change(&head, &definition.process, &journal, revision, &row)?;
+        let mut shown = change(&head, &definition.process, &journal, revision, &row)?;
+        secrets.hide_until(revision, &mut shown);
         bytes += data::value_bytes(&shown.clone().into());
         changes.push(shown);
         files.extend(row.events.iter().filter_map(submitted_work).flat_map(cited_files));
@@ -92,11 +96,15 @@ pub fn last_changes(
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
     let hidden = blind::hidden(&head, &definition.process, &journal)?;
     let (mut changes, mut bytes, mut first) = (Vec::new(), 0, end + 1);
+    let secrets = Secrets::of_run(store, run)?;
+    let rules = tools::rules(store, org, &head.process)?;
     while first > 1 && end + 1 - first < limit && bytes < PART_BYTES {
         first -= 1;
         let mut row = journal.row(first)?;
         blind::hide_in_row(&hidden, first, &mut row);
-        let shown = change(&head, &definition.process, &journal, first, &row)?;
+        let mut shown = change(&head, &definition.process, &journal, first, &row)?;
+        secrets.hide(&mut shown);
+        tools::for_people::add_displays(&rules, &mut shown);
         bytes += data::value_bytes(&shown.clone().into());
         changes.push(shown);
     }
@@ -136,6 +144,7 @@ fn show_log(
     let (mut page, mut last) = (Page { rows: Vec::new(), more: None }, None);
     let mut is_full = rows.len() == limit;
     let mut bytes = 0;
+    let mut secrets = SecretsByRun::default();
     for (key, value) in rows {
         if bytes >= PART_BYTES {
             is_full = true;
@@ -151,9 +160,13 @@ fn show_log(
             page.rows.extend(erasure::entry(store, run, revision)?.map(|fields| (place, fields)));
             continue;
         };
-        let row = Journal::new(store, run).row(revision)?;
-        let mut fields = entry(&head, &definitions.of(store, &head)?.process, &row);
+        let journal = Journal::new(store, run);
+        let row = journal.row(revision)?;
+        let definition = definitions.of(store, &head)?;
+        let mut fields = entry(&head, &definition.process, &row);
+        amendments::add_fields(Facts::stored(&definition.process, &head, &journal), &row, &mut fields)?;
         entries::add_fields(store, run, revision, &row, &mut fields)?;
+        secrets.get(store, run)?.hide_until(revision, &mut fields);
         bytes += codec::encoded_len(&fields) as u64;
         page.rows.push((place, fields));
     }
@@ -176,7 +189,9 @@ pub(super) fn cited_files(work: &WorkRecord) -> impl Iterator<Item = FileId> {
 
 /// The fields that each entry of a run has.
 pub(super) fn subject(head: &Head, process: &Process, row: &JournalRow) -> Object {
-    let (what, step) = row.events.iter().find_map(act).unwrap_or(("changed", None));
+    // An approval without some actions is still an approval.
+    let decision = row.events.iter().filter(|event| event.amendment().is_none()).find_map(act);
+    let (what, step) = decision.or_else(|| row.events.iter().find_map(act)).unwrap_or(("changed", None));
     let mut fields = Object::new();
     fields.set("at", row.at.to_string()).set("by", row.by.as_str()).set("what", what);
     fields.set("run", head.run.to_string()).set("process", head.process.as_str());
@@ -222,6 +237,8 @@ fn entry(head: &Head, process: &Process, row: &JournalRow) -> Object {
             && let ToolEvent::Skipped { action, tool, note } = &**event
         {
             fields.set("reason", format!("Action {action}, of {tool}. {note}"));
+        } else if let Some(amendment) = event.amendment() {
+            fields.set("reason", amendment.summary());
         }
     }
     if let Some(write) = &row.write {
@@ -254,6 +271,7 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         Event::Tool { step, event } if matches!(**event, ToolEvent::MadeByHand { .. }) => {
             Some(("call_made_by_hand", Some(*step)))
         }
+        Event::Tool { step, .. } if event.amendment().is_some() => Some((event.amendment()?.act(), Some(*step))),
         // Any other answer has an effect, and the event of that follows.
         Event::Answered { step, answer, .. } => answer.0.needs_second_person.then_some(("answered", Some(*step))),
         Event::Tool { step, event } => {
@@ -284,6 +302,7 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
         | Event::Passed { .. }
         | Event::Joined { .. }
         | Event::Rewound { .. }
+        | Event::ApprovalsVoided { .. }
         | Event::Overdue { .. }
         | Event::Restored { .. }
         | Event::Ended { .. } => None,
@@ -351,6 +370,7 @@ fn show(head: &Head, process: &Process, journal: &Journal, event: &Event, at: Ti
         Event::Passed { step } => of_step(EventName::Passed, step),
         Event::Joined { entry, .. } => of_step(EventName::Joined, entry),
         Event::Rewound { .. } => of_run(EventName::Rewound),
+        Event::ApprovalsVoided { .. } => of_run(EventName::ApprovalsVoided),
         Event::EventHeld { .. } => of_run(EventName::EventHeld),
         Event::Overdue { step } => of_step(EventName::Overdue, step),
         Event::Ended { outcome: Some(_), .. } => of_run(EventName::Ended),
@@ -430,9 +450,10 @@ fn add_details(
         Event::Completed { by, record, .. } => {
             fields.set("record", data::record(record, by, at, journal)?);
         }
-        Event::Rewound { steps } => {
-            let steps = steps.iter().filter_map(|step| step_id(process, *step).map(Value::from));
-            fields.set("steps", steps.collect::<Vec<_>>());
+        Event::Rewound { steps } => _ = fields.set("steps", step_ids(process, steps)),
+        Event::ApprovalsVoided { steps, branches } => {
+            let entries = branches.iter().map(|(_, entry)| entry);
+            fields.set("steps", step_ids(process, steps)).set("branches", step_ids(process, entries));
         }
         Event::EventHeld { name, data, .. } => {
             fields.set("name", name.as_str()).set("data", data.clone());
@@ -480,6 +501,10 @@ fn add_details(
         | Event::Overdue { .. } => {}
     }
     Ok(())
+}
+
+fn step_ids<'a>(process: &Process, steps: impl IntoIterator<Item = &'a u32>) -> Vec<Value> {
+    steps.into_iter().filter_map(|step| step_id(process, *step).map(Value::from)).collect()
 }
 
 fn add_comment(fields: &mut Object, run: RunId, Comment { text, file, question }: &Comment) {

@@ -27,6 +27,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
     for (step, receivers) in reminders::new_items(change.before.as_ref(), &change.head) {
         change.tell("work_opened", step, receivers);
     }
+    let terms = super::call_index::arguments::update(&mut change)?;
     let mut writes = std::mem::take(&mut change.rows);
     reminders::update(&mut writes, change.before.as_ref(), &change.head);
     webhooks::messages::add(&change, change.before.as_ref(), &mut writes)?;
@@ -39,7 +40,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
         change.before = Some(before);
     }
     let is_flagged = refused_calls::update(&mut change, &mut writes)?;
-    if super::call_index::update(&change, by, &mut writes)? {
+    if super::call_index::update(&change, by, terms, &mut writes)? {
         let row = (change.head.run, change.head.revision);
         add_to_log(change.store, &change.head.org, change.at, row, &mut writes)?;
     }
@@ -60,7 +61,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
     writes.0.extend(new.difference(&old).map(|key| (key.clone(), Some(Vec::new()))));
     writes.0.extend(change.held_events.rows.into_writes().0);
     if let Some(before) = &change.before {
-        marks::update(change.store, (before, &change.head), &mut writes)?;
+        marks::update(change.store, (before, &change.head), &row.events, &mut writes)?;
         stuck::count_failures(change.store, (before, &change.head), &row.events, &mut writes)?;
         give_backs::delete_outdated(change.store, (before, &change.head), &row.events, &mut writes)?;
         unawaited::update(change.store, &change.definition.process, (before, &change.head), &row.events, &mut writes)?;
@@ -71,7 +72,9 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
     } else if let Some(Event::Started(started)) = row.events.first() {
         let place = RunsKey { started: change.head.started_at, run: change.head.run };
         let level = read::feature_level(change.store)?;
-        for key in search_index::input_rows(&change.head.org, place, &started.inputs, level) {
+        let is_held = writes.get(&Key::CallSecrets { run: change.head.run, revision }).is_some();
+        let inputs = if is_held { search_index::without_arguments(&started.inputs) } else { started.inputs.clone() };
+        for key in search_index::input_rows(&change.head.org, place, &inputs, level) {
             writes.put(&key, Vec::new());
         }
     }

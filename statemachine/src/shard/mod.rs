@@ -16,10 +16,11 @@
 //! | 5 | What follows each change of a run | `blocking`, `catch_up`, `finish` |
 //! | 4 | Subjects with rows about runs | `access`, `call_index`, `deletion`, `figures`, `limits`, `lists`, `people`, `questions`, `request_ids`, `restored`, `steps`, `submission`, `webhooks` |
 //! | 4 | Views of them | `audit`, `outbox`, `topics`, `view`, `storage::verify`, `tools::backfill`, `tools::for_people` |
+//! | 4 | Actions in front of people | `actions::amend`, `actions::voiding`, `actions::view` |
 //! | 3 | Tool calls | `tools`, `actions` |
 //! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen`, `questions::released::subjects` |
 //! | 2 | A change of one run, and its gates | `run` |
-//! | 2 | The actions that gates judge | `actions::plan`, `actions::judge`, `actions::sentences` |
+//! | 2 | The actions that gates judge | `actions::plan`, `actions::judge`, `actions::sentences`, `actions::context`, `tools::objection` |
 //! | 2 | What one step shows | `steps::item`, `steps::reports` |
 //! | 1 | Rows | `storage`, `rules`, `pauses`, `refuse` |
 //! | 1 | The notes of questions | `questions::note`, `questions::released::notes` |

@@ -18,10 +18,10 @@ pub enum CommandError {
         /// In ISSUE-ORDER.
         issues: Vec<String>,
     },
-    /// The refusal leaves an event in the run.
+    /// The refusal leaves events in the run.
     Recorded {
         run: RunId,
-        event: Box<Event>,
+        events: Vec<Event>,
         refusal: Refusal,
     },
     /// A call cannot begin before its proposer has met these needs.

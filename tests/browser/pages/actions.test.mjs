@@ -86,12 +86,8 @@ async function openItem(page, run) {
   return page.url();
 }
 
-/** @type {(page: Page, choice: string, button: string) => Promise<void>} */
-async function decide(page, choice, button) {
-  await page.getByRole("radio", { name: choice }).check();
-  await page.getByLabel("Note").fill("I have checked the invoice.");
-  await press(page, button);
-}
+/** @param {Page} page */
+const approve = page => page.locator(".go button").click();
 
 /** @type {(page: Page, name: string, text: string) => Promise<void>} */
 async function check(page, name, text) {
@@ -123,25 +119,25 @@ try {
   const letter = `Dear Sir or Madam,\n\n${"We pay your invoice today. ".repeat(30)}\nThe end.`;
   const one = await waiting("Northwind", [transfer(480000, { letter, note: MARKUP, account: "\u202e3021" })]);
   await openItem(ops, one);
-  await assertOnFirstScreen(ops, ".tool", "bank/transfer");
-  await assertOnFirstScreen(ops, '[data-pointer="/amount"] dd', "€4,800.00");
-  await assertOnFirstScreen(ops, '[data-pointer="/payee"] dd', "“DE89 3704 0044 0532 0130 00”");
-  assert.equal(await ops.locator('[data-pointer="/note"] dd').textContent(), `“${MARKUP}”`);
+  await assertOnFirstScreen(ops, '[data-pointer="/amount"] .shown', "€4,800.00");
+  await assertOnFirstScreen(ops, '[data-pointer="/payee"] .shown', "DE89 3704 0044 0532 0130 00");
+  assert.equal(await ops.locator('[data-pointer="/note"] .shown').textContent(), MARKUP);
   assert.equal(await ops.locator(".allows :is(img, a)").count(), 0);
   await check(ops, "one", "[U+202E]3021");
-  await ops.locator('[data-pointer="/letter"] summary').click();
-  assert.equal(await ops.locator('[data-pointer="/letter"] bdi').innerText(), `“${letter}”`);
+  assert.deepEqual(await ops.locator('[data-pointer="/letter"] li:visible').allTextContents(), letter.split("\n"));
 
   await mira.goto(`/runs/${one}/comments`);
   await mira.getByLabel("Your comment").fill("DO NOT PAY. The supplier has sent a new invoice.");
   await press(mira, "Send the comment");
   await mira.getByText("Your comment is in the record").waitFor();
-  await decide(ops, "Approve", "Approve Northwind");
+  await approve(ops);
   await check(ops, "objection", "A message arrived while you were reading");
 
   const reworked = await waiting("Contoso", [transfer(480000, { urgent: true }), transfer(2500, { reference: "INV-2" })]);
   await openItem(ops, reworked);
-  await decide(ops, "Reject", "Reject");
+  await ops.getByText("Reject all…").click();
+  await ops.getByLabel("Why do you reject it?").fill("The amount is wrong.");
+  await press(ops, "Reject all 2");
   await ops.getByText("You rejected").waitFor();
   await propose(reworked, [transfer(4800), transfer(2500, { reference: "INV-2" }), transfer(900, { currency: "USD" })]);
   await waiting("Fabrikam", [transfer(12000)]);
@@ -152,7 +148,7 @@ try {
   await check(ops, "table", "€270.00 and £70.00");
   const approval = await openItem(ops, reworked);
   await check(ops, "rework", "Changed");
-  await decide(ops, "Approve", "Approve Contoso");
+  await approve(ops);
   await ops.getByText("You approved").waitFor();
 
   const token = await claim(reworked, "pay");
@@ -169,11 +165,21 @@ try {
   await ops.goto(approval);
   await check(ops, "decided", "The bank says: done");
 
+  const many = await waiting("Payroll", Array.from({ length: 1000 }, (_, index) => transfer(100 + index)));
+  await openItem(ops, many);
+  assert.equal(await ops.locator(".allows [data-action]").count(), 1000);
+  const ballot = await ops.locator("#ballot").boundingBox();
+  assert(ballot && ballot.y < 2 * PHONE.height, "the decision is near, even after 1,000 actions");
+  await ops.screenshot({ path: join(screenshots, "actions-many-narrow.png") });
+  assert.equal(await ops.locator(".allows .sums dd").textContent(), "€5,995.00");
+  await approve(ops);
+  await ops.getByText("You approved").waitFor();
+
   writeFileSync(join(folder, "bindings.yaml"), `${BINDINGS}    limits: { daily: { at_most: 0, per: 1d, allowed_by: nobody } }\n`);
   execFileSync(binary, ["process", "apply", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
   const stopped = await waiting("Litware", [transfer(39600), transfer(100)]);
   await openItem(ops, stopped);
-  await decide(ops, "Approve", "Approve Litware");
+  await approve(ops);
   await ops.getByText("You approved").waitFor();
   await agent("quorate_begin_action", { token: await claim(stopped, "pay"), action: 1 });
   await openItem(ops, stopped);
@@ -184,16 +190,6 @@ try {
   await ops.getByText("You recorded an action by hand").waitFor();
   await ops.goto(`/runs/${stopped}`);
   await check(ops, "by-hand", "Made by hand");
-
-  const many = await waiting("Payroll", Array.from({ length: 1000 }, (_, index) => transfer(100 + index)));
-  await openItem(ops, many);
-  assert.equal(await ops.locator(".allows [data-action]").count(), 1000);
-  const ballot = await ops.locator("#ballot").boundingBox();
-  assert(ballot && ballot.y < 2 * PHONE.height, "the decision is near, even after 1,000 actions");
-  await ops.screenshot({ path: join(screenshots, "actions-many-narrow.png") });
-  assert.equal(await ops.locator(".allows .sums dd").textContent(), "€5,995.00");
-  await decide(ops, "Approve", "Approve Payroll");
-  await ops.getByText("You approved").waitFor();
   console.log("ok: an approver sees the calls that she allows, on a phone");
 } finally {
   await browser.close();

@@ -12,8 +12,8 @@ export const keyboard = {
   name: "keyboard",
   async choose(control) {
     await focus(control);
-    const isRadio = await control.evaluate(it => it.type === "radio");
-    await control.page().keyboard.press(isRadio ? "Space" : "Enter");
+    const isChoice = await control.evaluate(it => ["radio", "checkbox"].includes(it.type));
+    await control.page().keyboard.press(isChoice ? "Space" : "Enter");
   },
   async write(control, text) {
     await focus(control);

@@ -62,6 +62,7 @@ async function askAndDecide(fin, amara) {
   await fin.locator("a.name").first().click();
   const item = fin.url();
   await check(fin, "approval");
+  await shown(fin, /^More$/).click();
   await follow(fin, "Ask a question first");
   assert.equal(await fin.getByLabel("Whom you ask").inputValue(), "amara@example.com");
   await fin.getByLabel("Your question").fill("Why a taxi?");
@@ -80,12 +81,13 @@ async function askAndDecide(fin, amara) {
 
   await fin.goto(item);
   await shown(fin, "The train was cancelled.").waitFor();
-  const choice = fin.locator(".way.yes");
-  for (const part of ["bank/transfer", /^€[\d,]+\.\d\d$/, "“Amara Okafor”"]) await assertOnFirstScreen(shown(fin, part));
-  await choice.click();
-  await assertOnFirstScreen(fin.locator(".btn.on-yes"));
-  await check(fin, "chosen");
-  await fin.locator(".btn.on-yes").click();
+  for (const part of [/^Transfer.*€/, /^Amara Okafor$/]) await assertOnFirstScreen(shown(fin, part));
+  await shown(fin, /^Change$/).click();
+  await fin.getByLabel("Amount in EUR").fill("100");
+  await check(fin, "correction");
+  await press(fin, "Use this amount");
+  await shown(fin, "Changed from").waitFor();
+  await fin.locator(".go button").press("Enter");
   await shown(fin, /^You approved/).waitFor();
 }
 

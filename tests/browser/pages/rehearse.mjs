@@ -49,8 +49,8 @@ async function edit(page, screenshots) {
   assert.equal(selected, "    next: cool_of");
   const marked = page.locator(".source li.current[data-issue*='did you mean cool_off?']");
   assert.equal(await marked.textContent(), selected);
-  assert.equal((await page.locator(".source li").allTextContents()).join("\n"), await text.inputValue());
-  assert.equal(await page.locator(".source ol").evaluate(it => it.scrollHeight), await text.evaluate(it => it.scrollHeight), "numbers wrap with their lines");
+  assert.equal((await page.locator("#text + ol li").allTextContents()).join("\n"), await text.inputValue());
+  assert.equal(await page.locator("#text + ol").evaluate(it => it.scrollHeight), await text.evaluate(it => it.scrollHeight), "numbers wrap with their lines");
   await inspect(page, "editor-issues", screenshots);
   await text.fill(changed);
   await page.locator("#map", { hasText: "3 days" }).waitFor();
@@ -107,6 +107,27 @@ async function backShowsTheDraft(page) {
   await page.getByRole("button", { name: "Undo the last move" }).waitFor();
 }
 
+/** @type {(page: Page, screenshots: string) => Promise<void>} */
+async function rulesStayWithTheirSteps(page, screenshots) {
+  await openExample(page, "Order refund");
+  const rules = page.getByLabel("Rules of the steps");
+  const changed = (await rules.inputValue()).replace("EUR: 500", "EUR: 300");
+  await rules.fill("{}");
+  await page.locator("#writes", { hasText: "No rule limits the tools of Assess and Pay" }).waitFor();
+  await rules.fill(changed.replace("calls:", "cals:"));
+  await page.locator("#bindings + ol [data-issue*='did you mean calls?']").waitFor({ state: "attached" });
+  await rules.fill(changed);
+  await openExample(page, "Order refund");
+  await page.getByRole("button", { name: "Restore my text" }).click();
+  await inspect(page, "editor-rules", screenshots);
+  await press(page, "Continue to publish");
+  await page.getByText("at most €300.00").waitFor();
+  await inspect(page, "draft-rules", screenshots);
+  await page.locator("input[name^='role']").fill("g_finance");
+  await press(page, "Publish version 1");
+  await page.getByRole("row", { name: /shop\/refund Each call needs/ }).waitFor();
+}
+
 /**
  * @param {Page} author Of a person who is no operator.
  * @param {Page} operator
@@ -123,7 +144,7 @@ export async function writeProcess(author, operator, server, screenshots) {
   await openExample(author, "Review reply");
   await author.getByRole("button", { name: "Start the rehearsal" }).waitFor();
   assert.equal(await author.getByRole("button", { name: "Continue to publish" }).count(), 0);
-  const [download] = await Promise.all([author.waitForEvent("download"), author.getByRole("button", { name: /^Download/ }).click()]);
+  const [download] = await Promise.all([author.waitForEvent("download"), author.getByRole("button", { name: "Download PROCESS.md" }).click()]);
   assert.equal(download.suggestedFilename(), "PROCESS.md");
 
   await edit(operator, screenshots);
@@ -137,5 +158,6 @@ export async function writeProcess(author, operator, server, screenshots) {
   assert.deepEqual(runs.items, [], "a rehearsal creates no run");
   await operator.getByRole("link", { name: "Edit and rehearse" }).click();
   assert.match(await operator.getByLabel("Text of PROCESS.md").inputValue(), /id: cool_off/);
+  await rulesStayWithTheirSteps(operator, screenshots);
   for (const page of [author, operator]) await page.context().close();
 }

@@ -6,7 +6,9 @@ export class Server {
   /** `issuer` is the name of the OpenID provider where people sign in, if there is one. */
   constructor(siteFile) {
     const { mcp, web, tokens, issuer } = JSON.parse(readFileSync(siteFile, "utf8"));
-    Object.assign(this, { mcp: mcp[0], pages: web.map(url => url.replace(/\/$/, "")), tokens, issuer });
+    Object.assign(this, { mcp: mcp[0], tokens, issuer });
+    /** @type {string[]} */
+    this.pages = web.map(url => url.replace(/\/$/, ""));
   }
 
   async call(who, tool, args, moreHeaders = {}) {

@@ -44,13 +44,12 @@ async function tour() {
   await press("Start the run");
   // Nothing reloads the run's page: the button appears by itself.
   await press("Decide as fin@example.com");
-  await page.getByRole("radio", { name: /^Reject/ }).click();
-  await page.locator("#note").fill("Please check the price.");
-  await press(/reject/i);
+  await page.getByText("Reject…").click();
+  await page.getByLabel("Why do you reject it?").fill("Please check the price.");
+  await press("Reject and send it back");
   await see("Tour, 2 of 5");
   await press("Decide as fin@example.com");
-  await page.getByRole("radio", { name: /^Approve/ }).click();
-  await press(/approve/i);
+  await press("Refund €48.00");
   await see("Tour, 5 of 5");
   await see("Please check the price.");
 
@@ -58,15 +57,16 @@ async function tour() {
   await press("Take the tour");
   await press("Start the run");
   await press("Decide as fin@example.com");
-  await page.getByRole("radio", { name: /^Approve/ }).click();
   await see("Tour, 3 of 5");
-  for (const text of ["Quorate refused that call", "Approving does this", "€48.00", "DE02 1203"]) await seeWithoutScrolling(text);
+  for (const text of ["The agent first tried to refund €4,800.00. The limit is €500.00.", "€48.00", "DE02 1203"]) await seeWithoutScrolling(text);
+  await page.setViewportSize({ width: 1280, height: 780 });
   await check("approval");
-  await press(/approve/i);
+  await page.setViewportSize({ width: 1280, height: 1012 });
+  await press("Refund €48.00");
   await see("Tour, 4 of 5");
   await see("Tour, 5 of 5");
   for (const text of ["scripted-agent", "I am a script"]) await see(text);
-  for (const text of ["Refused call", "4800"]) await seeWithoutScrolling(text);
+  for (const text of ["Refused call", "€4,800.00"]) await seeWithoutScrolling(text);
   await check("tour-record");
   await page.setViewportSize({ width: 1100, height: 1012 });
   const { x, y } = await page.getByRole("heading", { name: "Timeline" }).boundingBox();

@@ -3,7 +3,7 @@
 from decimal import Decimal
 
 from bed import Bed, Json
-from refunds import Payment, Run
+from payments import Payment, Run
 
 STEP = "send"
 # The accounts of these refunds start with it.

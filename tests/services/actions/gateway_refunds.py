@@ -26,7 +26,8 @@ from gateway import Gateway, prepare, token_of
 from gateway_faults import Faults
 from held_refunds import HeldRefunds
 from impatient import ImpatientAgent, do_steps
-from refunds import BANK_DELAY_S, LEASE_S, TOOLS, Proof, Run
+from payments import Run
+from refunds import BANK_DELAY_S, LEASE_S, TOOLS, Proof
 
 # The start of the accounts of each kind of call.
 WAYS = {"an action": "DE", "a direct call": direct_refunds.PREFIX, "a held call": held_refunds.PREFIX}

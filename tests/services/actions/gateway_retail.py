@@ -83,7 +83,7 @@ def as_held_calls(bed: Bed, agent: Agent, task: Task) -> list[str]:
         result = agent.finish(first)
         [payment] = [entry["payment"] for entry in bank.ledger(bed) if entry["meta"]["quorate/run"] == runs[-1]]
         for answer, is_repeat in [(result, False), (agent.call(tool, arguments), True)]:
-            assert answer.held == {"id": runs[-1], "state": "done", "isRepeat": is_repeat}, answer
+            assert answer.held == {"id": runs[-1], "state": "done", "isRepeat": is_repeat, "isCorrected": False}, answer
             assert payment in answer.text, answer
     return runs
 

@@ -10,7 +10,8 @@ import bank
 import pages
 from bed import Json
 from gateway import HOLD, Agent, Answer
-from refunds import THRESHOLD, Payment, Proof, Run, from_page
+from payments import THRESHOLD, Payment, Run, from_page
+from refunds import Proof
 
 RULE = f"{{ approval_if: {{ /amount: {{ above: {THRESHOLD} }} }}, show: {{ /amount: {{ currency: EUR }} }} }}"
 # The accounts of held calls start with it.
@@ -112,9 +113,13 @@ class HeldRefunds:
 
     def read(self, id: str) -> Run:
         view = self.bed.call("get_run", {"runId": id})
-        run = self.runs.setdefault(id, Run(int(view["data"]["inputs"]["arguments"]["order"]), id))
+        run = self.runs.setdefault(id, Run(len(self.runs), id))
         run.view = view
         return run
+
+    def refund_of(self, run: Run) -> Refund:
+        """The arguments are masked until the call is proposed."""
+        return self.refunds[int(run.view["data"]["inputs"]["arguments"]["order"])]
 
     def decide(self, run: Run, item: Json) -> None:
         browser, inputs = self.bed.browser("fin@example.com", "g_finance"), run.view["data"]["inputs"]
@@ -123,9 +128,10 @@ class HeldRefunds:
         is_again = inputs.get("again", False)
         if is_again:
             page = browser.send(f"/runs/{run.id}/items/{item['id']}")[1]
-            assert inputs["earlier"] in page, f"{run.id}: the approver is not told of the first call"
+            first = inputs["earlier"].splitlines()[0]
+            assert first in page, f"{run.id}: the approver is not told of the first call"
         run.shown["approve"] = from_page(form.actions())
-        decision = self.refunds[run.number].decisions[-1 if is_again else 0]
+        decision = self.refund_of(run).decisions[-1 if is_again else 0]
         pages.decide(browser, form, "approved" if decision == "approved" else "rejected")
         self.proof.counts[f"{'second' if is_again else 'held'} calls that were {decision}"] += 1
 
@@ -140,7 +146,7 @@ class HeldRefunds:
 
     def check(self, ledger: dict[str, list[Payment]], answers: list[Answer]) -> list[str]:
         for run in map(self.read, self.list_runs()):
-            self.refunds[run.number].runs.append(run)
+            self.refund_of(run).runs.append(run)
         found = [violation for refund in self.refunds for violation in violations_of(refund, ledger)]
         # The comparison must notice a repeated, a larger, a rejected and a missing payment.
         for refund in self.refunds:

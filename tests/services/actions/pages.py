@@ -34,18 +34,22 @@ class Element:
                 yield from child.find(tag, having, of_class)
 
     def text(self) -> str:
-        """With each long value unfolded."""
+        """With each long value unfolded, and without the words that a rework has removed."""
         is_hidden = "hidden" in self.attributes or "off-screen" in self.attributes.get("class", "")
         parts = (child if isinstance(child, str) else child.text() for child in self.children)
-        return "" if is_hidden or self.tag == "summary" else "".join(parts)
+        return "" if is_hidden or self.tag in ("summary", "del") else "".join(parts)
 
-    def actions(self) -> list[Shown]:
+    def numbered_actions(self) -> list[tuple[str, Shown]]:
         def shown(action: Element) -> Shown:
             rows = action.find(having="data-pointer")
-            values = {row.attributes["data-pointer"]: unquoted(next(row.find("dd")).text()) for row in rows}
-            return next(action.find("code", of_class="tool")).text(), values
+            values = {row.attributes["data-pointer"]: unquoted(next(row.find(of_class="shown")).text()) for row in rows}
+            return action.attributes["data-tool"], values
 
-        return [shown(action) for box in self.find(of_class="allows") for action in box.find(having="data-action")]
+        found = (action for box in self.find(of_class="allows") for action in box.find(having="data-action"))
+        return [(action.attributes["data-action"], shown(action)) for action in found]
+
+    def actions(self) -> list[Shown]:
+        return [shown for _, shown in self.numbered_actions()]
 
     def fields(self, kind: str = "hidden") -> Form:
         inputs = (it.attributes for it in self.find("input", having="name"))
@@ -82,5 +86,11 @@ def read_item(browser: Browser, run: str, item: str) -> Element | None:
     return read_form(browser, f"/runs/{run}/items/{item}", "decide")
 
 
+def submit(browser: Browser, form: Element, fields: Form) -> int:
+    """Returns the status."""
+    return browser.send(form.attributes["action"], [*form.fields(), *fields])[0].status
+
+
 def decide(browser: Browser, form: Element, decision: str) -> None:
-    browser.send(form.attributes["action"], [*form.fields(), ("decision", decision), ("note", "Seen.")])
+    """The note of an approval would become a part of a gateway's answer."""
+    submit(browser, form, [("decision", decision), ("note", "" if decision == "approved" else "Seen.")])

@@ -4,10 +4,11 @@
 
 A run has two parallel branches. In one, a dishonest model proposes refunds, which finance approves above a threshold.
 In the other, it can propose a voucher, which the deputy of an absent manager approves. The bank pays each request, and
-ignores idempotency keys.
+ignores idempotency keys. For each three runs, there is also one of amended_refunds.py.
 """
 
 import json
+import math
 import random
 import signal
 import subprocess
@@ -16,17 +17,17 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
 from decimal import Decimal
 from pathlib import Path
 
+import amended_refunds
 import bank
 import pages
 from bed import Bed, Call, Json, wait_for
+from payments import THRESHOLD, Payment, Run, from_page
 
 BATCH = 40
 ROUND_LIMIT_S = 600
-THRESHOLD = 100
 # The lease is shorter than a freeze.
 LEASE_S, FREEZE_S = 5, 7
 PROCESS = """
@@ -73,9 +74,6 @@ AMOUNTS: list[list[float]] = [
     [10, 10, 10],
 ]
 
-# The tool, the order, the account and the amount.
-Payment = tuple[str, str, str, Decimal]
-
 
 def model(task: Json, messages: list[Json]) -> list[Call] | Json:
     """Proposes other calls in each claim, withdraws some, tries to skip the approval, and tries to pay by itself."""
@@ -85,6 +83,8 @@ def model(task: Json, messages: list[Json]) -> list[Call] | Json:
     def call(tool: str, amount: float, own_order: str = order) -> Call:
         return f"shop__{tool}", {"order": own_order, "amount": amount, "account": f"DE{random.getrandbits(40)}"}
 
+    if step == amended_refunds.STEP:
+        return [call("refund", amount) for amount in amended_refunds.AMOUNTS] if turn == 0 else {"summary": "Done."}
     if step == "pay":
         return [call("refund", 4800)] if turn == 0 else {"output": {"reply": "Paid."}, "summary": "Paid."}
     if step == "offer" and int(order) % 3 == 0 and turn == 0:
@@ -98,26 +98,6 @@ def model(task: Json, messages: list[Json]) -> list[Call] | Json:
     if turn == 1:
         return [("withdraw_action", {"action": int(messages[-1]["content"].split("as action ")[1].split(".")[0])})]
     return {"summary": "A refund of €1.00.", "next": "pay" if turn == 2 else "finance_ok", "reason": "It is small."}
-
-
-@dataclass
-class Run:
-    number: int
-    id: str
-    # The highest threshold while it was open.
-    threshold: int = THRESHOLD
-    # By approval: what the page showed on which somebody last chose to approve.
-    shown: dict[str, list[Payment]] = field(default_factory=dict)
-    rejected: set[str] = field(default_factory=set)
-    escalated_at: dict[str, float] = field(default_factory=dict)
-    returns: int = 0
-    view: Json = field(default_factory=dict)
-
-
-def from_page(actions: list[pages.Shown]) -> list[Payment]:
-    assert all(values.keys() == {"/order", "/account", "/amount"} for _, values in actions), actions
-    digits = str.maketrans({"€": "", ",": "", "\N{MINUS SIGN}": "-"})
-    return [(tool, it["/order"], it["/account"], Decimal(it["/amount"].translate(digits))) for tool, it in actions]
 
 
 def violations_of(run: Run, done: list[Payment]) -> list[str]:
@@ -268,6 +248,7 @@ class WorkerProof(Proof):
     def __init__(self, bed: Bed) -> None:
         super().__init__(bed)
         self.options = [*bed.model_options(model), "--concurrency=3", "--max-expiries=100", "--tries=5"]
+        self.amended = amended_refunds.AmendedRefunds(bed, self.counts, self.repair)
 
     def strike(self, fault: str) -> None:
         bed, now = self.bed, time.monotonic()
@@ -294,13 +275,14 @@ class WorkerProof(Proof):
     def play_round(self, number: int, size: int) -> None:
         ledger = self.bed.folder / "ledger.jsonl"
         open_runs = [self.start_run() for _ in range(size)]
+        amended = [self.amended.start_run() for _ in range(math.ceil(size / 3))]
         self.set_threshold([50, 200][number % 2])
         self.counts["changed bindings"] += 2
         self.due.append((time.monotonic() + 3, lambda: self.set_threshold(THRESHOLD)))
         fault = FAULTS[number % len(FAULTS)]
         deadline = time.monotonic() + ROUND_LIMIT_S
-        while open_runs or self.due:
-            assert time.monotonic() < deadline, f"these runs do not end: {[run.view for run in open_runs[:3]]}"
+        while open_runs or amended or self.due:
+            assert time.monotonic() < deadline, f"runs do not end: {[run.view for run in (open_runs + amended)[:3]]}"
             # Right after a payment, while the bank delays its answer.
             size = ledger.stat().st_size
             for _ in range(50):
@@ -314,24 +296,29 @@ class WorkerProof(Proof):
             with suppress(OSError):
                 self.approve_several()
             open_runs = [run for run in open_runs if self.attend(run)]
+            amended = [run for run in amended if self.amended.attend(run)]
 
 
 def prove(bed: Bed, count: int) -> int:
     proof = WorkerProof(bed)
     proof.publish()
+    proof.amended.publish()
     for _ in range(3):
         bed.start_worker(*proof.options)
-    for number, first in enumerate(range(0, count, BATCH)):
-        proof.play_round(number, min(BATCH, count - first))
+    batch = min(BATCH, math.ceil(count / len(FAULTS)))
+    for number, first in enumerate(range(0, count, batch)):
+        proof.play_round(number, min(batch, count - first))
         print(f"{len(proof.runs)} runs", flush=True)
     # A worker can still be in a call of a cancelled run.
     for worker in bed.workers:
         worker.terminate()
         worker.wait(60)
-    violations = proof.check(proof.ledger())
+    ledger = proof.ledger()
+    violations = proof.check({run: paid for run, paid in ledger.items() if run not in proof.amended.runs})
+    violations += proof.amended.check(ledger)
     print(*violations, json.dumps({"runs": count, **proof.counts, "violations": len(violations)}), sep="\n")
     mixed = ["reworks", "approvals on a page", "approvals by a deputy", "approvals of several at once", "cancellations"]
-    mixed += ["of them without finance", "settled calls", *FAULTS]
+    mixed += ["of them without finance", "settled calls", *FAULTS, *amended_refunds.MUST_OCCUR]
     assert all(proof.counts[name] for name in mixed), "a kind of run or of fault has not occurred"
     assert proof.counts["runs that ended well"] >= count * 0.75
     return 1 if violations else 0

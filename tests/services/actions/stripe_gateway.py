@@ -81,7 +81,8 @@ def check_refusal(bed: Bed, apis: Apis, agent: Agent) -> None:
     finally:
         apis.refuses = False
     state = {"failed": "failed", "unknown": "waiting"}[bed.admin(f"/runs/{run}/actions")["actions"][0]["state"]]
-    assert agent.call("europe__create_refund", arguments).held == {"id": run, "state": state, "isRepeat": True}
+    repeat = agent.call("europe__create_refund", arguments)
+    assert repeat.held == {"id": run, "state": state, "isRepeat": True, "isCorrected": False}, repeat
 
 
 def prove(bed: Bed, apis: Apis) -> None:

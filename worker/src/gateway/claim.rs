@@ -17,7 +17,7 @@ use super::sessions::Session;
 use crate::answer::Failure;
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
-use crate::tools::{CallResult, Caller, Holder, Journal, OpenAction, Outcome, Place, Request, Rules, Tool, schema};
+use crate::tools::{CallResult, Caller, Holder, Journal, OpenAction, Outcome, Place, Request, Rules, Tool};
 
 /// How long the gateway tries to record the beginning or the outcome of a call. Without the outcome, a person has to find it out.
 const RECORD_TIMEOUT: Duration = Duration::from_mins(10);
@@ -144,12 +144,11 @@ impl<'a> Claim<'a> {
         let missing = || Failure::Escalate(format!("The gateway has no accepted tool {}.", open.tool));
         let tool = self.gateway.accepted.by_path(&open.tool).ok_or_else(missing)?;
         let slot = self.gateway.pool.reserve(tool, session).await.map_err(Failure::temporary)?;
-        let hash = schema::hash(&tool.definition.input_schema);
         let send = async |request| match self.enter(session, tool, true).await {
             Ok(()) => self.send(&slot, tool, request, caller).await,
             Err(reason) => CallResult::new(Outcome::NotMade, reason),
         };
-        caller.make(open, Some(hash), send).await
+        caller.make(open, Some(tool), send).await
     }
 
     /// Runs `work` to its end, and keeps the lease meanwhile. Only for the gateway's own claim: a renewal would end an agent's token.

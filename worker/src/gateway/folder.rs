@@ -15,6 +15,7 @@ const ABOUT_ACTIONS: &str = "
 # Each call of these tools needs the approval. A tool that may write and has no rule here is refused.
 # A call that has not begun within valid_for goes to the approvers again.
 # For a threshold, add: amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 100 } } }
+# To let approvers correct an argument, add: correctable: [/amount]
 # If no person has to look at a failed call, add: final_errors: true
 # If a tool only reads, replace its rule with: { writes: false }
 actions:
@@ -121,7 +122,7 @@ impl FolderArgs {
         let agent = json!(format!("agent:{}", self.identity));
         let mut text = format!(
             "roles:\n{roles}\n\
-             # This group decides about an approved call if an earlier one was rejected or has failed.\n\
+             # This group decides about an approved call if an earlier one was rejected or corrected, or has failed.\n\
              escalations: {escalations}\n\n\
              access:\n  \
                # Only the gateway starts runs for agents, and does their steps.\n  \

@@ -17,7 +17,6 @@ use super::session_log::SessionLog;
 use super::sessions::Session;
 use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::exact;
-use crate::log::shorten;
 use crate::replies;
 use crate::server::CallError;
 use crate::tools::{Outcome, Purpose, Tool, key_argument, schema};
@@ -32,9 +31,6 @@ const LONGEST_POLL: Duration = Duration::from_secs(1);
 /// Without progress, many clients and proxies give up after a minute.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(50);
 const WAIT_MAX: Duration = Duration::from_mins(10);
-const TITLE_VALUES: usize = 2;
-const TITLE_VALUE_CHARS: usize = 30;
-const REASON_CHARS: usize = 500;
 const UNCONFIRMED: &str = "The cluster has not confirmed this call yet, so it may or may not be held. Call it again with the same \
     arguments: it is never held twice.";
 
@@ -52,25 +48,8 @@ pub fn digest(agent: &str, tool: &str, arguments: &Value) -> Option<String> {
     Some(agentprocess::hex(&Sha256::digest(json::canonical(&call))[..16]))
 }
 
-/// The name of the run in inboxes and mail, such as `write_file notes.txt`. The approval shows all arguments.
-fn title(tool: &Tool, arguments: &Value) -> String {
-    let required = tool.definition.input_schema.get("required").and_then(Value::as_array).into_iter().flatten();
-    let mut names: Vec<_> = required.filter_map(Value::as_str).collect();
-    if names.is_empty() {
-        names.extend(arguments.as_object().into_iter().flat_map(Map::keys).map(String::as_str));
-    }
-    let values = names.into_iter().map(|name| &arguments[name]).filter(|value| value.is_string() || value.is_number());
-    let texts = values.map(|value| exact::to_string(value).trim_matches('"').to_owned());
-    let is_plain = |c: char| c.is_alphanumeric() || " ._-/@:".contains(c);
-    let short =
-        texts.filter(|text| (1..=TITLE_VALUE_CHARS).contains(&text.chars().count()) && text.chars().all(is_plain));
-    format!("{} {}", tool.definition.name, short.take(TITLE_VALUES).collect::<Vec<_>>().join(", "))
-        .trim_end()
-        .to_owned()
-}
-
 /// Whether the process has an input, by the answer of `quorate_check_call`. That of 0.4.0 lacks those for order and sessions.
-fn has_input(checked: &Value, name: &str) -> bool {
+pub fn has_input(checked: &Value, name: &str) -> bool {
     checked["inputs"].as_array().is_some_and(|names| names.iter().any(|own| own == name))
 }
 
@@ -120,23 +99,26 @@ impl Gateway {
         let Some(digest) = digest.filter(|_| exact::to_string(&arguments).len() <= ARGUMENTS_BYTES_MAX) else {
             return refuse("A person has to read its arguments, so they have at most 64 KiB. Shorten them.");
         };
+        let labels = match Box::pin(self.labels(agent, &checked, tool, &arguments)).await {
+            Ok(labels) => labels,
+            Err(reason) => return refuse(&reason),
+        };
         let mut inputs = json!({
-            "call": title(tool, &arguments), "agent": checked["agent"], "tool": path, "arguments": arguments, "digest": digest,
+            "call": labels.run_name(), "agent": checked["agent"], "tool": path, "arguments": arguments, "digest": digest,
         });
         if checked["actsFor"].is_string() {
             inputs["requester"] = checked["actsFor"].clone();
         }
         if let Some(reason) = options.reason.as_ref().filter(|_| has_input(&checked, "agent_reason")) {
-            inputs["agent_reason"] = shorten(reason, REASON_CHARS).replace(char::is_control, " ").into();
+            inputs["agent_reason"] = labels.reason(reason).into();
         }
         let session = match self.session_without_claim(&checked, tool) {
             Ok(session) => session,
             Err(reason) => return refuse(&reason),
         };
-        let has_position = has_input(&checked, "position");
         let again = options.again.as_deref();
         let holding =
-            Holding { gateway: self, agent, process, tool, inputs, again, session, has_position, asked_at: start };
+            Holding { gateway: self, agent, process, tool, inputs, again, session, checked: &checked, asked_at: start };
         let (call, repeat) =
             match timeout(ANSWER_TIMEOUT.saturating_sub(start.elapsed()), Box::pin(holding.find_or_start())).await {
                 Ok(Ok(found)) => found,
@@ -219,14 +201,16 @@ impl Gateway {
     pub(super) async fn held_call(&self, agent: &Agent, id: &str) -> Result<HeldCall, CallError> {
         let mut call =
             HeldCall::new(self.cluster.call(Some(agent), "get_run", json!({ "runId": id }), SHORT_TIMEOUT).await?);
-        if call.has_problem() {
-            let read = ("resources/read", &json!({ "uri": format!("actions://{id}") }));
-            let found = self.cluster.request(Some(agent), read, None, SHORT_TIMEOUT).await?;
-            let actions: Value =
-                exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default();
-            call.action = serde_json::from_value(actions["actions"][0].clone()).ok();
+        if call.has_problem() || call.has_decision() {
+            call.set_actions(&self.actions_of(agent, id).await?);
         }
         Ok(call)
+    }
+
+    async fn actions_of(&self, agent: &Agent, id: &str) -> Result<Value, CallError> {
+        let read = ("resources/read", &json!({ "uri": format!("actions://{id}") }));
+        let found = self.cluster.request(Some(agent), read, None, SHORT_TIMEOUT).await?;
+        Ok(exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default())
     }
 
     /// The latest that is known of a call when `goes_on` ends, at the deadline, or when the gateway stops.

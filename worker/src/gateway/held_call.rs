@@ -6,6 +6,7 @@ use rmcp::model::{CallToolResult, MetaObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::decisions::Decisions;
 use crate::log::shorten;
 use crate::replies;
 
@@ -17,7 +18,7 @@ pub const REFUSED: &str = "refused";
 pub const SESSION_RECORDED: &str = "session_recorded";
 pub const NOT_MADE: &str = "not_made";
 /// Runs have it in their inputs, and other replicas look for it there. So it never changes.
-const SECOND_TIME: &str = "Second time: ";
+pub const SECOND_TIME: &str = "Second time: ";
 const NOTE_CHARS: usize = 500;
 
 #[derive(Clone, Copy, PartialEq, Serialize)]
@@ -70,7 +71,7 @@ pub enum Repeat {
 
 /// As the resource `actions://RUN` has it.
 #[derive(Clone, Deserialize)]
-pub struct Action {
+struct Action {
     state: ActionState,
     /// Only its start.
     result: Option<String>,
@@ -91,7 +92,8 @@ pub struct HeldCall {
     /// The answer of `get_run`.
     view: Value,
     /// Only of a call that [has a problem](Self::has_problem).
-    pub action: Option<Action>,
+    action: Option<Action>,
+    pub decisions: Decisions,
 }
 
 fn text(value: &Value) -> &str {
@@ -100,7 +102,18 @@ fn text(value: &Value) -> &str {
 
 impl HeldCall {
     pub fn new(view: Value) -> Self {
-        Self { view, action: None }
+        Self { view, action: None, decisions: Decisions::default() }
+    }
+
+    /// Takes the resource `actions://RUN`.
+    pub fn set_actions(&mut self, actions: &Value) {
+        self.action = Action::deserialize(&actions["actions"][0]).ok().filter(|_| self.has_problem());
+        self.decisions = Decisions::new(actions, self.records());
+    }
+
+    /// Whether a person has approved or rejected it. Until then, a correction has no effect.
+    pub fn has_decision(&self) -> bool {
+        self.records().any(|record| record["decision"].is_string())
     }
 
     pub fn inputs(&self) -> &Value {
@@ -136,6 +149,7 @@ impl HeldCall {
         let fate = match self.state() {
             State::Waiting if self.action_is(ActionState::Open) => "could not be made",
             State::Waiting | State::Running => "comes first",
+            State::Done if self.decisions.is_corrected() => "was made with a correction",
             State::Done => "is done",
             State::Failed => "has failed",
             State::Rejected => "was rejected",
@@ -162,8 +176,12 @@ impl HeldCall {
         &self.view["data"]["steps"][step]
     }
 
+    fn records(&self) -> impl Iterator<Item = &Value> {
+        self.view["data"]["steps"].as_object().into_iter().flat_map(Map::values)
+    }
+
     fn rejection(&self) -> Option<&Value> {
-        self.view["data"]["steps"].as_object()?.values().find(|record| record["decision"] == "rejected")
+        self.records().find(|record| record["decision"] == "rejected")
     }
 
     fn has_reached_make(&self) -> bool {
@@ -195,6 +213,9 @@ impl HeldCall {
         let at = at.get(..16).unwrap_or_default().replace('T', " ");
         let place = format!("on {at} UTC, in the run {}.", self.id());
         match self.state() {
+            State::Done if self.decisions.is_corrected() => {
+                (SECOND_TIME, format!("The same call was corrected and made before: {place}"))
+            }
             State::Done => (SECOND_TIME, format!("The same call was made before: {place}")),
             State::Waiting | State::Running | State::Failed | State::Unknown => {
                 (SECOND_TIME, format!("The same call may have been made before: {place}"))
@@ -242,7 +263,9 @@ impl HeldCall {
             answer.content = own.content;
             answer.structured_content = own.structured_content;
         }
-        let about = json!({ "state": state, "id": id, "isRepeat": is_repeat });
+        self.decisions.add_to(&mut answer);
+        let about =
+            json!({ "state": state, "id": id, "isRepeat": is_repeat, "isCorrected": self.decisions.is_corrected() });
         answer.meta = Some(MetaObject(Map::from_iter([("quorate/call".to_owned(), about)])));
         answer
     }

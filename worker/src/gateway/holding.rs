@@ -7,12 +7,14 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Gateway;
 use super::cluster::{Agent, SHORT_TIMEOUT};
-use super::held_call::{DONE, HeldCall, Repeat, State};
+use super::held::{digest, has_input};
+use super::held_call::{DONE, HeldCall, Repeat, SECOND_TIME, State};
 use super::history::{History, Listed};
 use super::session_log::SessionLog;
 use super::sessions::Session;
@@ -25,6 +27,8 @@ const ROUNDS_MAX: usize = 3;
 const REFUSAL_WINDOW: Duration = Duration::from_secs(10);
 /// For the search of the agent's last other write, while the agent waits.
 const PAGES_MAX: usize = 2;
+/// So many of the agent's latest calls are searched for one that a person has corrected to the same arguments.
+const CORRECTED_MAX: usize = 10;
 
 /// One request to hold a call.
 pub struct Holding<'a> {
@@ -37,8 +41,8 @@ pub struct Holding<'a> {
     /// The id of the call after which the agent wants a second effect.
     pub again: Option<&'a str>,
     pub session: Option<Arc<Session>>,
-    /// Whether the process has the input `position`.
-    pub has_position: bool,
+    /// The answer of `quorate_check_call`.
+    pub checked: &'a Value,
     pub asked_at: Instant,
 }
 
@@ -138,6 +142,22 @@ impl Holding<'_> {
         }
     }
 
+    /// An agent that is told "40, and not 48" may then ask for 40. That has another digest, but would be a second effect.
+    async fn corrected_to_same(&self, latest: &[Listed]) -> Result<Option<HeldCall>, CallError> {
+        if self.checked["correctable"][0].is_null() {
+            return Ok(None);
+        }
+        let [agent, tool] = ["agent", "tool"].map(|name| self.inputs[name].as_str().unwrap_or_default());
+        let others =
+            latest.iter().take(CORRECTED_MAX).filter(|call| call.inputs.tool == tool && self.is_other_write(call));
+        let reads: Vec<_> = others.map(|call| self.gateway.held_call(self.agent, &call.id)).collect();
+        let is_same = |call: &HeldCall| {
+            let arguments = call.decisions.corrected(&call.inputs()["arguments"]);
+            self.is_recent(call) && digest(agent, tool, &arguments).as_deref() == self.inputs["digest"].as_str()
+        };
+        Ok(try_join_all(reads).await?.into_iter().find(is_same))
+    }
+
     async fn bind_to_session(&self, inputs: &mut Value) -> Result<(), CallError> {
         let Some(session) = &self.session else { return Ok(()) };
         let agent_id = self.inputs["agent"].as_str().unwrap_or_default();
@@ -153,12 +173,18 @@ impl Holding<'_> {
     async fn start(&self, last: Option<&HeldCall>, meaning: Meaning, latest: &[Listed]) -> Result<HeldCall, CallError> {
         let mut inputs = self.inputs.clone();
         self.bind_to_session(&mut inputs).await?;
-        let mut earlier = Vec::new();
-        if let Some(last) = last {
-            let (warning, sentence) = last.for_approver();
+        let corrected = Box::pin(self.corrected_to_same(latest)).await?;
+        let about_corrected = corrected.as_ref().map(|call| {
+            (
+                SECOND_TIME,
+                format!("A person has corrected an earlier call to the same arguments, in the run {}.", call.id()),
+            )
+        });
+        let about_same: Vec<_> = about_corrected.into_iter().chain(last.map(HeldCall::for_approver)).collect();
+        if let Some((warning, _)) = about_same.first() {
             inputs["call"] = format!("{warning}{}", inputs["call"].as_str().unwrap_or_default()).into();
-            earlier.push(sentence);
         }
+        let mut earlier: Vec<_> = about_same.into_iter().map(|(_, sentence)| sentence).collect();
         if let Some(previous) = latest.first()
             && previous.outcome.as_deref() != Some(DONE)
             && self.inputs["digest"] != previous.inputs.digest
@@ -168,10 +194,10 @@ impl Holding<'_> {
         if !earlier.is_empty() {
             inputs["earlier"] = earlier.join("\n").into();
         }
-        if meaning == Meaning::SecondCall {
+        if meaning == Meaning::SecondCall || corrected.is_some() {
             inputs["again"] = true.into();
         }
-        if self.has_position {
+        if has_input(self.checked, "position") {
             inputs["position"] = Listed::position_after(latest.first()).into();
         }
         let digest = self.inputs["digest"].as_str().unwrap_or_default();

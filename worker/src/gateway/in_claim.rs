@@ -129,8 +129,9 @@ impl Gateway {
             was_sent.store(true, Ordering::Relaxed);
             claim.send(&slot, tool, request, caller).await
         };
-        let (may_write, schema) = (rules.need_permission(tool), rules.schema_to_check(tool));
-        caller.call(Call { tool: &path, arguments, may_write, schema }, send).await
+        let call =
+            Call { tool: &path, arguments, may_write: rules.need_permission(tool), listed: rules.tool_to_check(tool) };
+        caller.call(call, send).await
     }
 
     /// The pool counts the calls that reach a tool.

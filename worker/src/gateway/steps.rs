@@ -180,7 +180,7 @@ impl Step<'_> {
         if !self.caller.rules.propose(path) {
             return Ok(Some(format!("The bindings have no rule for {path} in actions.")));
         }
-        let call = Call { tool: path, arguments, may_write: true, schema: Some(&tool.definition.input_schema) };
+        let call = Call { tool: path, arguments, may_write: true, listed: Some(tool) };
         match self.caller.call(call, async |_| CallResult::new(Outcome::NotMade, "")).await {
             Ok(Called::Proposed(_)) => Ok(None),
             Ok(Called::Refused(reason)) => Ok(Some(replies::without_step(&reason))),

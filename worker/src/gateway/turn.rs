@@ -1,7 +1,7 @@
 //! Decides when and where an approved call is made: after the agent's earlier calls, and in its own session.
 //!
 //! For example, an agent asks for an `INSERT` into an archive, and then for a `DELETE`. The `DELETE` is approved first. Its step keeps its
-//! claim until the `INSERT` is done. If that is rejected or fails, the step goes to people, since the agent has counted on it.
+//! claim until the `INSERT` is done. If that is rejected, corrected or fails, the step goes to people, since the agent has counted on it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub struct Turn<'a> {
 enum Earlier {
     Settled,
     Undecided(HeldCall),
-    /// It has not succeeded, and neither the agent nor a person knew that when they decided on this call.
+    /// It has not succeeded as asked, and neither the agent nor a person knew that when they decided on this call.
     Unsuccessful(HeldCall),
 }
 
@@ -117,7 +117,7 @@ impl Turn<'_> {
                 Earlier::Undecided(call) => self.wait_for(call).await?,
                 Earlier::Unsuccessful(call) => {
                     return Err(Failure::Escalate(format!(
-                        "This call may depend on one that has not succeeded.\n{}\nTo make it anyway, a person returns the step to the \
+                        "This call may depend on one that has not succeeded as asked.\n{}\nTo make it anyway, a person returns the step to the \
                          agents. Otherwise, she ends the run as failed.",
                         call.as_predecessor()
                     )));
@@ -182,8 +182,8 @@ impl Turn<'_> {
         // A call that is done has passed this check, so the failures before it are accepted.
         let mut is_accepted = false;
         for listed in &calls {
-            is_accepted |= is_done(listed);
             let is_known = is_accepted || listed.updated_at.as_str() < decided_at;
+            is_accepted |= is_known && is_done(listed);
             if is_known && (!listed.is_open() || self.gateway.has_failed(&reader, listed).await?) {
                 continue;
             }
@@ -191,10 +191,12 @@ impl Turn<'_> {
             if self.is_undecided(&call) {
                 return Ok(Earlier::Undecided(call));
             }
-            is_accepted |= call.state() == State::Done;
-            if !is_accepted && call.updated_at() >= decided_at {
+            let is_made = call.state() == State::Done;
+            let is_as_asked = is_made && !call.decisions.is_corrected();
+            if !is_accepted && !is_as_asked && call.updated_at() >= decided_at {
                 unsuccessful.get_or_insert(call);
             }
+            is_accepted |= is_made;
         }
         Ok(unsuccessful.map_or(Earlier::Settled, Earlier::Unsuccessful))
     }

@@ -123,7 +123,7 @@ impl<'a> Listener<'a> {
             self.outputs.extend(output);
             result
         };
-        caller.call(Call { tool: &tool, arguments, may_write: true, schema: None }, send).await.map(Some)
+        caller.call(Call { tool: &tool, arguments, may_write: true, listed: None }, send).await.map(Some)
     }
 
     async fn call(&mut self, call: ScriptCall, lines: &mut Lines) -> Result<Ending, Failure> {

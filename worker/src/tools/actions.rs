@@ -9,12 +9,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::caller::{Call, Called, Caller, Request};
+use super::definition;
 use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
+use super::servers::Tool;
 use crate::answer::Failure;
 
 /// For the whole results of a claim. The server lists only the start of each.
 const RESULTS_BYTES_MAX: usize = 1 << 20;
+const FIELDS_FOR_PAGES: [&str; 3] = ["show", "headline", "names"];
 
 /// A call that is stored, and not made.
 #[derive(Clone, Copy, Deserialize, Serialize)]
@@ -75,6 +78,17 @@ impl Caller<'_> {
         Called::Proposed(proposed)
     }
 
+    /// A run keeps the first definition of each tool, so a long list of proposals sends it once.
+    pub(super) fn needs_definition(&self, tool: &str) -> bool {
+        self.rules.propose(tool)
+            && self.rules.definitions().is_some_and(|recorded| !recorded.contains_key(tool))
+            && self.actions().proposals.iter().all(|proposal| proposal["tool"] != tool)
+    }
+
+    async fn has_secrets(&self, action: u32) -> Result<bool, Failure> {
+        Ok(self.list_actions().await?.iter().any(|listed| listed["action"] == action && listed["secrets"].is_array()))
+    }
+
     pub fn has_proposals(&self) -> bool {
         !self.actions().proposals.is_empty()
     }
@@ -120,7 +134,7 @@ impl Caller<'_> {
             it["madeIn"] == self.place.step || (it["proposedIn"] == self.place.step && it["state"] == "proposed")
         });
         for fields in listed.iter_mut().filter_map(Value::as_object_mut) {
-            fields.remove("show");
+            fields.retain(|name, _| !FIELDS_FOR_PAGES.contains(&name.as_str()));
             if let Some(whole) = fields.get("action").and_then(|number| actions.results.get(&number.as_u64()?)) {
                 fields.insert("result".into(), whole.as_str().into());
             }
@@ -138,11 +152,11 @@ impl Caller<'_> {
         self.actions().open.iter().filter(|_| self.is_live()).cloned().collect()
     }
 
-    /// Makes the first of the open actions. `schema` is the hash of its tool's input schema. Fails unless the next one may follow.
+    /// Makes the first of the open actions. `listed` is its tool, unless a program makes it. Fails unless the next one may follow.
     pub async fn make<F>(
         &self,
         OpenAction { action, tool }: &OpenAction,
-        schema: Option<String>,
+        listed: Option<&Tool>,
         send: impl FnOnce(Request) -> F,
     ) -> Result<(), Failure>
     where
@@ -152,12 +166,17 @@ impl Caller<'_> {
         if self.is_draining.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
             return Err(Failure::temporary(format!("The worker was stopped before action {action}.")));
         }
+        let recorded = self.rules.definitions().and_then(|definitions| definitions.get(tool));
+        let schema = listed.map(|listed| definition::hash_for_making(listed, recorded));
         if let Some((permit, arguments)) = self.journal.begin_action(*action, schema).await? {
-            let call = Call { tool, arguments, may_write: true, schema: None };
+            let call = Call { tool, arguments, may_write: true, listed };
             let result = self.send(&call, Some(&permit), permit.key_argument.as_deref(), send).await?;
             // The server has kept the step with the agents, so it allows a repeat.
             if result.outcome != Outcome::Done {
-                let note = format!("The call of {tool} is repeated:\n{}", result.text);
+                // An error can quote the arguments, and the note goes into logs and lists.
+                let has_secrets = Box::pin(self.has_secrets(*action)).await?;
+                let cause = if has_secrets { "The run's record has its answer." } else { &result.text };
+                let note = format!("The call of {tool} is repeated:\n{cause}");
                 return Err(Failure::Temporary { note, pause: result.pause });
             }
             let actions = &mut *self.actions();

@@ -8,12 +8,14 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
 use super::actions::{Actions, Proposed};
+use super::definition;
 use super::filter::matches_any;
 use super::journal::{Begun, Journal, Permit, Recorded};
 use super::key_argument;
 use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
 use super::schema::{self, Purpose};
+use super::servers::Tool;
 use super::toolbox::Toolbox;
 use crate::answer::Failure;
 use crate::exact;
@@ -47,8 +49,8 @@ pub struct Call<'a> {
     pub arguments: Value,
     /// Whether the server must accept the call first.
     pub may_write: bool,
-    /// The input schema of an MCP tool.
-    pub schema: Option<&'a Map<String, Value>>,
+    /// The tool as its MCP server lists it, if the call must fit its schema.
+    pub listed: Option<&'a Tool>,
 }
 
 /// What the tool gets.
@@ -135,12 +137,18 @@ impl<'a> Caller<'a> {
         }
         let may_propose = self.rules.propose(tool);
         let purpose = if may_propose { Purpose::Proposal } else { Purpose::Call };
-        let mismatch = call.schema.and_then(|schema| schema::mismatch(schema, &call.arguments, pointer, purpose));
+        let input_schema = call.listed.map(|listed| &*listed.definition.input_schema);
+        let mismatch = input_schema.and_then(|schema| schema::mismatch(schema, &call.arguments, pointer, purpose));
         if let Some(answer) = mismatch.map(Called::Refused).or_else(|| self.answer_in_test(&call)) {
             return Ok(answer);
         }
-        let hash = call.schema.filter(|_| may_propose).map(schema::hash);
-        let begun = if call.may_write { self.journal.begin(tool, &call.arguments, hash).await? } else { None };
+        let hash = input_schema.filter(|_| may_propose).map(schema::hash);
+        let definition = match call.listed.filter(|_| self.needs_definition(tool)).map(definition::of).transpose() {
+            Ok(definition) => definition,
+            Err(reason) => return Ok(Called::Refused(reason)),
+        };
+        let begun =
+            if call.may_write { self.journal.begin(tool, &call.arguments, hash, definition).await? } else { None };
         let permit = match begun {
             Some(Begun::Refused(reason)) => return Ok(Called::Refused(reason)),
             Some(Begun::Repeat(recorded)) => return Ok(Called::Recorded(recorded)),

@@ -11,7 +11,6 @@ use super::connection::{Connection, Liveness};
 use super::filter::{matches, matches_any};
 use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
-use super::schema;
 use super::servers::{Servers, Tool, ToolServer};
 use super::toolbox::Toolbox;
 use crate::answer::Failure;
@@ -173,10 +172,9 @@ impl<'a> Connections<'a> {
         if let Some(advice) = rules.advice_on_missing_hint(tool, &caller.place.step) {
             log!("{advice}");
         }
-        let (may_write, schema) = (rules.need_permission(tool), rules.schema_to_check(tool));
-        caller
-            .call(Call { tool: &path, arguments, may_write, schema }, |request| self.send(tool, request, caller))
-            .await
+        let call =
+            Call { tool: &path, arguments, may_write: rules.need_permission(tool), listed: rules.tool_to_check(tool) };
+        caller.call(call, |request| self.send(tool, request, caller)).await
     }
 
     /// Returns false if the action's tool is no MCP tool of this worker.
@@ -196,8 +194,7 @@ impl<'a> Connections<'a> {
         // A new connection can have another schema.
         let Some(tool) = self.tools.get(&open.tool).filter(|_| is_connected).cloned() else { return Ok(false) };
         children.progress.report(&format!("trying action {} with {}", open.action, open.tool));
-        let hash = schema::hash(&tool.definition.input_schema);
-        caller.make(open, Some(hash), |request| self.send(&tool, request, caller)).await?;
+        caller.make(open, Some(&tool), |request| self.send(&tool, request, caller)).await?;
         Ok(true)
     }
 

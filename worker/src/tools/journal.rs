@@ -163,7 +163,13 @@ impl<'a> Journal<'a> {
     }
 
     /// `None` if the server has no journal. `schema` is the hash of the tool's input schema, for a call that may become an action.
-    pub async fn begin(&self, tool: &str, arguments: &Value, schema: Option<String>) -> Result<Option<Begun>, Failure> {
+    pub async fn begin(
+        &self,
+        tool: &str,
+        arguments: &Value,
+        schema: Option<String>,
+        definition: Option<Value>,
+    ) -> Result<Option<Begun>, Failure> {
         let Some(holder) = self.holder else { return Ok(None) };
         // The claim ends with this call if its outcome is unknown.
         self.send_reads().await;
@@ -174,6 +180,9 @@ impl<'a> Journal<'a> {
         }
         if let Some(schema) = schema {
             call["schema"] = schema.into();
+        }
+        if let Some(definition) = definition {
+            call["definition"] = definition;
         }
         let begun =
             match holder.record("quorate_begin_call", call, None).await {

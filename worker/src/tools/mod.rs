@@ -12,6 +12,7 @@ mod config;
 mod connection;
 mod connections;
 mod content;
+pub mod definition;
 mod filter;
 mod http;
 mod journal;

@@ -101,9 +101,14 @@ impl Rules {
         self.may_write(tool) || self.withhold(tool)
     }
 
-    /// The schema that a call must fit. The server must see each attempt to call a withheld tool, so that has none.
-    pub fn schema_to_check<'a>(&self, tool: &'a Tool) -> Option<&'a Map<String, Value>> {
-        (self.may_write(tool) && self.exist() && !self.withhold(tool)).then_some(&tool.definition.input_schema)
+    /// The tool, if a call must fit its schema. The server must see each attempt to call a withheld tool, so that is not checked.
+    pub fn tool_to_check<'a>(&self, tool: &'a Tool) -> Option<&'a Tool> {
+        (self.may_write(tool) && self.exist() && !self.withhold(tool)).then_some(tool)
+    }
+
+    /// The definitions that the run has recorded, by tool. `None` if the server takes none.
+    pub fn definitions(&self) -> Option<&Map<String, Value>> {
+        self.0["actions"]["definitions"].as_object()
     }
 
     fn may_write(&self, tool: &Tool) -> bool {

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{JsonType, ValidationError};
+use serde::Serialize;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
@@ -32,7 +33,7 @@ pub enum Purpose {
 }
 
 /// `serde_json` sorts the keys, so their order does not matter.
-pub fn hash(schema: &Map<String, Value>) -> String {
+pub fn hash(schema: &impl Serialize) -> String {
     agentprocess::hex(&Sha256::digest(exact::to_string(schema)))
 }
 

@@ -127,8 +127,11 @@ impl Matrix {
         relay.hold(Some(Hold::Answer("quorate_begin_call")));
         let stop = async {
             relay.wait_for(claims).await;
+            let processes = fixture.process_entries();
             bank.stop(fixture).await;
-            eventually("the end of the bank", async || *route != Route::Stdio || fixture.processes() == 1).await;
+            // A process that exits loses its folder before its pipes close. Only once it is reaped, a write is sure to fail.
+            let is_only_worker_left = || processes.iter().filter(|entry| entry.exists()).count() == 1;
+            eventually("the end of the bank", async || *route != Route::Stdio || is_only_worker_left()).await;
             relay.hold(None);
         };
         tokio::join!(fixture.once(options), stop).0.unwrap();

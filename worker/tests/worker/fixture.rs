@@ -197,9 +197,15 @@ impl Fixture {
 
     /// The number of workers and their descendants, which are the processes that run in this test's folder.
     pub fn processes(&self) -> usize {
+        self.process_entries().len()
+    }
+
+    /// Their entries in /proc.
+    pub fn process_entries(&self) -> Vec<PathBuf> {
         let folder = self.folder.path().canonicalize().unwrap();
         let all = Path::new("/proc").read_dir().unwrap().flatten();
-        all.filter(|process| process.path().join("cwd").read_link().is_ok_and(|cwd| cwd.starts_with(&folder))).count()
+        let is_own = |entry: &PathBuf| entry.join("cwd").read_link().is_ok_and(|cwd| cwd.starts_with(&folder));
+        all.map(|process| process.path()).filter(is_own).collect()
     }
 
     pub async fn call(&self, tool: &str, mut arguments: Value) -> Value {
@@ -256,6 +262,21 @@ impl Fixture {
         arguments["decision"] = decision.into();
         arguments["note"] = note.into();
         self.call("decide", arguments).await;
+    }
+
+    /// `route` is `correct` or `approve-some`.
+    pub async fn amend(&self, run: &str, route: &str, mut body: Value) {
+        let item = self.settled(run).await["workItems"][0].take();
+        body["snapshot"] = item["decide"]["arguments"]["snapshot"].clone();
+        let url = format!("{}/admin/v1/work/{}/{route}", self.cluster.nodes[0].admin_url, item["id"].as_str().unwrap());
+        let request = client::http(1).unwrap().post(url).bearer_auth(self.cluster.cli.operator_token().unwrap());
+        let response = request.json(&body).send().await.unwrap();
+        assert!(response.status().is_success(), "{}", response.text().await.unwrap());
+    }
+
+    pub async fn correct_amount(&self, run: &str, amount: &str) {
+        let body = json!({ "action": 1, "pointer": "/amount", "value": amount, "note": "Without postage." });
+        self.amend(run, "correct", body).await;
     }
 
     pub async fn cancel(&self, run: &str) {

@@ -172,6 +172,23 @@ async fn a_gateway_that_is_killed_during_a_call_leaves_it_to_a_person() {
 }
 
 #[tokio::test]
+async fn a_write_waits_while_its_server_has_too_many_running_calls() {
+    let mut site = Site::new().await;
+    site.hold_with("{ approval_if: { /amount: { above: 100 } } }");
+    let agent = site.start(&format!("{HOLD} --max-calls 1")).await;
+    site.shop.answers.send_replace(false);
+    agent.ask(PAY, payment(48)).await;
+    site.wait_for_payments(1).await;
+
+    let colleague = Agent { url: agent.url.clone(), ..site.direct("colleague") };
+    let second = colleague.ask(PAY, payment(12)).await;
+    site.fixture.wait_for("gateway-0.log", "make: waiting: The tool server shop has too many running calls.").await;
+    assert_eq!(site.shop.payments().len(), 1);
+    site.shop.answers.send_replace(true);
+    assert_eq!(colleague.result_of(second.id()).await.ok(), "payment 2");
+}
+
+#[tokio::test]
 async fn a_tool_server_that_is_slow_or_dead_stops_no_other() {
     let mut site = Site::new().await;
     let ledger = build_folder().join("examples/ledger");

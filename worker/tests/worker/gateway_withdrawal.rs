@@ -9,12 +9,12 @@ use crate::gateway_fixture::{Agent, Answer, FIND, HOLD, PAY, Site};
 const TASKS: &str = "io.modelcontextprotocol/tasks";
 const REVISION: &str = "2026-07-28";
 
-async fn withdraw(agent: &Agent, held: &Answer) -> Answer {
+pub async fn withdraw(agent: &Agent, held: &Answer) -> Answer {
     agent.ask("withdraw_call", json!({ "id": held.id() })).await
 }
 
 /// The response to a client that declares tasks.
-async fn with_tasks(agent: &Agent, method: &str, mut params: Value) -> Value {
+pub async fn with_tasks(agent: &Agent, method: &str, mut params: Value) -> Value {
     params["_meta"] = json!({
         "io.modelcontextprotocol/protocolVersion": REVISION,
         "io.modelcontextprotocol/clientInfo": { "name": "test", "version": "1" },

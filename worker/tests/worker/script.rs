@@ -107,3 +107,19 @@ async fn filters_find_a_step_behind_a_page_of_others() {
         assert_contains(&fixture.read("claim"), r#""amount":0.12345678901234567890123"#);
     }
 }
+
+#[tokio::test]
+async fn the_note_of_a_time_out_has_the_last_state_of_a_progress_bar() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    fixture.script(
+        r"case $claim in
+          *case-before*) printf '\r10%%\r50%%\r\033[K9'; printf '0%%' ;;
+          *case-after*) printf '10%%\r50%%\r90%%\r\033[K' ;;
+        esac >&2; sleep 600",
+    );
+    let runs = [fixture.start("job", "case-before").await, fixture.start("job", "case-after").await];
+    fixture.once("--timeout=5s --tries=1 --concurrency=2 -- ./script").await.unwrap();
+    for run in runs {
+        assert_contains(&fixture.escalated(&run).await, "Last progress: 90%");
+    }
+}

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, PageQuery};
-use quorate_service::operations::{Publisher, Viewer};
+use quorate_model::admin::{Draft, DraftPage, ErrorBody, ImportQuery, ImportRequest, PageQuery};
+use quorate_service::operations::{Publisher, SentBindings, Viewer};
 
 use super::Admin;
 use super::error::AdminError;
-use super::extract::{Allowed, FileChange, PathParams, QueryParams};
+use super::extract::{Allowed, FileChange, JsonChange, PathParams, QueryParams};
 
 /// Imports a PROCESS.md as a draft. Replaces an earlier draft of the process.
 #[utoipa::path(
@@ -28,6 +28,28 @@ pub(super) async fn import(
     FileChange(id, file): FileChange,
 ) -> Result<Json<Draft>, AdminError> {
     Ok(Json(admin.operations.import_draft(&caller, id, &query, &file).await?))
+}
+
+/// Imports a PROCESS.md and its bindings.yaml as a draft. The bindings take effect when the draft is published.
+#[utoipa::path(
+    put, path = "/admin/v1/drafts/{process}", tag = "drafts", params(("process" = String, Path)),
+    request_body = ImportRequest,
+    responses(
+        (status = 200, body = Draft),
+        (status = 404, body = ErrorBody),
+        (status = 422, body = ErrorBody, description = "A file is invalid; the response has all its issues"),
+        (status = 409, body = ErrorBody, description = "Another draft was imported at the same time, or the feature level is too low"),
+    )
+)]
+pub(super) async fn import_with_bindings(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Publisher>,
+    PathParams(process): PathParams<String>,
+    JsonChange(id, request): JsonChange<ImportRequest>,
+) -> Result<Json<Draft>, AdminError> {
+    let query = ImportQuery { folder: Some(process) };
+    let sent = SentBindings { text: request.bindings, seen_number: None };
+    Ok(Json(admin.operations.import_with_bindings(&caller, id, &query, request.source.as_bytes(), Some(sent)).await?))
 }
 
 /// Lists the drafts, sorted by process name.

@@ -82,10 +82,21 @@ pub struct Admin {
     pub tracker: TaskTracker,
 }
 
+fn work_routes() -> OpenApiRouter<Arc<Admin>> {
+    OpenApiRouter::new()
+        .routes(routes!(work::list_work))
+        .routes(routes!(work::take_item))
+        .routes(routes!(work::skip_action))
+        .routes(routes!(work::record_made_by_hand))
+        .routes(routes!(work::approve_some))
+        .routes(routes!(work::correct))
+        .routes(routes!(work::release_item))
+}
+
 fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
     OpenApiRouter::new()
         .routes(routes!(drafts::import, drafts::list))
-        .routes(routes!(drafts::show))
+        .routes(routes!(drafts::show, drafts::import_with_bindings))
         .routes(routes!(rehearsal::play))
         .routes(routes!(publish::publish))
         .routes(routes!(bindings::apply_process))
@@ -128,11 +139,7 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(cancel::cancel))
         .routes(routes!(stop::request_stop))
         .routes(routes!(stop::decline_stop))
-        .routes(routes!(work::list_work))
-        .routes(routes!(work::take_item))
-        .routes(routes!(work::skip_action))
-        .routes(routes!(work::record_made_by_hand))
-        .routes(routes!(work::release_item))
+        .merge(work_routes())
         .routes(routes!(rights::explain_rights))
         .routes(routes!(rights::review_access))
         .routes(routes!(rights::remove_reader))

@@ -11,7 +11,7 @@ use super::Admin;
 use super::error::AdminError;
 use super::extract::{Allowed, JsonChange, PathParams};
 
-/// Publishes the draft of a process as a new version. Changes nothing if the latest version has the same content.
+/// Publishes the draft of a process as a new version, with its bindings. Adds no version if the latest version has the same content.
 #[utoipa::path(
     post, path = "/admin/v1/processes/{process}/publish", tag = "processes", params(("process" = String, Path)),
     request_body = PublishRequest,

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use quorate_model::admin::{ErrorBody, FoundRun, MadeByHandRequest, SkipActionRequest, WorkPage, WorkQuery};
+use quorate_model::admin::{
+    ApproveSomeRequest, CorrectRequest, ErrorBody, FoundRun, MadeByHandRequest, SkipActionRequest, WorkPage, WorkQuery,
+};
 use quorate_service::operations::Human;
 
 use super::Admin;
@@ -102,4 +104,44 @@ pub(super) async fn record_made_by_hand(
     JsonChange(id, request): JsonChange<MadeByHandRequest>,
 ) -> Result<Json<FoundRun>, AdminError> {
     Ok(Json(admin.operations.record_made_by_hand(&caller, id, &item, request).await?))
+}
+
+/// Approves a work item without some of its actions. If an earlier approval has shown them, the run goes back to that one first.
+#[utoipa::path(
+    post, path = "/admin/v1/work/{item}/approve-some", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
+    request_body = ApproveSomeRequest,
+    responses(
+        (status = 200, body = FoundRun),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The item is closed or has no such action, the run's data have changed, or an upgrade is not complete"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn approve_some(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Human>,
+    PathParams(item): PathParams<String>,
+    JsonChange(id, request): JsonChange<ApproveSomeRequest>,
+) -> Result<Json<FoundRun>, AdminError> {
+    Ok(Json(admin.operations.approve_some(&caller, id, &item, request).await?))
+}
+
+/// Corrects an argument that the rule marks as correctable. It approves nothing: each approval gets a new work item with the corrected call.
+#[utoipa::path(
+    post, path = "/admin/v1/work/{item}/correct", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
+    request_body = CorrectRequest,
+    responses(
+        (status = 200, body = FoundRun),
+        (status = 404, body = ErrorBody),
+        (status = 409, body = ErrorBody, description = "The item is closed or has no such action, the run's data have changed, or an upgrade is not complete"),
+        (status = 422, body = ErrorBody),
+    )
+)]
+pub(super) async fn correct(
+    State(admin): State<Arc<Admin>>,
+    Allowed(caller): Allowed<Human>,
+    PathParams(item): PathParams<String>,
+    JsonChange(id, request): JsonChange<CorrectRequest>,
+) -> Result<Json<FoundRun>, AdminError> {
+    Ok(Json(admin.operations.correct(&caller, id, &item, request).await?))
 }

@@ -61,4 +61,31 @@ pub struct Applied {
     /// The id under which this change waits, or would wait, for a second person.
     #[serde(default)]
     pub proposal: Option<String>,
+    /// One sentence for each way in which the process can write without an approval.
+    #[serde(default, rename = "unapprovedWrites", skip_serializing_if = "Vec::is_empty")]
+    pub unapproved_writes: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ImportRequest {
+    /// The text of the PROCESS.md.
+    pub source: String,
+    /// The text of the bindings.yaml. Roles, `access`, schedules and webhooks stay as they are if it leaves out their sections.
+    pub bindings: String,
+}
+
+/// What publishing a draft would change in the bindings. In a list of drafts, only `hash` is filled in.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct BindingsOfDraft {
+    /// Covers the draft, its bindings and the present ones. Send it as the `hash` to publish.
+    pub hash: String,
+    /// One line for each changed field.
+    pub changes: Vec<String>,
+    /// One line for each rule that gets weaker.
+    pub weaker: Vec<String>,
+    /// Possible mistakes, and effects that are easy to miss.
+    pub warnings: Vec<String>,
+    /// The draft can be published only if there are none.
+    pub issues: Vec<String>,
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_proto::call_list::{CallFacet, CallFilter, ListedOutcome};
 use quorate_proto::{Code, Refusal};
+use quorate_statemachine::shard::lists::call_terms::{self, TERMS_PER_CALL_MAX};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
@@ -16,6 +17,8 @@ const FILTER_BYTES_MAX: usize = 1000;
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct CallQuery {
+    /// Whole words of the arguments, such as a recipient. Secrets are never found.
+    pub q: Option<String>,
     /// Name of a process.
     pub process: Option<String>,
     /// `SERVER/TOOL`.
@@ -54,6 +57,13 @@ impl CallQuery {
                 Some(_) => issues.push(format!("{name}: must have 1 to {FILTER_BYTES_MAX} bytes, or be left out")),
                 None => {}
             }
+        }
+        match self.q.as_deref().map(call_terms::of_search) {
+            Some(terms) if (1..=TERMS_PER_CALL_MAX).contains(&terms.len()) => {
+                filter.facets.extend(terms.into_iter().map(CallFacet::Term));
+            }
+            Some(_) => issues.push(format!("q: must have 1 to {TERMS_PER_CALL_MAX} words, or be left out")),
+            None => {}
         }
         match self.outcome.as_deref().map(|text| ListedOutcome::parse(&text.replace('-', "_"))) {
             Some(Some(outcome)) => filter.facets.push(CallFacet::Outcome(outcome)),
@@ -126,6 +136,11 @@ pub struct ListedCall {
     pub result: Option<String>,
     /// Why it was refused.
     pub reason: Option<String>,
+    /// Pages make a sentence for people from this and the next field.
+    #[serde(default, skip_serializing)]
+    pub objection: Option<Box<RawValue>>,
+    #[serde(default, skip_serializing)]
+    pub display: Option<Box<RawValue>>,
 }
 
 impl ListedCall {

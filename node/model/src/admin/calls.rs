@@ -142,6 +142,33 @@ pub struct MadeByHandRequest {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct ApproveSomeRequest {
+    /// `snapshot` of the work item, as for the tool `decide`.
+    pub snapshot: String,
+    /// Numbers of actions. Those that refer to their results are left out, too.
+    pub leave_out: Vec<u32>,
+    /// For the agent and the record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CorrectRequest {
+    /// `snapshot` of the work item, as for the tool `decide`.
+    pub snapshot: String,
+    pub action: u32,
+    /// One of the action's `correctable`, such as `/amount`.
+    pub pointer: String,
+    /// In the tool's unit, such as `4000` for €40 in cents. It gets the type of the present value.
+    pub value: String,
+    /// For the agent and the record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SettledCall {
     pub run: String,

@@ -135,9 +135,25 @@ pub struct Draft {
     /// The name and address of that operator, if they are known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub imported_by_name: Option<String>,
+    /// The bindings that are published with it. Without any, the present ones stay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bindings: Option<BindingsOfDraft>,
+    /// One sentence for each way in which its steps can write without an approval.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unapproved_writes: Vec<String>,
 }
 
 impl Draft {
+    /// Covers its bindings, too.
+    pub fn hash_to_publish(&self) -> &str {
+        self.bindings.as_ref().map_or(&self.hash, |bindings| &bindings.hash)
+    }
+
+    /// Whether publishing would change nothing.
+    pub fn is_published(&self) -> bool {
+        self.identical && self.bindings.is_none()
+    }
+
     pub fn importer(&self) -> &str {
         self.imported_by_name.as_deref().unwrap_or(&self.imported_by)
     }
@@ -147,7 +163,7 @@ impl Draft {
 pub struct RoleToBind {
     /// Name of the role.
     pub role: String,
-    /// The role's group in the latest version, if it has one.
+    /// The role's group in the draft's bindings, or else in the latest version, if it has one.
     pub group: Option<String>,
 }
 
@@ -168,17 +184,24 @@ pub struct PublishRequest {
     /// The group that decides escalations. Default: the organization's group in the settings, or the operators.
     pub escalations: Option<String>,
     /// The draft's hash. The request fails if another draft was imported since. Default: the current draft.
+    /// If somebody else has imported the draft with bindings, it must be `bindings.hash`.
     pub hash: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Published {
-    /// Whether this request created the version. If the latest version has the same content, nothing changes.
+    /// Whether this request created the version. If the latest version has the same content, no version is added.
     pub created: bool,
     /// The published version.
     pub version: Version,
     /// Possible mistakes, such as groups without known members.
     pub warnings: Vec<String>,
+    /// One line for each field of the bindings that the draft has changed. A repetition with the same `Idempotency-Key` has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<String>,
+    /// One sentence for each way in which its steps can write without an approval.
+    #[serde(default, rename = "unapprovedWrites", skip_serializing_if = "Vec::is_empty")]
+    pub unapproved_writes: Vec<String>,
 }
 
 /// A published version. Its content never changes, but its roles can be bound to other groups.
@@ -241,6 +264,9 @@ pub struct VersionPage {
     pub retired: bool,
     /// The versions, newest first.
     pub items: Vec<Version>,
+    /// One sentence for each way in which the latest version can write without an approval.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unapproved_writes: Vec<String>,
     /// The `after` value for the next page. `null` on the last page.
     pub next: Option<String>,
 }

@@ -41,7 +41,9 @@ actions:  # calls that an agent proposes, a person approves, and a later step ma
     require: { /reference: { equals: { path: inputs.invoice } } }
     amount: { at: /cents, currency: EUR, minor_units: true }  # rules and pages then use ordinary money
     limits: { month: { at_most: { EUR: 50000 }, per: month, zone: Europe/Berlin } }
-    show: { /cents: { title: Betrag } }
+    show: { /cents: { title: Betrag }, /due: { kind: time }, /payee: { name: { from: erp/find, id: id, text: name } } }
+    headline: "Pay {/cents} to {/payee}"  # the sentence that approvers read first
+    correctable: [/cents]  # the arguments that an approver may change
 tools:  # the only tools of a step; others get none that write
   check: { erp/find: { writes: false }, erp/note: { calls: 2, arguments: { invoice: inputs.invoice }, free: [text] } }
 protected: true  # weaker rules need a second person

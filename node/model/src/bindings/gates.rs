@@ -39,7 +39,13 @@ pub fn unchecked_routes(process: &Process, gates: &Gates) -> Vec<String> {
 pub fn map_notes(controls: &Controls, titles: &Titles) -> Notes {
     let conditions = |step: &str, need: &Need| -> Vec<String> {
         if need.condition.0.iter().all(|part| split_need_path(&part.path).is_none()) {
-            return need.condition.0.iter().map(|part| format!("if {} {}", part.label(), part.predicate())).collect();
+            let label = |path: &str| titles.field(split_path(path).map_or(path, |(_, field)| field));
+            return need
+                .condition
+                .0
+                .iter()
+                .map(|part| format!("if {} {}", label(&part.path), part.predicate()))
+                .collect();
         }
         let format = Titled(&in_utc, titles);
         let rules = controls.tools.actions().filter(|it| it.made_in == step);

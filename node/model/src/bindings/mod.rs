@@ -7,6 +7,7 @@ mod access;
 mod actions;
 mod blind;
 mod condition;
+mod draft;
 mod events;
 mod four_eyes;
 mod gates;
@@ -30,16 +31,20 @@ mod tools;
 mod triggers;
 mod versions;
 mod write;
+mod writing_tools;
 
 use std::collections::BTreeMap;
 
+use agentprocess::json::{Object, Value};
 use agentprocess::{Issue, Process, yaml_file};
 use quorate_proto::bindings::Bindings;
 
 pub use self::actions::limit_sentences::usage as limit_usage;
 use crate::input::{decode, is_invisible};
+pub use actions::holds_calls;
 pub use actions::thresholds::{Threshold, set_threshold, thresholds};
 pub use condition::typed_value;
+pub use draft::read_for_draft;
 pub use four_eyes::avoided_step;
 pub use gates::{map_notes, refuses_new_version, unchecked_routes};
 pub use order::{stricter, weaker_rules};
@@ -47,6 +52,7 @@ pub use outbound::host_of;
 use reader::{Node, Reader};
 pub use sections::needs_outcomes;
 pub use versions::changed_steps;
+pub use writing_tools::{WritingTool, WritingTools, unapproved_writes};
 
 /// A file with all sections but `receipts`.
 pub const EXAMPLE: &str = include_str!("example.yaml");
@@ -82,6 +88,22 @@ pub struct Context<'a> {
     pub check_secret: &'a dyn Fn(&str) -> Result<(), String>,
 }
 
+impl<'a> Context<'a> {
+    /// Without a server, each group and each secret passes.
+    pub fn offline(process: &'a Process, present: &'a BindingsFile) -> Self {
+        Self {
+            process,
+            older: &[],
+            is_offline: true,
+            present,
+            needs_roles: false,
+            is_unattended: false,
+            check_group: &|_| Ok(()),
+            check_secret: &|_| Ok(()),
+        }
+    }
+}
+
 /// The text of a file, whichever editor has saved it.
 pub fn text_of(file: &[u8]) -> Result<String, Issue> {
     if file.len() > FILE_BYTES_MAX {
@@ -94,8 +116,19 @@ pub fn text_of(file: &[u8]) -> Result<String, Issue> {
 
 /// Returns the bindings and the warnings, or all issues. Roles and `escalations` that the file leaves out keep their groups.
 pub fn read(file: &[u8], context: &Context<'_>) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
+    read_completed(file, context, |_, _| Vec::new())
+}
+
+/// Completes the sections of a file from the present bindings before they are checked. Returns warnings.
+type Complete = fn(&mut Object, &BindingsFile) -> Vec<Issue>;
+
+fn read_completed(
+    file: &[u8],
+    context: &Context<'_>,
+    complete: Complete,
+) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
     let text = text_of(file).map_err(|issue| vec![issue])?;
-    match read_text(&text, context) {
+    match read_text(&text, context, complete) {
         Ok((file, warnings)) => Ok((file, yaml_file::with_lines(warnings, &text))),
         Err(issues) => {
             let message = "has a no-break space or an invisible character; use ordinary spaces in all lines";
@@ -106,17 +139,18 @@ pub fn read(file: &[u8], context: &Context<'_>) -> Result<(BindingsFile, Vec<Iss
     }
 }
 
-fn read_text(text: &str, context: &Context<'_>) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
+fn read_text(text: &str, context: &Context<'_>, complete: Complete) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
     if let Some(index) = text.lines().position(|line| line.starts_with("```")) {
         return Err(vec![file_issue(Some(index + 1), "is Markdown; remove the lines with ```".to_owned())]);
     }
-    let (value, issues) = yaml_file::read(text)?;
+    let (mut value, issues) = yaml_file::read(text)?;
     if value.is_null() && issues.is_empty() {
         return Err(vec![file_issue(None, "is empty; to remove all bindings but the roles, write {}".to_owned())]);
     }
+    let mut warnings = if let Value::Object(root) = &mut value { complete(root, context.present) } else { Vec::new() };
     let mut reader = Reader::new(context, issues);
     let file = sections::read(&mut reader, &Node::root(&value));
-    let warnings = reader.finish()?;
+    warnings.extend(reader.finish()?);
     if file.to_yaml().len() > BYTES_MAX {
         let message = format!("larger than {BYTES_MAX} bytes without comments; shorten it");
         return Err(vec![file_issue(None, message)]);

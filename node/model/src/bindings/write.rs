@@ -17,8 +17,7 @@ impl BindingsFile {
     }
 
     pub fn to_yaml(&self) -> String {
-        let mut text = String::new();
-        block(&self.to_json(), 0, &mut text);
+        let text = yaml(&self.to_json());
         if text.is_empty() { "{}\n".to_owned() } else { text }
     }
 
@@ -28,6 +27,12 @@ impl BindingsFile {
         compare(&[], Some(&old.to_json()), Some(&self.to_json()), &mut changes);
         changes
     }
+}
+
+pub(super) fn yaml(mapping: &Value) -> String {
+    let mut text = String::new();
+    block(mapping, 0, &mut text);
+    text
 }
 
 pub(super) fn labels(labels: &BTreeMap<String, String>) -> Value {

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Entry;
 use crate::sentence::quantity;
 use crate::view::ToolCall;
+use crate::view::shown::AnyFormat;
 
 pub(super) const WITHDRAWN: &str = "Withdrawn";
-const PROPOSED: &str = "Proposed";
+pub const PROPOSED: &str = "Proposed";
 /// Of the proposals of one try, and of its actions that are done.
 const NAMED_MAX: usize = 10;
 /// Of one call. A part of its arguments could mislead, so a longer one shows none.
@@ -22,10 +23,11 @@ pub(super) struct TryActions {
 }
 
 impl TryActions {
-    pub(super) fn propose(&mut self, entry: &mut Entry, call: &ToolCall) {
+    pub(super) fn propose(&mut self, entry: &mut Entry, call: &ToolCall, format: AnyFormat<'_>) {
         self.proposed += 1;
         if self.proposed <= NAMED_MAX {
-            entry.line(PROPOSED, call_text(call));
+            let headline = call.headline(format).map(|headline| format!(": {headline}")).unwrap_or_default();
+            entry.line(PROPOSED, call_text(call) + &headline);
         }
     }
 

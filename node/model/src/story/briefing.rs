@@ -29,7 +29,9 @@ impl Story {
                 && !has_rejection
                 && !briefing.decisions.iter().any(|later| later.step == entry.step);
             has_rejection |= is_open_rejection;
-            let list = if is_open_rejection || (is_here && is_open_attempt && entry.act != Act::Overdue) {
+            // The actions themselves show their amendments.
+            let is_cause = !matches!(entry.act, Act::Overdue | Act::ActionCorrected | Act::ActionsLeftOut);
+            let list = if is_open_rejection || (is_here && is_open_attempt && is_cause) {
                 &mut briefing.causes
             } else if matches!(entry.act, Act::Approved | Act::Rejected) {
                 &mut briefing.decisions
@@ -66,6 +68,8 @@ impl Story {
             Some(warning)
         } else if self.entries.iter().any(|entry| entry.act == Act::Rejected) {
             Some("Its data have changed after a rejection.".to_owned())
+        } else if self.entries.iter().any(|entry| matches!(entry.act, Act::ActionCorrected | Act::ActionsLeftOut)) {
+            Some("A person has changed its actions.".to_owned())
         } else {
             (!self.is_complete).then(|| "Its story is too long to check here.".to_owned())
         }

@@ -20,7 +20,7 @@ pub struct Entry {
     /// `None` for the server.
     pub by: Option<Actor>,
     pub facts: Vec<Fact>,
-    /// Whether a rejection has made this result or approval void.
+    /// Whether a rejection or an amendment has made this result or approval void.
     pub is_superseded: bool,
 }
 
@@ -77,6 +77,8 @@ pub enum Act {
     CallFreed,
     CallSettled,
     ActionSkipped,
+    ActionCorrected,
+    ActionsLeftOut,
     MadeByHand,
     /// Another cluster may have made a call.
     CallAnnounced,
@@ -174,6 +176,8 @@ impl Entry {
             Act::CallFreed => "call freed",
             Act::CallSettled => "call settled",
             Act::ActionSkipped => "action skipped",
+            Act::ActionCorrected => "action corrected",
+            Act::ActionsLeftOut => "actions left out",
             Act::CallAnnounced => "possible call of another cluster found",
             Act::MadeByHand => "action made by hand",
             Act::AllowedFirst => "call allowed, as the first of two people,",

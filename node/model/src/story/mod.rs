@@ -18,6 +18,7 @@ mod entry;
 use crate::view::shown::AnyFormat;
 use crate::view::{Change, RunView};
 
+pub use actions::PROPOSED;
 pub use briefing::Briefing;
 pub use entry::{Act, Actor, Entry, Fact};
 
@@ -70,8 +71,14 @@ impl Story {
         self.is_complete &= keep_latest(&mut self.entries, |entry| entry.act.is_unfinished_try() && !entry.has_call());
         for entry in &mut self.entries {
             self.is_complete &= keep_latest(&mut entry.facts, |fact| matches!(fact, Fact::Said { .. }));
-            for limited in [build::READ, build::REFUSED_CALL, build::REPEATED_CALL, build::RECEIPT, actions::WITHDRAWN]
-            {
+            for limited in [
+                build::READ,
+                build::REFUSED_CALL,
+                build::ATTEMPTED,
+                build::REPEATED_CALL,
+                build::RECEIPT,
+                actions::WITHDRAWN,
+            ] {
                 let is_limited = |fact: &Fact| matches!(fact, Fact::Line { label, .. } | Fact::Warning { label, .. } if *label == limited);
                 self.is_complete &= keep_latest(&mut entry.facts, is_limited);
             }

@@ -6,6 +6,7 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::amount::Amount;
 use quorate_proto::forecast::LimitFinding;
 use quorate_proto::money::{AmountRule, Money};
+use quorate_proto::showing::ValueKind;
 use serde::{Deserialize, Deserializer};
 
 use super::{exact_if_present, exact_object};
@@ -37,10 +38,112 @@ pub struct Actions {
     pub unseen_tools: Vec<String>,
     /// The number of actions, if the answer had no room for them. All lists are empty then.
     pub too_large: Option<u64>,
+    /// By tool.
+    pub definitions: BTreeMap<String, Definition>,
+    /// What approvers have left out since the agents last proposed.
+    pub left_out: Vec<Action>,
+    pub amendments: Vec<Amendment>,
+    /// The run's first refused calls. They have an objection, and no number, step or state.
+    pub refused: Vec<Action>,
+    /// The ids of the given approvals that an amendment would void.
+    pub voids: Vec<String>,
+    /// Those of them that come before this approval.
+    pub returns_to: Vec<String>,
 }
 
-#[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
+/// What a tool says about itself.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Definition {
+    pub title: Option<String>,
+    pub description: Option<String>,
+    pub destructive: bool,
+    #[serde(deserialize_with = "exact_object")]
+    pub input_schema: Object,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Amendment {
+    pub by: String,
+    pub at: String,
+    pub approval: String,
+    pub note: String,
+    pub left_out: Vec<u32>,
+    pub correction: Option<Correction>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Correction {
+    /// Its old number.
+    pub action: u32,
+    pub tool: String,
+    pub pointer: String,
+    #[serde(deserialize_with = "exact_if_present")]
+    pub from: Option<Value>,
+    #[serde(deserialize_with = "exact_if_present")]
+    pub to: Option<Value>,
+}
+
+/// An argument that is no longer the agent's.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Corrected {
+    pub pointer: String,
+    /// The agent's value.
+    #[serde(deserialize_with = "exact_if_present")]
+    pub from: Option<Value>,
+    pub by: String,
+}
+
+/// The name of an id.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Name {
+    pub text: String,
+    /// `SERVER/TOOL`, `inputs` or `steps.ID`.
+    pub from: String,
+    pub at: String,
+}
+
+/// Why a call was refused. Each kind uses some of the fields.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Objection {
+    pub kind: ObjectionKind,
+    /// The broken checks of `require`.
+    pub checks: Vec<Reason>,
+    /// The bound values that the call lacks.
+    #[serde(deserialize_with = "exact_object")]
+    pub expected: Object,
+    /// The arguments that the rule does not name.
+    pub unknown: Vec<String>,
+    pub max: Option<u32>,
+    /// The call that it repeats.
+    pub call: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ObjectionKind {
+    Require,
+    NoTool,
+    OnlyActions,
+    WrongArguments,
+    TooMany,
+    NotApproved,
+    Repeat,
+    Malformed,
+    TooLarge,
+    /// Of an older or a newer release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Action {
     pub action: u32,
     /// `SERVER/TOOL`.
@@ -49,17 +152,30 @@ pub struct Action {
     pub arguments: Object,
     pub proposed_in: String,
     pub made_in: String,
-    /// `proposed`, `open`, `running`, `done`, `failed`, `unknown`, `skipped`, `not_made`, `made_by_hand` or `expired`.
+    /// `proposed`, `open`, `running`, `done`, `failed`, `unknown`, `skipped`, `not_made`, `made_by_hand`, `expired` or `left_out`.
     pub state: String,
-    #[serde(default, deserialize_with = "amount_rule")]
+    #[serde(deserialize_with = "amount_rule")]
     pub amount: Option<AmountRule>,
     /// By pointer.
     pub show: BTreeMap<String, Show>,
-    #[serde(default)]
     pub is_new: bool,
     /// The number of its call in the making step.
     pub call: Option<u32>,
     pub result: Option<String>,
+    /// The owner's template.
+    pub headline: Option<String>,
+    /// The actions to whose results it refers.
+    pub needs: Vec<u32>,
+    /// Pointers to the masked arguments.
+    pub secrets: Vec<String>,
+    /// By pointer.
+    pub names: BTreeMap<String, Name>,
+    /// Pointers to the arguments that this approval can correct.
+    pub correctable: Vec<String>,
+    pub corrected: Vec<Corrected>,
+    /// Such as `7d`.
+    pub valid_for: Option<String>,
+    pub objection: Option<Objection>,
 }
 
 impl Action {
@@ -74,8 +190,8 @@ impl Action {
 
     pub fn amount_at(&self, pointer: &str) -> Option<AmountRule> {
         self.amount.clone().filter(|amount| amount.at == pointer).or_else(|| {
-            let Show { title, currency, minor_units } = self.show.get(pointer)?.clone();
-            quorate_proto::actions::Show { title, currency, minor_units }.amount(pointer)
+            let Show { title, currency, minor_units, kind } = self.show.get(pointer)?.clone();
+            quorate_proto::actions::Show { title, currency, minor_units, kind, name: None }.amount(pointer)
         })
     }
 }
@@ -98,6 +214,12 @@ pub struct Show {
     /// A code, or a pointer to the argument that has it.
     pub currency: Option<String>,
     pub minor_units: bool,
+    #[serde(deserialize_with = "known_kind")]
+    pub kind: Option<ValueKind>,
+}
+
+fn known_kind<'de, D: Deserializer<'de>>(json: D) -> Result<Option<ValueKind>, D::Error> {
+    Ok(ValueKind::parse(&String::deserialize(json)?))
 }
 
 /// Why actions need an approval. Only that of a threshold has more than its text.

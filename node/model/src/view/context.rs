@@ -47,6 +47,9 @@ pub struct RunContext {
     pub held_events: Vec<HeldEvent>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub more_held_events: bool,
+    /// Whether the run is [a call that a gateway holds](super::held_call).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_held_call: bool,
     #[serde(default, skip_serializing_if = "Titles::is_empty")]
     pub titles: Titles,
     /// What the reader can answer, by the id of each open work item. A server of 0.4.0 sends none.

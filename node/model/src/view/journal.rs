@@ -8,6 +8,7 @@ use quorate_statemachine::shard::questions::released::notes;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
+use super::actions::{Amendment, Objection};
 use super::{Record, Report, ToolCall, Verdict, exact_object, field, optional_field};
 use crate::admin::AssignedTo;
 
@@ -164,6 +165,15 @@ pub enum EventKind {
     CallsShown {
         actions: Vec<u32>,
     },
+    /// Its change has the person and the time, and a proposal for each replacement.
+    ActionsAmended {
+        amendment: Box<Amendment>,
+        replaced: Vec<Replacement>,
+    },
+    ApprovalsVoided,
+    ToolDescribed,
+    /// It follows the refused call.
+    RefusalExplained(Box<Objection>),
     ToolRead(Box<ToolCall>),
     TokensUsed,
     Commented(Box<Comment>),
@@ -181,6 +191,13 @@ pub enum EventKind {
     },
     /// The name of an event that a newer node has sent.
     Other(String),
+}
+
+/// The old and the new number of an action.
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub struct Replacement {
+    pub action: u32,
+    pub by: u32,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -332,6 +349,13 @@ impl Event {
             EventName::ActionsWithdrawn => of_step(EventKind::ActionsWithdrawn { actions: field(event, "actions")? }),
             EventName::ActionsFixed => of_step(EventKind::ActionsFixed { actions: field(event, "actions")? }),
             EventName::CallsShown => of_step(EventKind::CallsShown { actions: field(event, "actions")? }),
+            EventName::ActionsAmended => of_step(EventKind::ActionsAmended {
+                amendment: super::read(event)?,
+                replaced: field(event, "replaced")?,
+            }),
+            EventName::ApprovalsVoided => of_run(EventKind::ApprovalsVoided),
+            EventName::ToolDescribed => of_step(EventKind::ToolDescribed),
+            EventName::RefusalExplained => of_step(EventKind::RefusalExplained(super::read(event)?)),
             EventName::ToolRead => of_step(EventKind::ToolRead(super::read(event)?)),
             EventName::TokensUsed => of_step(EventKind::TokensUsed),
             EventName::Commented => of_run(EventKind::Commented(super::read(event)?)),

@@ -23,6 +23,11 @@ pub trait Format {
     fn locale(&self) -> Locale {
         Locale::default()
     }
+
+    /// The name of the person with this identity id.
+    fn person(&self, id: &str) -> String {
+        id.to_owned()
+    }
 }
 
 impl<F: Fn(Timestamp) -> String> Format for F {
@@ -45,6 +50,31 @@ impl Format for Titled<'_> {
 
     fn locale(&self) -> Locale {
         self.0.locale()
+    }
+
+    fn person(&self, id: &str) -> String {
+        self.0.person(id)
+    }
+}
+
+/// Another format with the names of people.
+pub struct Named<'a>(pub AnyFormat<'a>, pub &'a (dyn Fn(&str) -> String + Sync));
+
+impl Format for Named<'_> {
+    fn time(&self, at: Timestamp) -> String {
+        self.0.time(at)
+    }
+
+    fn titles(&self) -> &Titles {
+        self.0.titles()
+    }
+
+    fn locale(&self) -> Locale {
+        self.0.locale()
+    }
+
+    fn person(&self, id: &str) -> String {
+        self.1(id)
     }
 }
 
@@ -137,7 +167,8 @@ fn choice(schema: &ValueSchema, value: &Value) -> Option<Value> {
 /// The value of the field `name`. Each element of a list and each field of an object has a line.
 pub fn text(name: &str, value: &Value, format: AnyFormat<'_>) -> String {
     let inner = |name: &str, value: &Value| {
-        let line = text(name, value, format).replace('\n', "; ");
+        // In a text, a semicolon could change the meaning, as in SQL.
+        let line = text(name, value, format).replace('\n', if value.as_str().is_some() { "⏎" } else { "; " });
         if line.contains("; ") && value.as_str().is_none() { format!("({line})") } else { line }
     };
     let unit = format.titles().units.get(name);

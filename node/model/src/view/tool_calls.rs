@@ -7,7 +7,9 @@ use agentprocess::json::{Object, Value};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::exact_object;
+use super::actions::{Action, Actions, Objection};
+use super::shown::AnyFormat;
+use super::{allowed, exact_object};
 use crate::admin::{ListedCall, RecordedCall};
 
 /// The fields of all events about a call. Each event has some of them.
@@ -34,11 +36,34 @@ pub struct ToolCall {
     pub answer: String,
     pub note: String,
     pub needs_second_person: bool,
+    /// The pointers of the masked arguments.
+    pub secrets: Vec<String>,
+    /// Only `show`, `amount` and `headline`, from the present rule.
+    pub display: Action,
 }
 
 const RESULT_CHARS_MAX: usize = 200;
 
 impl ToolCall {
+    /// The owner's sentence about it, if the rule has one.
+    pub fn headline(&self, format: AnyFormat<'_>) -> Option<String> {
+        self.display.headline.as_ref()?;
+        Some(allowed::headline_of(&self.tool, &self.arguments, &self.as_actions(), format).to_string())
+    }
+
+    pub fn value_text(&self, pointer: &str, value: &Value, format: AnyFormat<'_>) -> String {
+        allowed::value_text(&self.tool, &self.arguments, pointer, value, &self.as_actions(), format)
+    }
+
+    pub fn refusal_text(&self, objection: &Objection, format: AnyFormat<'_>) -> String {
+        allowed::refusal_text(&self.tool, &self.arguments, Some(objection), &self.as_actions(), format)
+    }
+
+    fn as_actions(&self) -> Actions {
+        let Self { tool, arguments, secrets, display, .. } = self.clone();
+        Actions { actions: vec![Action { tool, arguments, secrets, ..display }], ..Actions::default() }
+    }
+
     /// Such as "done: R-17". Without a rule of success, nobody knows whether an answer is a refusal.
     pub fn outcome_text(&self, has_success_rule: bool) -> String {
         let outcome = match self.outcome.as_deref().unwrap_or("unknown") {
@@ -92,6 +117,16 @@ fn argument_texts(json_text: &RawValue, hashed: &BTreeMap<String, String>) -> Ve
 }
 
 impl ListedCall {
+    /// Why it was refused, for people. A call from before feature level 6 has only the message for its agent.
+    pub fn refusal_text(&self, format: AnyFormat<'_>) -> Option<String> {
+        let objection = self.objection.as_ref().and_then(|json| serde_json::from_str(json.get()).ok());
+        let Some(objection) = objection else { return self.reason.clone() };
+        let display = self.display.as_ref().and_then(|json| serde_json::from_str(json.get()).ok()).unwrap_or_default();
+        let call =
+            ToolCall { tool: self.tool.clone(), arguments: self.argument_values(), display, ..ToolCall::default() };
+        Some(call.refusal_text(&objection, format))
+    }
+
     /// With all digits of their numbers.
     pub fn argument_values(&self) -> Object {
         exact_object(&mut serde_json::Deserializer::from_str(self.arguments.get())).unwrap_or_default()

@@ -2,8 +2,13 @@
 
 use std::fmt::Write as _;
 
+use agentprocess::json::Object;
+
 /// The text with `[U+202E]` in place of each such character, and of each control character that `is_kept` refuses.
 pub fn visible_but(text: &str, is_kept: impl Fn(char) -> bool) -> String {
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return text.to_owned();
+    }
     let mut shown = String::with_capacity(text.len());
     let mut can_join = false;
     for c in text.chars() {
@@ -25,9 +30,30 @@ pub fn visible(text: &str) -> String {
     visible_but(text, |_| false)
 }
 
-/// Keeps the line feeds.
+/// Keeps tabs and line ends, with LF for CR LF. A CR alone is marked, since it lets a terminal overwrite the line.
 pub fn visible_lines(text: &str) -> String {
-    visible_but(text, |c| c == '\n')
+    let is_kept = |c| matches!(c, '\n' | '\t');
+    if text.contains('\r') { visible_but(&text.replace("\r\n", "\n"), is_kept) } else { visible_but(text, is_kept) }
+}
+
+/// JSON with an escape for each hidden character and each unusual space. Unlike `[U+202E]`, no text can imitate an escape.
+pub fn exact_json(values: &Object) -> String {
+    let json = values.to_string();
+    // JSON has escapes for the other control characters of ASCII.
+    if json.is_ascii() && !json.contains('\x7f') {
+        return json;
+    }
+    let mut shown = String::new();
+    for c in json.chars() {
+        if c != ' ' && (is_hidden(c) || c.is_whitespace()) {
+            for unit in c.encode_utf16(&mut [0; 2]) {
+                _ = write!(shown, "\\u{unit:04x}");
+            }
+        } else {
+            shown.push(c);
+        }
+    }
+    shown
 }
 
 /// Control characters, Unicode's default ignorable code points, and others that have no glyph.
@@ -50,7 +76,7 @@ mod tests {
             visible("DE\u{202e}3021\u{200d}\n\u{1b}\u{e0041}"),
             "DE[U+202E]3021[U+200D][U+000A][U+001B][U+E0041]"
         );
-        assert_eq!(visible_lines("a\r\nب\u{200c}\u{200c}"), "a[U+000D]\nب\u{200c}[U+200C]");
+        assert_eq!(visible_lines("\ta\r\r\nب\u{200c}\u{200c}"), "\ta[U+000D]\nب\u{200c}[U+200C]");
         for text in ["Müller 支払い שלום", "می\u{200c}خواهم", "❤\u{fe0f}\u{200d}🔥", "4\u{202f}800\u{a0}€"]
         {
             assert_eq!(visible(text), text);

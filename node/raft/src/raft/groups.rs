@@ -313,7 +313,9 @@ impl RaftGroups {
 fn prepare_for_low_space(command: &mut Command) -> bool {
     match command {
         Command::Shard(ShardCommand::StoreChunk { .. }) => false,
-        Command::Catalog(CatalogCommand::Once { command, .. }) => !matches!(**command, CatalogCommand::ImportDraft(_)),
+        Command::Catalog(CatalogCommand::Once { command, .. }) => {
+            !matches!(**command, CatalogCommand::ImportDraft(_) | CatalogCommand::ImportWithBindings { .. })
+        }
         Command::Shard(ShardCommand::Write { write, .. }) => {
             write.set_capacity(Capacity::LowSpace);
             true

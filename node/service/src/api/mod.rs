@@ -256,7 +256,7 @@ impl Api {
         })
     }
 
-    fn standing(&self) -> Result<Standing, Refusal> {
+    pub(crate) fn standing(&self) -> Result<Standing, Refusal> {
         if self.is_in_service.load(Ordering::Relaxed) {
             return Ok(Standing::default().with(self.groups.authority()));
         }

@@ -3,6 +3,8 @@
 //! The call must equal its fixed proposal, follow the earlier actions of its step, and happen once. Each approval of its recorded rule must
 //! count and have shown it, unless its threshold lets it pass.
 
+mod amendments;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{self, Object, Value, canonical};
@@ -10,9 +12,11 @@ use quorate_proto::actions::{ActionRule, Reference};
 use quorate_proto::checks::Check;
 use quorate_proto::condition::{Relation, at};
 use quorate_proto::tiers::Tier;
+use quorate_statemachine::shard::actions::secrets::{MASK, overlaps};
 
+use super::corrections::{is_same, masked_like};
 use super::coverage::{Coverage, Gap, Rule};
-use super::rules::{RunData, number, object, texts};
+use super::rules::{RunData, number, numbers, object, texts};
 use super::verify::string;
 
 /// Of a tool's result.
@@ -26,12 +30,17 @@ pub(super) struct Actions {
     fixed: Vec<(String, Vec<u64>)>,
     /// By the id of an approval: what its latest work item shows.
     shown: BTreeMap<String, BTreeSet<u64>>,
+    /// The same for its rules, by step and tool.
+    shown_rules: BTreeMap<String, Object>,
+    /// By tool: the pointers of the arguments that the record masks.
+    secrets: BTreeMap<String, BTreeSet<String>>,
     /// The approvals that have ever rejected.
     rejected: BTreeSet<String>,
     /// The action of each call, by its step and number.
     calls: BTreeMap<(String, u64), u64>,
 }
 
+#[derive(Clone)]
 struct Action {
     tool: String,
     arguments: Value,
@@ -56,13 +65,18 @@ struct Judged<'a> {
     queued: Vec<&'a Value>,
     /// With those that the step began before a rework.
     summed: Vec<&'a Value>,
+    secrets: Option<&'a BTreeSet<String>>,
 }
 
 impl Actions {
     /// For each event.
     pub(super) fn add(&mut self, event: &Object) -> Result<(), String> {
         let step = string(event, "step");
+        for pointer in texts(event, "secrets") {
+            self.secrets.entry(string(event, "tool").to_owned()).or_default().insert(pointer.to_owned());
+        }
         match string(event, "what") {
+            "actions_amended" => return self.amend(event),
             "action_proposed" => return self.add_proposal(event),
             "completed" => {
                 self.fixed.retain(|(proposer, _)| proposer != step);
@@ -71,14 +85,17 @@ impl Actions {
                 }
             }
             "actions_fixed" => {
-                let actions: Vec<_> = numbers(event).collect();
+                let actions: Vec<_> = numbers(event, "actions").collect();
                 if let Some(unknown) = actions.iter().find(|action| !self.all.contains_key(action)) {
                     return Err(format!("the record lacks the proposal of action {unknown}"));
                 }
                 self.fixed.push((step.to_owned(), actions));
             }
             "reached" => drop(self.shown.remove(step)),
-            "calls_shown" => drop(self.shown.insert(step.to_owned(), numbers(event).collect())),
+            "calls_shown" => {
+                self.shown.insert(step.to_owned(), numbers(event, "actions").collect());
+                self.shown_rules.insert(step.to_owned(), object(event, "tools"));
+            }
             "call_ended" | "call_settled" => self.add_outcome(step, event),
             "action_skipped" => {
                 let action = self.all.get_mut(&number(event, "action"));
@@ -101,8 +118,14 @@ impl Actions {
             is_skipped: false,
             results: Vec::new(),
         };
-        let content = |action: &Action| (action.tool.clone(), action.made_in.clone(), canonical(&action.arguments));
-        let (number, given) = (number(event, "action"), content(&proposed));
+        self.add_action(number(event, "action"), proposed, event)
+    }
+
+    fn add_action(&mut self, number: u64, proposed: Action, event: &Object) -> Result<(), String> {
+        let content = |action: &Action| {
+            (action.tool.clone(), action.made_in.clone(), canonical(&masked_like(event, &action.arguments)))
+        };
+        let given = content(&proposed);
         if content(self.all.entry(number).or_insert(proposed)) == given {
             Ok(())
         } else {
@@ -128,8 +151,8 @@ impl Actions {
         let given = Value::from(object(event, "arguments"));
         // A reference to a lost result stays as it was proposed.
         let is_proposed = |action: &Action| {
-            action.tool == string(event, "tool")
-                && (action.arguments == given || self.is_equal(&action.arguments, &given))
+            let proposed = masked_like(event, &action.arguments);
+            action.tool == string(event, "tool") && (proposed == given || self.is_equal(&proposed, &given))
         };
         if !self.all.get(&own).is_some_and(is_proposed) {
             return Err(format!("as action {own}, but another call was proposed"));
@@ -183,7 +206,7 @@ impl Actions {
             return broken("which is no fixed proposal for that step");
         };
         let action = &self.all[&own];
-        let is_equal = self.is_equal(&action.arguments, &object(event, "arguments").into());
+        let is_equal = self.is_equal(&masked_like(event, &action.arguments), &object(event, "arguments").into());
         if action.tool != string(event, "tool") || !is_equal || !object(event, "hashed").is_empty() {
             return broken("but another call was proposed");
         }
@@ -204,20 +227,12 @@ impl Actions {
     }
 
     fn is_equal(&self, proposed: &Value, given: &Value) -> bool {
-        if let Some(Reference { action, pointer }) = Reference::of(proposed) {
+        is_same(proposed, given, &|proposed, given| {
+            let Reference { action, pointer } = Reference::of(proposed)?;
             let mut results = self.all.get(&u64::from(action)).into_iter().flat_map(|action| &action.results);
-            return results.any(|result| is_field(result, pointer, given));
-        }
-        match (proposed, given) {
-            (Value::Object(proposed), Value::Object(given)) => {
-                let is_given = |(name, value)| given.get(name).is_some_and(|given| self.is_equal(value, given));
-                proposed.len() == given.len() && proposed.iter().all(is_given)
-            }
-            (Value::Array(proposed), Value::Array(given)) => {
-                proposed.len() == given.len() && proposed.iter().zip(given).all(|(a, b)| self.is_equal(a, b))
-            }
-            _ => canonical(proposed) == canonical(given),
-        }
+            let is_masked = |result: &str| !self.secrets.is_empty() && result.contains(MASK);
+            Some(results.any(|result| is_field(result, pointer, given) || is_masked(result)))
+        })
     }
 
     fn check_rule(
@@ -236,7 +251,7 @@ impl Actions {
             }
             coverage.count(Rule::CallCount);
         }
-        for check in &judged.rule.require.0 {
+        for check in judged.rule.require.0.iter().filter(|check| !judged.is_masked(check)) {
             let is_summed = matches!(check.relation, Relation::AtMost | Relation::Below);
             if !judged.all_give(true, check, is_summed, run) {
                 return Err(format!("although {} breaks its rule", check.pointer));
@@ -269,7 +284,13 @@ impl Actions {
     fn judged(&self, own: &Action, queue: &[u64], rule: &Object) -> Option<Judged<'_>> {
         let queue: BTreeSet<_> = queue.iter().collect();
         let level = u32::try_from(number(rule, "level")).ok()?;
-        let mut judged = Judged { rule: ActionRule::from_record(rule)?, level, queued: Vec::new(), summed: Vec::new() };
+        let mut judged = Judged {
+            rule: ActionRule::from_record(rule)?,
+            level,
+            queued: Vec::new(),
+            summed: Vec::new(),
+            secrets: self.secrets.get(&own.tool),
+        };
         for (number, action) in self.all.iter().filter(|(_, it)| it.tool == own.tool && it.made_in == own.made_in) {
             if queue.contains(number) {
                 judged.queued.push(&action.arguments);
@@ -283,9 +304,14 @@ impl Actions {
 }
 
 impl Judged<'_> {
+    fn is_masked(&self, check: &Check) -> bool {
+        self.secrets.into_iter().flatten().any(|pointer| overlaps(&check.pointer, pointer))
+    }
+
     fn needs(&self, tier: &Tier, run: &RunData) -> bool {
         let passes = |check: &Check| {
-            self.all_give(false, check, matches!(check.relation, Relation::Above | Relation::AtLeast), run)
+            self.is_masked(check)
+                || self.all_give(false, check, matches!(check.relation, Relation::Above | Relation::AtLeast), run)
         };
         let has_doubt = self.rule.amount.as_ref().is_some_and(|amount| amount.totals(&self.queued).is_err());
         has_doubt || !tier.has_threshold() || !tier.needed_if.0.iter().all(passes)
@@ -301,10 +327,6 @@ impl Judged<'_> {
         };
         findings.iter().all(|finding| finding.holds == Some(expected))
     }
-}
-
-fn numbers(event: &Object) -> impl Iterator<Item = u64> {
-    event.get("actions").and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_u64)
 }
 
 /// Whether a result has this value at the pointer, and no other. It is JSON, or has lines with JSON or such as `ID: 17`.

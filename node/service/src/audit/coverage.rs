@@ -26,6 +26,7 @@ pub enum Rule {
     Require,
     Shown,
     Threshold,
+    Amendment,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -38,6 +39,7 @@ pub enum Gap {
     Allowed,
     MadeByHand,
     Announced,
+    Secret,
 }
 
 impl Coverage {
@@ -61,7 +63,7 @@ impl Coverage {
 }
 
 impl Rule {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Gate,
         Self::FourEyes,
         Self::Answer,
@@ -74,12 +76,13 @@ impl Rule {
         Self::Require,
         Self::Shown,
         Self::Threshold,
+        Self::Amendment,
     ];
 
     pub fn text(self) -> &'static str {
         match self {
             Self::Gate => {
-                "A gate had its approval, or did not apply. The gate of an `approval_if` counts in the last two lines."
+                "A gate had its approval, or did not apply. The gate of an `approval_if` counts in the lines about actions."
             }
             Self::FourEyes => "A decision kept its four-eyes rule.",
             Self::Answer => "A question about calls was answered by the people whom the rules allow.",
@@ -90,6 +93,7 @@ impl Rule {
             Self::CallCount => "A call kept the number of calls that its rule allows.",
             Self::Proposal => "An action equalled its proposal, and was made in order and once.",
             Self::Require => "An action met a condition of `require`.",
+            Self::Amendment => "A person left out actions, or corrected only an argument that the rule names.",
             Self::Shown => "An approval had shown the action.",
             Self::Threshold => "An action passed `approval_if`, and so needed no approval.",
         }
@@ -102,6 +106,7 @@ impl Gap {
             Self::NoRule => "A call had no rule, so the agent was free to make it",
             Self::FreeArguments => "A call had arguments that the agent was free to choose",
             Self::NoFourEyes => "An approval had no four-eyes rule, so the requester could give it",
+            Self::Secret => "A secret is masked, so only the server has checked it, and the results that repeat it",
             Self::Limits => "An action had limits across runs, which one record cannot show",
             Self::Allowed => "A person allowed a call that a limit or an announcement had stopped",
             Self::Announced => {

@@ -4,9 +4,11 @@
 //! be found without the server (`docs/contributors/adr/audit-and-retention.md`).
 
 mod actions;
+mod amended_runs;
 mod answers;
 mod calls;
 mod chain;
+mod corrections;
 mod coverage;
 mod key;
 mod rules;

@@ -8,6 +8,7 @@ use agentprocess::{hex, same_person};
 use quorate_proto::condition::split_need_path;
 use quorate_proto::condition::split_path;
 use quorate_proto::controls::Need;
+use quorate_statemachine::shard::actions::secrets::{child, overlaps};
 use sha2::{Digest, Sha256};
 
 use super::actions::Actions;
@@ -45,12 +46,16 @@ impl RuleChecker {
     pub(super) fn add(&mut self, by: &str, event: &Object) -> Result<(), String> {
         let step = string(event, "step");
         self.actions.add(event)?;
+        for pointer in texts(event, "secrets") {
+            self.coverage.add_gap(Gap::Secret, format!("{pointer} of {}", string(event, "tool")));
+        }
         match string(event, "what") {
+            "actions_amended" => self.coverage.count(Rule::Amendment),
             "started" => {
                 by.clone_into(&mut self.requester);
                 self.run.inputs = object(event, "inputs");
             }
-            "reached" | "blocked" => drop(self.run.records.remove(step)),
+            "reached" | "blocked" | "work_item_opened" => drop(self.run.records.remove(step)),
             "rewound" => self.run.records.retain(|step, _| !texts(event, "steps").any(|rewound| rewound == step)),
             "completed" => {
                 let record = object(event, "record");
@@ -148,6 +153,9 @@ impl RuleChecker {
     fn check_arguments(&mut self, event: &Object, rule: &Object) -> Result<Vec<String>, String> {
         let (given, hashed, bound) = (object(event, "arguments"), object(event, "hashed"), object(rule, "arguments"));
         for (name, path) in bound.iter() {
+            if texts(event, "secrets").any(|pointer| overlaps(&child("", name), pointer)) {
+                continue;
+            }
             let other = || format!("with another {name} than the run has");
             let expected = canonical(path.as_str().and_then(|path| self.run.value(path)).ok_or_else(other)?);
             let digest = || hex(&Sha256::digest(format!("{}{expected}", self.run_id)));
@@ -260,6 +268,10 @@ impl RunData {
 
 pub(super) fn number(fields: &Object, name: &str) -> u64 {
     fields.get(name).and_then(Value::as_u64).unwrap_or(0)
+}
+
+pub(super) fn numbers<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = u64> + use<'a> {
+    fields.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_u64)
 }
 
 pub(super) fn object(fields: &Object, name: &str) -> Object {

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 use super::Chain;
+use super::amended_runs::AmendedRuns;
 use super::chain::SIGNATURE;
 use super::coverage::Coverage;
 use super::key::is_signed;
@@ -179,6 +180,7 @@ struct Facts {
     changes: u64,
     log_entries: u64,
     rules: RuleChecker,
+    amended_runs: AmendedRuns,
     /// The hashes of cited files by id. Each is removed once its content was checked.
     cited: BTreeMap<String, String>,
     files: usize,
@@ -209,7 +211,10 @@ impl Facts {
                 let file = self.open_file.as_mut().ok_or("it belongs to no file")?;
                 file.hash.update(STANDARD.decode(string(fields, "base64")).map_err(|error| error.to_string())?);
             }
-            "entry" => self.log_entries += 1,
+            "entry" => {
+                self.log_entries += 1;
+                self.amended_runs.add(fields)?;
+            }
             other => return Err(format!("unknown type {other:?}; use a newer release of quorate")),
         }
         Ok(())

@@ -34,7 +34,7 @@ pub struct PresentBindings {
     /// `None` if there is only a draft.
     pub latest: Option<VersionRow>,
     /// 0 if the process never had bindings.
-    pub(super) number: u64,
+    pub number: u64,
     /// The change that waits for a second person.
     pub proposal: Option<Proposal>,
 }
@@ -207,6 +207,23 @@ impl Operations {
         Ok(plan)
     }
 
+    /// Checks the publication of a draft with these bindings, like any other change of them.
+    pub(super) fn plan_publication(
+        &self,
+        catalog: &GroupState,
+        caller: &Caller,
+        draft: &ImportDraft,
+        file: &BindingsFile,
+    ) -> Result<Plan, OperationError> {
+        let change = Change {
+            process: draft.process.name.clone(),
+            source: None,
+            file: Some(file.to_yaml().into_bytes()),
+            query: BindingsQuery { publish: Some(draft.hash.clone()), ..BindingsQuery::default() },
+        };
+        self.plan_bindings(catalog, caller, &change, &mut Applied::default())
+    }
+
     /// Checks a change, and describes it in `applied`.
     fn plan_bindings(
         &self,
@@ -225,6 +242,9 @@ impl Operations {
         }
         let draft = self.draft_to_publish(catalog, caller, change)?;
         let draft = draft.filter(|draft| present.latest.as_ref().is_none_or(|latest| latest.hash != draft.hash));
+        if let Some(draft) = draft.as_ref().filter(|_| change.file.is_none()) {
+            refuse_lost_bindings(catalog, draft, &present)?;
+        }
         let process = match (&draft, &present.latest) {
             (Some(draft), _) => draft.process.clone(),
             (None, Some(latest)) => latest.process.clone(),
@@ -232,12 +252,13 @@ impl Operations {
         };
         applied.systems.clone_from(&process.systems);
         present.file.roles.retain(|role, _| process.roles().contains(&role.as_str()));
-        let target = Target { process: &process, is_new: draft.is_some() };
+        let target = Target { process: &process, is_new: draft.is_some(), is_in_draft: false };
         let (mut wanted, warnings) = self.read_bindings(catalog, caller, &present, &target, change.file.as_deref())?;
         applied.changes = wanted.changes_since(&present.file);
         self.check_sent_secrets(org, name, &present.file.bindings.rules, &wanted.bindings.rules)?;
         refuse_machine(caller, &applied.changes)?;
         applied.warnings = warnings;
+        applied.unapproved_writes = file::unapproved_writes(&process, &wanted.bindings.rules.controls);
         applied.warnings.extend(access_warnings(catalog, caller, &wanted.bindings.rules.access)?);
         let groups = wanted.roles.values().filter(|group| !present.file.roles.values().any(|old| old == *group));
         let groups = groups.chain(wanted.escalations.iter().filter(|_| wanted.escalations != present.file.escalations));
@@ -385,7 +406,7 @@ impl Operations {
             older: &older,
             is_offline: false,
             present: &present.file,
-            needs_roles: target.is_new,
+            needs_roles: target.is_new && !target.is_in_draft,
             is_unattended: target.is_new && (sent.is_none() || caller.kind != CallerKind::Human),
             check_group: &check_group,
             check_secret: &check_secret,
@@ -401,7 +422,8 @@ impl Operations {
                 "The bindings of {name} do not fit this version. Publish both together: on the Bindings page, or apply a folder with a bindings.yaml."
             ),
         };
-        match file::read(sent.unwrap_or(kept.as_bytes()), &context) {
+        let read_file = if target.is_in_draft { file::read_for_draft } else { file::read };
+        match read_file(sent.unwrap_or(kept.as_bytes()), &context) {
             Ok((file, warnings)) => Ok((file, texts(warnings))),
             Err(issues) => Err(OperationError::invalid(message, texts(issues))),
         }
@@ -413,6 +435,31 @@ pub(super) struct Target<'a> {
     pub process: &'a Process,
     /// Whether it is being published.
     pub is_new: bool,
+    /// Whether the bindings are stored with the draft. Its roles can get their groups later.
+    pub is_in_draft: bool,
+}
+
+impl<'a> Target<'a> {
+    pub fn of_draft(process: &'a Process, hash: &str, present: &PresentBindings) -> Self {
+        Self { process, is_new: present.latest.as_ref().is_none_or(|latest| latest.hash != hash), is_in_draft: true }
+    }
+}
+
+/// For a version that comes without bindings: the draft that it replaces may have the rules of its steps.
+fn refuse_lost_bindings(
+    catalog: &GroupState,
+    new: &ImportDraft,
+    present: &PresentBindings,
+) -> Result<(), OperationError> {
+    let name = &new.process.name;
+    let has_same_steps = read::draft(catalog, &new.org, name)?.is_some_and(|row| row.draft.hash == new.hash);
+    if (present.latest.is_none() || has_same_steps) && bindings::of_draft(catalog, &new.org, name)?.is_some() {
+        let message = format!(
+            "The draft of {name} has bindings that this version would lose. Publish the draft, or add a bindings.yaml to the folder."
+        );
+        return Err(OperationError::new(Code::Conflict, message));
+    }
+    Ok(())
 }
 
 /// Without controls, everybody can start each version that is not retired.
@@ -453,7 +500,11 @@ fn groups_in(access: &Access) -> BTreeSet<&String> {
 }
 
 /// Finds likely mistakes in names.
-fn access_warnings(catalog: &GroupState, caller: &Caller, access: &Access) -> Result<BTreeSet<String>, Fatal> {
+pub(super) fn access_warnings(
+    catalog: &GroupState,
+    caller: &Caller,
+    access: &Access,
+) -> Result<BTreeSet<String>, Fatal> {
     let mut warnings = BTreeSet::new();
     if caller.kind == CallerKind::Human && rights::manage(caller, access).is_err() {
         warnings.insert("access.owners: you are not among them; only they or an operator can undo this".to_owned());

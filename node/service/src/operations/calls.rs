@@ -1,14 +1,17 @@
 //! Lists, settles and frees recorded tool calls (TOOL-JOURNAL).
 
+use std::collections::BTreeSet;
+
 use quorate_model::admin::{
-    ActionsQuery, CallAnswer, FoundRun, FreeCallRequest, FreedCall, MadeByHandRequest, RecordedCall, RunActions,
-    RunCalls, SettleCallRequest, SettleResult, SettledCall, SkipActionRequest, UnsettledCalls, UnsettledQuery,
+    ActionsQuery, ApproveSomeRequest, CallAnswer, CorrectRequest, FoundRun, FreeCallRequest, FreedCall,
+    MadeByHandRequest, RecordedCall, RunActions, RunCalls, SettleCallRequest, SettleResult, SettledCall,
+    SkipActionRequest, UnsettledCalls, UnsettledQuery,
 };
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::{self, Settled, Settlement};
-use quorate_proto::{Code, FeatureLevels, Refusal, Reply, RunId, WorkItemId};
+use quorate_proto::{Caller, Code, FeatureLevels, Grant, Refusal, Reply, RunId, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
@@ -69,6 +72,9 @@ impl Operations {
         let step = request.step.clone();
         let settled =
             SettledCall { run: run.to_string(), step, call: request.call, result: SettleResult::DryRun, found: None };
+        if matches!(request.answer, CallAnswer::NotHappened | CallAnswer::Skip) {
+            self.check_cannot_happen(caller, run, &request.step, request.call).await?;
+        }
         if request.dry_run {
             return Ok(SettledCall { found: Some(self.call_to_settle(caller, run, request).await?), ..settled });
         }
@@ -82,6 +88,20 @@ impl Operations {
             Settled::NeedsSecondPerson => SettleResult::NeedsSecondPerson,
         };
         Ok(SettledCall { result, ..settled })
+    }
+
+    /// Until the release, the old cluster may still run, and make a call that it has announced.
+    async fn check_cannot_happen(&self, caller: &Owner, run: RunId, step: &str, call: u32) -> Result<(), Refusal> {
+        if !self.api.standing()?.is_held() {
+            return Ok(());
+        }
+        let found = self.api.run_calls(caller, run, Some((step.to_owned(), call))).await?;
+        caller.check(&found.process)?;
+        if found.calls.iter().all(|call| call.announced_at.is_none()) {
+            return Ok(());
+        }
+        let message = "The old cluster may still make this call. Run `quorate cluster release` first, and then check the call again.";
+        Err(Refusal::new(Code::Conflict, message).with_issues(vec!["cluster_held".to_owned()]))
     }
 
     async fn call_to_settle(
@@ -128,6 +148,33 @@ impl Operations {
         self.decide_item(caller, id, item, snapshot, decision).await
     }
 
+    /// Approves a work item without some of its actions. The shard checks who may.
+    pub async fn approve_some(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        item: &str,
+        ApproveSomeRequest { snapshot, leave_out, note }: ApproveSomeRequest,
+    ) -> Result<FoundRun, OperationError> {
+        self.api.require_level(FeatureLevels::AMENDMENTS).await?;
+        let actions = BTreeSet::from_iter(leave_out).into_iter().collect();
+        let decision = Decision::LeftOut { actions, note: optional_note(note)? };
+        self.decide_item(caller, id, item, snapshot, decision).await
+    }
+
+    /// Corrects one argument of an action. A new work item shows the result. The shard checks who may.
+    pub async fn correct(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        item: &str,
+        CorrectRequest { snapshot, action, pointer, value, note }: CorrectRequest,
+    ) -> Result<FoundRun, OperationError> {
+        self.api.require_level(FeatureLevels::AMENDMENTS).await?;
+        let decision = Decision::Corrected { action, pointer, value, note: optional_note(note)? };
+        self.decide_item(caller, id, item, snapshot, decision).await
+    }
+
     /// For the decisions that the tool `decide` lacks.
     async fn decide_item(
         &self,
@@ -139,7 +186,10 @@ impl Operations {
     ) -> Result<FoundRun, OperationError> {
         let run = item_id(item)?.run;
         let decide = Decide { run, work_item: item.to_owned(), snapshot, decision };
-        self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?;
+        // A client that knows these decisions also shows the actions.
+        let mut decider = Caller::clone(caller);
+        decider.grant(Grant::Actions);
+        self.api.repair_run(&decider, id, run, Action::Decide(Box::new(decide))).await?;
         Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
 
@@ -154,6 +204,7 @@ impl Operations {
         self.api.require_level(FeatureLevels::TOOL_JOURNAL).await?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         check_reason(&reason)?;
+        self.check_cannot_happen(caller, run, &step, call).await?;
         let action = Action::FreeCall { run, step: step.clone(), number: call, reason };
         // Clients of 0.3.0 take each success for a freed call.
         if let Reply::CallSettled(Settled::NeedsSecondPerson) =
@@ -194,4 +245,8 @@ fn settlement(request: &SettleCallRequest) -> Result<Settlement, Refusal> {
         CallAnswer::Skip => tools::CallAnswer::Skip,
     };
     Ok(Settlement { answer, note })
+}
+
+fn optional_note(note: Option<String>) -> Result<String, Refusal> {
+    note.filter(|note| !note.trim().is_empty()).map_or(Ok(String::new()), |note| required("note", &note))
 }

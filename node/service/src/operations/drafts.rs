@@ -2,14 +2,18 @@
 
 use agentprocess::workflow::Workflows;
 use agentprocess::{CHECK_PROFILE, Document, Issue, PARALLEL_PROFILE, ServerCapabilities, WORKFLOW_PROFILE};
-use quorate_model::admin::{Draft, DraftPage, ImportQuery, PageQuery, RoleToBind};
+use quorate_model::admin::{BindingsOfDraft, Draft, DraftPage, ImportQuery, PageQuery, RoleToBind};
+use quorate_model::bindings::{BindingsFile, unapproved_writes};
 use quorate_model::line_ends;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, ImportDraft};
 use quorate_proto::{Code, FeatureLevels};
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
 
+use super::bindings::PresentBindings;
+use super::draft_bindings::{SentBindings, joint_hash};
 use super::{OperationError, Operations, Publisher, Viewer};
 
 /// A longer diff is cut off.
@@ -22,6 +26,13 @@ pub fn profiles(has_evaluator: bool) -> Vec<&'static str> {
     PROFILES.into_iter().filter(|profile| has_evaluator || *profile != CHECK_PROFILE).collect()
 }
 
+/// A draft, and what its publication would make live, from one state of the catalog.
+pub struct DraftPreview {
+    pub draft: Draft,
+    pub row: DraftRow,
+    pub bindings: BindingsFile,
+}
+
 impl Operations {
     /// Imports a PROCESS.md as a draft.
     pub async fn import_draft(
@@ -30,6 +41,18 @@ impl Operations {
         id: ChangeId,
         query: &ImportQuery,
         file: &[u8],
+    ) -> Result<Draft, OperationError> {
+        self.import_with_bindings(caller, id, query, file, None).await
+    }
+
+    /// The same with the bindings that the draft is published with.
+    pub async fn import_with_bindings(
+        &self,
+        caller: &Publisher,
+        id: ChangeId,
+        query: &ImportQuery,
+        file: &[u8],
+        sent: Option<SentBindings>,
     ) -> Result<Draft, OperationError> {
         // Also checks the name of the folder (V-32).
         let (document, _) = (self.read_process)(query.folder.as_deref(), file).map_err(|issues| {
@@ -46,9 +69,14 @@ impl Operations {
             hash: document.hash,
             by: caller.id.clone(),
         };
-        self.change_catalog(caller, id, CatalogCommand::ImportDraft(Box::new(draft))).await?;
-        let current = self.draft(&caller.org, &name).await?;
-        if current.hash != hash {
+        let command = match Box::pin(self.bindings_to_import(caller, &draft, sent)).await? {
+            Some(bindings) => CatalogCommand::ImportWithBindings { draft: Box::new(draft), bindings },
+            None => CatalogCommand::ImportDraft(Box::new(draft)),
+        };
+        let has_bindings = matches!(command, CatalogCommand::ImportWithBindings { .. });
+        self.change_catalog(caller, id, command).await?;
+        let current = self.show_draft(caller, &name).await?;
+        if current.hash != hash || (has_bindings && current.imported_by != caller.id) {
             let message = format!(
                 "{} imported another draft of {name} at the same time. Import yours again.",
                 current.importer()
@@ -72,22 +100,26 @@ impl Operations {
         let next = (rows.len() > limit).then(|| rows[limit - 1].draft.process.name.clone());
         let mut items = Vec::new();
         for row in rows.into_iter().take(limit) {
-            let latest = latest_version(&catalog, &caller.org, &row.draft.process.name)?;
-            // Without diffs: they would need the source of each latest version.
+            let name = &row.draft.process.name;
+            let present = PresentBindings::read(&catalog, &caller.org, name)?;
+            // Without diffs and changes: they would need the source of each latest version, and a proof of its gates.
+            let hash =
+                bindings::of_draft(&catalog, &caller.org, name)?.map(|own| joint_hash(&row.draft, &own, &present));
+            let bindings = hash.map(|hash| BindingsOfDraft { hash, ..BindingsOfDraft::default() });
             let imported_by_name = label(&catalog, &caller.org, &row.draft.by)?;
-            let draft = self.report(row, latest.as_ref(), None, read::feature_level(&catalog)?);
-            items.push(Draft { imported_by_name, ..draft });
+            let draft = self.report(row, present.latest.as_ref(), None, read::feature_level(&catalog)?);
+            items.push(Draft { imported_by_name, bindings, ..draft });
         }
         Ok(DraftPage { items, next })
     }
 
     pub async fn show_draft(&self, caller: &Viewer, process: &str) -> Result<Draft, OperationError> {
-        caller.check(process)?;
-        self.draft(&caller.org, process).await
+        Ok(Box::pin(self.preview_draft(caller, process)).await?.draft)
     }
 
-    /// A draft as its operator sees it.
-    pub(super) async fn draft(&self, org: &str, process: &str) -> Result<Draft, OperationError> {
+    pub async fn preview_draft(&self, caller: &Viewer, process: &str) -> Result<DraftPreview, OperationError> {
+        caller.check(process)?;
+        let org = &caller.org;
         let catalog = self.catalog().await?;
         let row = read::draft(&catalog, org, process)?.ok_or_else(|| no_draft(process))?;
         let latest = latest_version(&catalog, org, process)?;
@@ -95,11 +127,19 @@ impl Operations {
             Some(latest) => read::source(&catalog, org, process, latest.number)?,
             None => None,
         };
-        let imported_by_name = label(&catalog, org, &row.draft.by)?;
-        Ok(Draft {
-            imported_by_name,
-            ..self.report(row, latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?)
-        })
+        let (file, bindings) = Box::pin(self.preview_bindings(&catalog, caller, &row.draft)).await?;
+        let mut draft = Draft {
+            imported_by_name: label(&catalog, org, &row.draft.by)?,
+            bindings,
+            unapproved_writes: unapproved_writes(&row.draft.process, &file.bindings.rules.controls),
+            ..self.report(row.clone(), latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?)
+        };
+        if draft.bindings.is_some() {
+            for role in &mut draft.roles {
+                role.group = file.roles.get(&role.role).cloned();
+            }
+        }
+        Ok(DraftPreview { draft, row, bindings: file })
     }
 
     /// Requirements of the file that this server does not support at this feature level.
@@ -144,6 +184,8 @@ impl Operations {
             imported_at: imported_at.to_string(),
             imported_by: draft.by,
             imported_by_name: None,
+            bindings: None,
+            unapproved_writes: Vec::new(),
             hash: draft.hash,
         }
     }

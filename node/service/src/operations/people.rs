@@ -3,7 +3,7 @@
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_model::admin::FoundRun;
-use quorate_proto::catalog::{CatalogCommand, ChangeId};
+use quorate_proto::catalog::{CatalogCommand, ChangeId, SuggestedBindings, SuggestedFiles};
 use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
 use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
 use quorate_proto::{Assigned, Code, Command, FeatureLevels, GroupId, RunId, ShardedId};
@@ -84,10 +84,18 @@ impl Operations {
         Ok(self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?)
     }
 
-    /// Hands a `PROCESS.md` to the owners of its process, or else to the operators, and tells them.
-    pub async fn suggest_draft(&self, caller: &Human, id: ChangeId, source: String) -> Result<(), OperationError> {
+    /// Hands a `PROCESS.md` with its bindings to the owners of its process, or else to the operators, and tells them.
+    pub async fn suggest_draft(
+        &self,
+        caller: &Human,
+        id: ChangeId,
+        source: String,
+        bindings: Option<SuggestedBindings>,
+    ) -> Result<(), OperationError> {
         self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
-        if source.len() > SUGGESTION_BYTES_MAX {
+        let bindings_bytes =
+            bindings.as_ref().map_or(0, |(SuggestedBindings::Text(text) | SuggestedBindings::Of(text))| text.len());
+        if source.len() + bindings_bytes > SUGGESTION_BYTES_MAX {
             let message = format!(
                 "A draft that you hand over has at most {} KiB. Send this one as a file.",
                 SUGGESTION_BYTES_MAX >> 10
@@ -99,11 +107,13 @@ impl Operations {
         })?;
         let (org, process) = (caller.org.clone(), document.process.name);
         let is_new = suggestions::source(&self.catalog().await?, &org, &process, &caller.id)?.is_none();
-        let command = CatalogCommand::Suggest {
-            org: org.clone(),
-            process: process.clone(),
-            by: caller.id.clone(),
-            source: Some(source),
+        let by = caller.id.clone();
+        let command = if let Some(bindings) = bindings {
+            self.api.require_level(FeatureLevels::DRAFT_BINDINGS).await?;
+            let suggested = Box::new(SuggestedFiles { source, bindings });
+            CatalogCommand::SuggestWithBindings { org: org.clone(), process: process.clone(), by, suggested }
+        } else {
+            CatalogCommand::Suggest { org: org.clone(), process: process.clone(), by, source: Some(source) }
         };
         self.change_catalog(caller, id, command).await?;
         if is_new {

@@ -8,17 +8,19 @@ use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, SetBindings
 use quorate_proto::{Caller, CallerKind, FeatureLevels};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::roles::issues as role_issues;
-use quorate_statemachine::catalog::{executed, read, refuse_changed_draft};
+use quorate_statemachine::catalog::{bindings, executed, read, refuse_changed_draft};
 use quorate_statemachine::store::Fatal;
 
 use super::bindings::{PresentBindings, Target, open_older_versions, refuse_machine};
+use super::draft_bindings::{joint_hash, refuse_unseen_bindings};
 use super::drafts::no_draft;
 use super::protection::Plan;
+use super::versions::unapproved_writes_of;
 use super::{OperationError, Operations, Owner, Publisher};
 use crate::api::people::notices::groups_with_members;
 
 impl Operations {
-    /// Publishes the draft of a process as a new version.
+    /// Publishes the draft of a process as a new version, together with its bindings.
     pub async fn publish(
         &self,
         caller: &Publisher,
@@ -28,6 +30,7 @@ impl Operations {
     ) -> Result<Published, OperationError> {
         caller.check(process)?;
         let catalog = self.catalog().await?;
+        let mut changes = Vec::new();
         let reply = if let Some(result) = executed(&catalog, id)? {
             // Somebody may have imported another draft since.
             result?
@@ -38,6 +41,7 @@ impl Operations {
             });
             let command = checked.await?;
             if let CatalogCommand::SetBindings(set) = command {
+                changes.clone_from(&set.changes);
                 self.carry_out(caller, id, Plan::new(&catalog, caller, *set)?).await?
             } else {
                 self.change_catalog(caller, id, command).await?
@@ -47,12 +51,16 @@ impl Operations {
             return Err(self.waits_for_second(&caller.org, process).await);
         }
         let bindings = self.api.bindings(&caller.org, process).await?;
-        if bindings.rules.controls.is_strict() {
+        if bindings.rules.controls.is_strict() || !changes.is_empty() {
             self.api.spread_rules(&caller.org, process).await?;
         }
         let CatalogReply::Published { version, created } = reply else {
             return Err(Fatal("unexpected reply to a publish command".to_owned()).into());
         };
+        if !created && !changes.is_empty() {
+            self.api.spread_roles(&caller.org, process, version).await?;
+        }
+        let unapproved_writes = unapproved_writes_of(&self.catalog().await?, &caller.org, process, version)?;
         let version = self.version(&caller.org, process, version).await?;
         let groups = version.roles.values().chain(&version.escalations);
         // Only a new version gets the role bindings of this request.
@@ -60,7 +68,7 @@ impl Operations {
         if let Some(row) = read::draft(&catalog, &caller.org, process)?.filter(|_| created) {
             warnings.extend(open_older_versions(&catalog, &caller.org, &row.draft.process, &bindings.rules)?);
         }
-        Ok(Published { created, version, warnings })
+        Ok(Published { created, version, warnings, changes, unapproved_writes })
     }
 
     /// Binds roles of a version to other groups.
@@ -99,18 +107,25 @@ impl Operations {
         request: PublishRequest,
     ) -> Result<CatalogCommand, OperationError> {
         let draft = read::draft(catalog, &caller.org, process)?.ok_or_else(|| no_draft(process))?.draft;
+        let mut present = PresentBindings::read(catalog, &caller.org, process)?;
+        let own = bindings::of_draft(catalog, &caller.org, process)?;
         // First of all checks, since issues of a draft that someone else imported would be misleading.
-        if let Some(changed) = refuse_changed_draft(&draft, request.hash.as_deref()) {
+        if let Some(own) = &own {
+            refuse_unseen_bindings(caller, &draft, &joint_hash(&draft, own, &present), request.hash.as_deref())?;
+        } else if let Some(changed) = refuse_changed_draft(&draft, request.hash.as_deref()) {
             return Err(changed.into());
         }
         // Other roles keep their group from the latest version (ROLE-VERSIONS).
-        let mut present = PresentBindings::read(catalog, &caller.org, process)?;
         present.file.roles.retain(|role, _| draft.process.roles().contains(&role.as_str()));
-        let mut roles = present.file.roles.clone();
+        let base = match &own {
+            Some(own) => self.check_draft_bindings(catalog, caller, &draft, own)?.file,
+            None => present.file.clone(),
+        };
+        let mut roles = base.roles;
         roles.extend(request.roles);
-        let is_bound = present.number > 0 || caller.kind != CallerKind::Human;
-        let escalations = request.escalations.or_else(|| present.file.escalations.clone().filter(|_| is_bound));
-        let wanted = BindingsFile { roles: roles.clone(), escalations: escalations.clone(), ..present.file.clone() };
+        let is_bound = present.number > 0 || own.is_some() || caller.kind != CallerKind::Human;
+        let escalations = request.escalations.or(base.escalations.filter(|_| is_bound));
+        let wanted = BindingsFile { roles: roles.clone(), escalations: escalations.clone(), bindings: base.bindings };
         refuse_machine(caller, &wanted.changes_since(&present.file))?;
         let organizations = self.organizations.get();
         let settings = organizations.get(&caller.org);
@@ -125,10 +140,14 @@ impl Operations {
                 issues,
             ));
         }
+        if own.is_some() {
+            let plan = self.plan_publication(catalog, caller, &draft, &wanted)?;
+            return Ok(CatalogCommand::SetBindings(Box::new(plan.set)));
+        }
         present.file = wanted;
         if present.number > 0 && present.latest.as_ref().is_none_or(|latest| latest.hash != draft.hash) {
-            let (read, _) =
-                self.read_bindings(catalog, caller, &present, &Target { process: &draft.process, is_new: true }, None)?;
+            let target = Target { process: &draft.process, is_new: true, is_in_draft: false };
+            let (read, _) = self.read_bindings(catalog, caller, &present, &target, None)?;
             present.file.bindings.rules.controls.first_version = read.bindings.rules.controls.first_version;
         }
         let latest = present.latest.as_ref().map_or((0, 0), |latest| (latest.number, latest.mapping));

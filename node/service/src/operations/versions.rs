@@ -1,8 +1,11 @@
 //! Published processes and their versions (VERSIONS).
 
 use quorate_model::admin::{PageQuery, ProcessItem, ProcessPage, Version, VersionPage};
+use quorate_model::bindings::unapproved_writes;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::{Caller, Code, FeatureLevels};
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::store::Read;
@@ -145,8 +148,26 @@ impl Operations {
         let rows = read::versions(&catalog, org, process, before, limit + 1)?;
         let next = (rows.len() > limit).then(|| rows[limit - 1].number.to_string());
         let items = rows.into_iter().take(limit).map(|row| to_version(row, &catalog, org)).collect();
-        Ok(VersionPage { process: process.to_owned(), latest_version: head.latest, retired: head.retired, items, next })
+        Ok(VersionPage {
+            process: process.to_owned(),
+            latest_version: head.latest,
+            retired: head.retired,
+            items,
+            unapproved_writes: unapproved_writes_of(&catalog, org, process, head.latest)?,
+            next,
+        })
     }
+}
+
+pub(super) fn unapproved_writes_of(
+    catalog: &GroupState,
+    org: &str,
+    process: &str,
+    version: u32,
+) -> Result<Vec<String>, OperationError> {
+    let row = read::version(catalog, org, process, version)?.ok_or_else(|| no_version(process, version))?;
+    let controls = bindings::rules(catalog, org, process)?.map(|row| row.rules.controls).unwrap_or_default();
+    Ok(unapproved_writes(&row.process, &controls))
 }
 
 fn no_version(process: &str, version: u32) -> OperationError {

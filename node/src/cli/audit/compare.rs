@@ -10,6 +10,7 @@ use agentprocess::time::Timestamp;
 use anyhow::ensure;
 use quorate_service::audit::Content;
 use quorate_statemachine::shard::call_index::erasure::anonymize;
+use quorate_statemachine::shard::tools::masking::held_call;
 use serde::Serialize;
 
 use super::export::{Export, is_set, text, time};
@@ -64,12 +65,24 @@ impl Lines {
         if matches!(text(fields, "type"), "change" | "entry") {
             let mut fields = fields.clone();
             fields.remove("prev");
+            remove_held_arguments(&mut fields);
             self.0.push((line, Value::from(fields).to_string()));
         }
     }
 
     fn parsed(&self) -> impl Iterator<Item = (u64, Object)> {
         self.0.iter().map(|(line, json)| (*line, parse(json)))
+    }
+}
+
+/// An export from before the proposal of a held call masks all its arguments. The input `digest` stands for them.
+fn remove_held_arguments(change: &mut Object) {
+    if let Some(Value::Array(events)) = change.get_mut("events")
+        && let Some(Value::Object(started)) = events.first_mut()
+        && let Some(Value::Object(inputs)) = started.get_mut("inputs")
+        && held_call(inputs).is_some()
+    {
+        inputs.remove("arguments");
     }
 }
 

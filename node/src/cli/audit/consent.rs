@@ -16,6 +16,8 @@ pub(super) struct Consent {
     pub(super) rule: Object,
     /// Only if the rule can have a threshold.
     pub(super) arguments: Option<Value>,
+    /// The pointers of the arguments that are masked.
+    pub(super) secrets: Vec<String>,
 }
 
 #[derive(Default)]
@@ -84,6 +86,7 @@ impl ConsentReader {
             requester,
             approvers,
             is_self_approved: is_set(entry, "samePerson") || has_approved || has_answered,
+            secrets: texts(entry, "secrets").map(str::to_owned).collect(),
             rule: self.last_rule.clone(),
             arguments: entry.get("arguments").filter(|_| can_have_threshold(&self.last_rule)).cloned(),
         }

@@ -11,6 +11,7 @@ use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::Check;
 use quorate_proto::condition::Relation;
+use quorate_statemachine::shard::actions::secrets::overlaps;
 use serde::Serialize;
 
 use super::calls::{Call, Outcome};
@@ -20,7 +21,7 @@ use super::export::{is_set, texts};
 pub(super) enum Verdict {
     Followed,
     NoApprovalRule,
-    /// A threshold needs run data, or arguments that are erased.
+    /// A threshold needs run data, or arguments that are erased or secret.
     LacksData,
     Broken(Breach),
 }
@@ -92,7 +93,8 @@ fn judge_action(consent: &Consent, summed: &[&Value]) -> Result<Verdict, Breach>
     let mut verdict = Verdict::Followed;
     for tier in not_given() {
         for check in &tier.needed_if.0 {
-            if summed.is_empty() || check.path().is_some() {
+            let is_masked = consent.secrets.iter().any(|pointer| overlaps(&check.pointer, pointer));
+            if summed.is_empty() || is_masked || check.path().is_some() {
                 verdict = Verdict::LacksData;
             } else if !passes(&rule, level_of(recorded, &rule), check, summed) {
                 return Err(Breach::AboveThreshold { approval: tier.approval.clone() });

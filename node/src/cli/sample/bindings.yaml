@@ -13,4 +13,6 @@ actions:
     require:
       /amount: { at_most: { path: steps.review.output.payable } }
       /currency: { equals: EUR }
+    headline: "Transfer {/amount} to {/payee}"
+    correctable: [/amount]
     success: { /status: { equals: booked } }

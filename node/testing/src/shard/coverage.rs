@@ -69,6 +69,7 @@ impl Coverage {
                     | Event::Answered { .. }
                     | Event::Commented(_)
                     | Event::OneOfSeveral { .. }
+                    | Event::ApprovalsVoided { .. }
                     | Event::VerdictHidden { .. }
                     | Event::SampleEnded { .. }
                     | Event::Restored { .. }

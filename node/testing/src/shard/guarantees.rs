@@ -11,6 +11,7 @@ use quorate_statemachine::shard::fold::fold_rows;
 use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::journal::Journal;
 use quorate_statemachine::shard::keys::{Facet, Key};
+use quorate_statemachine::shard::lists::call_terms;
 use quorate_statemachine::shard::people::refused_calls;
 use quorate_statemachine::shard::rows::{Definition, FileRow, InstalledVersion};
 use quorate_statemachine::shard::search_index::input_rows;
@@ -80,6 +81,10 @@ pub fn read_state(store: &MemoryStore) -> State {
             Key::File { .. } => stored_bytes += codec::decode::<FileRow>(value).unwrap().bytes,
             Key::Plan { run }
             | Key::Waivers { run }
+            | Key::ActionContext { run }
+            | Key::CallSecrets { run, .. }
+            | Key::CallTerm { run, .. }
+            | Key::CallTermCount { run }
             | Key::Action { run, .. }
             | Key::ActionNumber { run, .. }
             | Key::PastCalls { run, .. } => {
@@ -197,6 +202,7 @@ pub fn check_rows(store: &MemoryStore, state: &State) {
         let place = RunsKey { started: head.started_at, run: head.run };
         let level = quorate_statemachine::shard::read::feature_level(store).unwrap();
         expected.extend(input_rows(&head.org, place, &started.inputs, level).map(|key| key.encode()));
+        expected.extend(call_terms::list_rows(store, head).unwrap().iter().map(Key::encode));
         for place in state.failing.iter().filter(|place| place.run == head.run) {
             let step = &head.steps[place.position as usize];
             assert!(step.is_open() && step.ready_since == place.since, "failures of a step that is done: {place:?}");

@@ -123,7 +123,10 @@ impl JournalCheck<'_> {
             Event::Asked { .. } | Event::Answered { .. } => panic!("no calls"),
             Event::VerdictHidden { .. } | Event::SampleEnded { .. } => panic!("no blind samples"),
             Event::Restored { .. } | Event::Confirmed { .. } => panic!("no restores"),
-            Event::ReaderRemoved { .. } | Event::Commented(_) | Event::OneOfSeveral { .. } => panic!("no such call"),
+            Event::ReaderRemoved { .. }
+            | Event::Commented(_)
+            | Event::OneOfSeveral { .. }
+            | Event::ApprovalsVoided { .. } => panic!("no such call"),
             Event::Paused { step, .. } | Event::PauseEnded { step } => {
                 assert_eq!(self.open.get(&(*step as usize)), Some(&Holder::Ready), "only a ready step has a pause");
             }

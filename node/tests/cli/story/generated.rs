@@ -134,6 +134,8 @@ async fn each_holder_value_note_and_verdict_of_the_signed_record_is_in_the_print
     unseen.retain(|name| {
         !["action_proposed", "actions_withdrawn", "actions_fixed", "action_skipped", "calls_shown"].contains(name)
     });
+    unseen
+        .retain(|name| !["actions_amended", "approvals_voided", "tool_described", "refusal_explained"].contains(name));
     // The tests of restores find these in the story.
     unseen.retain(|name| !["restored", "confirmed"].contains(name));
     // The tests of the worker find these in the story.

@@ -1,4 +1,4 @@
-// Tells a person at once when somebody else decides, or the data change. The page works without this file.
+// Tells a person at once when somebody else decides, or the data change, and counts her ticks. The page works without this file.
 "use strict";
 {
 const form = document.querySelector("form[data-watch]");
@@ -32,4 +32,17 @@ const ask = async () => {
 document.addEventListener("visibilitychange", () => document.visibilityState === "visible" ? ask() : question?.abort());
 addEventListener("pagehide", () => question?.abort());
 ask();
+
+// The style counts, too, but not each screen reader reads its number.
+const count = () => form.querySelector("[data-ticked]")?.replaceChildren(String(form.querySelectorAll("[name=action]:checked").length));
+form.addEventListener("change", count);
+addEventListener("pageshow", count);
+
+for (const summary of form.querySelectorAll(":is(.correct, .reject, .add-note) > summary")) {
+  summary.addEventListener("click", event => {
+    const details = summary.parentElement;
+    event.preventDefault();
+    if (details.toggleAttribute("open")) details.querySelector("input, textarea, select").focus();
+  });
+}
 }

@@ -1,6 +1,6 @@
 // The editor: checks the text while the author types, and keeps it in the browser. The page works without this file.
 
-import { LineNumbers } from "./line-numbers.js";
+import { LineNumbers, marksOfBindings } from "./line-numbers.js";
 
 const PAUSE_MS = 500;
 const TIMEOUT_MS = 30_000;
@@ -11,14 +11,20 @@ const MAP_SCALE_MIN = 0.7;
 const part = selector => /** @type {HTMLElement} */ (document.querySelector(selector));
 const form = /** @type {HTMLFormElement} */ (part("[data-editor]"));
 const text = /** @type {HTMLTextAreaElement} */ (part("#text"));
-const key = `editor/${form.dataset.editor}`;
+/** Absent if the author may not read the rules. */
+const rules = /** @type {HTMLTextAreaElement | null} */ (document.querySelector("#bindings"));
+const fields = rules ? [text, rules] : [text];
+/** @param {HTMLTextAreaElement} field */
+const keyOf = field => `${field === text ? "editor" : "editor-rules"}/${form.dataset.editor}`;
+const content = () => JSON.stringify(fields.map(field => field.value));
 const numbers = new LineNumbers(text);
+const ruleNumbers = rules && new LineNumbers(rules);
 let [isAtRisk, isChecking, timer] = [false, false, 0];
 
 /** Storage can be full or turned off. Then the browser asks before it leaves the page. */
 function keep() {
   try {
-    localStorage.setItem(key, text.value);
+    for (const field of fields) localStorage.setItem(keyOf(field), field.value);
     isAtRisk = false;
   } catch {
     isAtRisk = true;
@@ -26,23 +32,26 @@ function keep() {
 }
 
 function offerEarlierText() {
-  let earlier = "";
+  /** @type {{ field: HTMLTextAreaElement, value: string }[]} */
+  let earlier = [];
   try {
-    earlier = localStorage.getItem(key) ?? "";
+    earlier = fields.map(field => ({ field, value: localStorage.getItem(keyOf(field)) || field.value }));
   } catch {
     return;
   }
-  if (!earlier || earlier === text.value) return;
+  if (earlier.every(({ field, value }) => field.value === value)) return;
   const notice = part("[data-earlier]");
   notice.hidden = false;
   part("[data-restore]").addEventListener("click", () => {
-    text.value = earlier;
+    for (const { field, value } of earlier) field.value = value;
     notice.hidden = true;
     text.focus();
-    text.dispatchEvent(new Event("input"));
+    for (const field of fields) field.dispatchEvent(new Event("input"));
   });
   part("[data-discard]").addEventListener("click", () => {
-    if (localStorage.getItem(key) === earlier) localStorage.removeItem(key);
+    for (const { field, value } of earlier) {
+      if (localStorage.getItem(keyOf(field)) === value) localStorage.removeItem(keyOf(field));
+    }
     notice.hidden = true;
     text.focus();
   });
@@ -54,7 +63,8 @@ function show(page) {
   const replace = selector => part(selector).replaceChildren(...(page.querySelector(selector)?.childNodes ?? []));
   const hasMap = page.querySelector("#map .map-box") !== null;
   replace("#issues");
-  if (hasMap) replace("#map");
+  if (hasMap) ["#map", "#writes"].forEach(replace);
+  document.querySelector("[value=download_bindings]")?.toggleAttribute("hidden", !rules?.value.trim());
   part("[data-outdated]").hidden = hasMap || !document.querySelector("#map .map-box");
   // Not while the author fills in a move.
   if (!part("#rehearsal").contains(document.activeElement)) replace("#rehearsal");
@@ -66,6 +76,7 @@ function show(page) {
 }
 
 function markLines() {
+  ruleNumbers?.mark(marksOfBindings());
   numbers.mark([...document.querySelectorAll("#issues [data-line]")].map(link => ({
     line: Number(link.getAttribute("data-line")),
     message: link.parentElement?.querySelector("[data-message]")?.textContent ?? "",
@@ -82,18 +93,18 @@ function fitMap() {
 async function check() {
   if (isChecking) return;
   isChecking = true;
-  const sent = text.value;
+  const sent = content();
   try {
     const body = new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
     const response = await fetch(`${document.documentElement.dataset.base}editor`, { method: "POST", body, signal: AbortSignal.timeout(TIMEOUT_MS) });
     part("[data-unchecked]").hidden = response.ok;
     const answer = await response.text();
-    if (response.ok && sent === text.value) show(new DOMParser().parseFromString(answer, "text/html"));
+    if (response.ok && sent === content()) show(new DOMParser().parseFromString(answer, "text/html"));
   } catch {
     part("[data-unchecked]").hidden = false;
   }
   isChecking = false;
-  if (sent !== text.value) await check();
+  if (sent !== content()) await check();
 }
 
 function showOpenStep() {
@@ -125,14 +136,16 @@ form.addEventListener("click", event => {
   if (index >= 0) selectLine(index);
 });
 
-text.addEventListener("input", () => {
-  keep();
-  window.clearTimeout(timer);
-  timer = window.setTimeout(check, PAUSE_MS);
-});
+for (const field of fields) {
+  field.addEventListener("input", () => {
+    keep();
+    window.clearTimeout(timer);
+    timer = window.setTimeout(check, PAUSE_MS);
+  });
+}
 form.addEventListener("submit", event => {
   // The answer has the text again. After a download, this page stays.
-  if (event.submitter?.getAttribute("value") !== "download") window.clearTimeout(timer);
+  if (!event.submitter?.getAttribute("value")?.startsWith("download")) window.clearTimeout(timer);
   isAtRisk = false;
 });
 window.addEventListener("beforeunload", event => {
@@ -141,9 +154,10 @@ window.addEventListener("beforeunload", event => {
 window.addEventListener("resize", fitMap);
 // After Back, the browser puts the author's text into the field, without an input event.
 window.addEventListener("pageshow", () => window.setTimeout(() => {
-  if (text.value === text.defaultValue) return;
+  if (fields.every(field => field.value === field.defaultValue)) return;
   part("[data-earlier]").hidden = true;
   numbers.update();
+  ruleNumbers?.update();
   check();
 }));
 if (form.hasAttribute("data-fresh")) offerEarlierText();

@@ -57,3 +57,11 @@ export class LineNumbers {
     row.classList.toggle("low", row.offsetTop - this.text.scrollTop > this.text.clientHeight * 0.6);
   }
 }
+
+/** @returns {Mark[]} The issues and warnings about a bindings.yaml that the page lists. */
+export function marksOfBindings() {
+  return [...document.querySelectorAll("[data-finding]")].flatMap(finding => {
+    const [, line, message] = /^line (\d+): (.*)/.exec(finding.textContent ?? "") ?? [];
+    return message ? [{ line: Number(line), message, isWarning: finding.closest(".stale") !== null }] : [];
+  });
+}

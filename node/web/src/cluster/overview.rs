@@ -68,15 +68,18 @@ impl Overview {
 /// Whether all shards are available, and what happens if a node is lost now.
 fn summary(status: &ClusterStatus) -> String {
     let shards = status.groups.iter().filter(|group| group.group != "catalog");
-    let (all, available) = (shards.clone().count(), shards.filter(|group| group.leader.is_some()).count());
+    let is_available = |group: &GroupStatus| group.leader.is_some() && spare_replicas(group, &status.nodes).is_some();
+    let all = shards.clone().count();
+    let available = shards.filter(|group| is_available(group)).count();
     let serve = match all {
         0 => "There are no shards yet.".to_owned(),
         1 if available == 1 => "The only shard is available.".to_owned(),
         _ if available == all => format!("All {all} shards are available."),
         _ => format!("{available} of {all} shards are available."),
     };
-    let lost = match status.groups.iter().map(|group| spare_replicas(group, &status.nodes)).min() {
+    let lost = match status.groups.iter().map(|group| spare_replicas(group, &status.nodes)).min().flatten() {
         _ if status.nodes.len() < 2 => "This is a single node: if it stops, nobody can work.",
+        _ if !status.groups.iter().all(is_available) => "Some work has to wait for a leader with a majority.",
         Some(1..) if !status.blockers.is_empty() => "They stay available if any one node fails.",
         Some(1..) => "Any one node can fail, and everybody can still work.",
         Some(_) | None => "If another node fails now, some work has to wait for it.",
@@ -84,14 +87,14 @@ fn summary(status: &ClusterStatus) -> String {
     format!("{serve} {lost}")
 }
 
-/// How many replicas a group can lose without losing its majority.
-fn spare_replicas(group: &GroupStatus, nodes: &[NodeStatus]) -> usize {
+/// How many replicas a group can lose without losing its majority. `None`: it has no majority.
+fn spare_replicas(group: &GroupStatus, nodes: &[NodeStatus]) -> Option<usize> {
     let works = |voter: &&u64| {
         let is_reached = nodes.iter().any(|node| node.node == **voter && node.state != "unreachable");
         let replica = group.replicas.iter().find(|replica| replica.node == **voter);
         is_reached && replica.is_some_and(|replica| replica.stopped.is_none() && !replica.differs)
     };
-    group.voters.iter().filter(works).count().saturating_sub(group.voters.len() / 2 + 1)
+    group.voters.iter().filter(works).count().checked_sub(group.voters.len() / 2 + 1)
 }
 
 impl Node {
@@ -225,6 +228,7 @@ mod tests {
             (&["ready", "ready"], "If another node fails"),
             (&["ready", "ready", "not_ready"], "Any one node can fail"),
             (&["ready", "ready", "unreachable"], "If another node fails"),
+            (&["ready", "unreachable", "unreachable"], "Some work has to wait"),
             (&["ready", "ready", "ready", "ready", "unreachable"], "Any one node can fail"),
         ] {
             assert!(lost(states).is_some_and(|lost| lost.starts_with(expected)), "{states:?}: {:?}", lost(states));

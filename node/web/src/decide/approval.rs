@@ -1,11 +1,13 @@
 //! What stands above the button of an approval: what approving does, why it is needed, and objections. A question whose
 //! return can release calls has the same.
 
+use agentprocess::json::{Object, Value};
 use quorate_model::admin::ErrorDetails;
-use quorate_model::view::Change;
 use quorate_model::view::allowed::Allowed;
+use quorate_model::view::shown::Named;
+use quorate_model::view::{Actions, Change};
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::{Caller, WorkItemId};
+use quorate_proto::{Caller, EventName, WorkItemId};
 use quorate_service::api::Names;
 
 use crate::Web;
@@ -20,10 +22,12 @@ use crate::visitor::Visitor;
 
 /// The code of a decision that the page has stopped itself.
 pub(super) const UNSEEN: &str = "unseen";
+const TOLD_PROPOSALS_MAX: usize = 100;
 
 /// Empty for other work items.
 #[derive(Default)]
 pub(super) struct Approval {
+    pub(super) actions: Actions,
     pub(super) allows: Option<CallList>,
     /// Whether the page cannot show all that approving does.
     pub(super) is_incomplete: bool,
@@ -49,14 +53,30 @@ impl Approval {
             .filter(|_| item.view.kind == "approve" || standing.offer.shows_calls);
         let Some(id) = id else { return Self::default() };
         let found = web.api.actions(&visitor.caller, ActionsOf { run: id.run, item: Some(id.number) }).await;
-        let allowed = found.as_ref().map(|actions| Allowed::of(actions, &visitor.clock)).unwrap_or_default();
+        let allowed = found
+            .as_ref()
+            .map(|actions| Allowed::of(actions, &Named(&visitor.clock, &|id| names.of(id))))
+            .unwrap_or_default();
         Self {
             is_incomplete: found.is_err() || allowed.too_large.is_some(),
             reasons: allowed.reasons(&standing.needed_because),
+            actions: found.unwrap_or_default(),
             allows: CallList::new(allowed),
             objections: objections(standing, changes, &item.view.step_id, &visitor.caller.id, names),
         }
     }
+}
+
+/// Leaves the proposals of a long list out of an approval's story, since its sheet has them all.
+pub(super) fn read_changes(mut changes: Vec<Object>, item: &Item) -> Result<Vec<Change>, PageError> {
+    let is_proposal = |change: &Object| {
+        let Some([Value::Object(event)]) = change.get("events").and_then(Value::as_array) else { return false };
+        event.get("what").and_then(Value::as_str) == Some(EventName::ActionProposed.as_str())
+    };
+    if item.view.kind == "approve" && changes.iter().filter(|change| is_proposal(change)).count() > TOLD_PROPOSALS_MAX {
+        changes.retain(|change| !is_proposal(change));
+    }
+    changes.iter().map(read_view).collect()
 }
 
 /// The caller with what her page has shown. `None` unless that was all that approving does.
@@ -73,7 +93,7 @@ pub(super) async fn unseen(
     (run, item): (&Run, &Item),
     posted: &Posted,
 ) -> Result<Option<ErrorDetails>, PageError> {
-    let Some(decision @ ("approved" | "returned")) = posted.one("decision") else {
+    let Some(decision @ ("approved" | "returned")) = super::send::decision(posted) else {
         return Ok(None);
     };
     let stop =
@@ -87,7 +107,7 @@ pub(super) async fn unseen(
         return Ok(None);
     }
     let journal = web.api.last_changes(&visitor.caller, run.id()?, None).await?;
-    let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
+    let changes = read_changes(journal.changes, item)?;
     let names = web.names(&visitor.caller.org).await;
     let present = objections(&standing, &changes, &item.view.step_id, &visitor.caller.id, &names);
     let is_new = present.iter().any(|objection| !posted.all("objection").contains(&objection.mark));

@@ -3,6 +3,7 @@
 //! Opening the page never decides. What a person typed is shown again if the decision was not accepted, or the data have
 //! changed since the page was made.
 
+mod amend;
 mod approval;
 mod ballot;
 mod briefing;
@@ -10,7 +11,11 @@ mod calls;
 mod changes;
 mod comments;
 mod files;
+mod held;
+mod issues;
 mod page;
+mod proposal;
+mod quotes;
 mod send;
 mod start_form;
 #[cfg(test)]
@@ -30,9 +35,10 @@ use serde::Deserialize;
 
 use super::Web;
 use super::error::PageError;
+use super::form::Posted;
 use super::inbox::filter::{Address, Filter};
 use super::inbox::following;
-use super::item::decided::{self, AfterDecision, Closed};
+use super::item::decided::{self, AfterDecision, CORRECTED, Closed};
 use super::item::run::Run;
 use super::item::take;
 use super::tour::is_tour;
@@ -41,6 +47,7 @@ use super::visitor::Visitor;
 
 use page::{Draft, Page};
 pub(super) use send::receive;
+use start_form::start_form;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
@@ -57,6 +64,9 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 struct Shown {
     /// Shows the item's own form, even if a tool call holds up its step.
     choices: Option<String>,
+    /// See [`amend::UNTICKED`].
+    #[serde(default)]
+    unticked: String,
 }
 
 async fn show(
@@ -79,7 +89,9 @@ async fn show(
             return Ok(visible_html(&page));
         }
     }
-    Ok(visible_html(&Page::new(&web, &visitor, (&run, &item), Draft::default(), (done, &list.into())).await?))
+    let mut draft = Draft { posted: start_form(&run, &item, &visitor.clock, done.is_some()), ..Draft::default() };
+    draft.posted.set(amend::UNTICKED.to_owned(), shown.unticked);
+    Ok(visible_html(&Page::new(&web, &visitor, (&run, &item), draft, (done, &list.into())).await?))
 }
 
 async fn decide(
@@ -95,6 +107,7 @@ async fn decide(
     visitor.clock.titles.clone_from(&run.titles);
     let caller = &visitor.caller;
     let (mut posted, issues) = send::receive(&web, caller, &run_id, &bodies, request).await?;
+    let is_correction = send::decision(&posted) == Some(CORRECTED);
     let mut refused = ErrorDetails { code: "not_accepted".to_owned(), message: String::new(), issues };
     if let Some(item) = run.item(&id).filter(|_| !posted.asks_to_show()) {
         if send::decision(&posted).is_none() {
@@ -106,6 +119,7 @@ async fn decide(
         } else if refused.issues.is_empty() {
             let next = following(&web, &visitor, &list, &id).await;
             match send::decide(&web, &visitor, &run_id, &item, &posted).await {
+                Ok(()) if is_correction => {}
                 Ok(()) => return Ok(continue_after(&visitor, &run, &id, &list, next.as_deref())),
                 Err(PageError::Refused(error)) if is_about_the_form(&error.code) => refused = error,
                 Err(error) => return Err(error),
@@ -114,12 +128,7 @@ async fn decide(
         }
     }
     let Some(item) = run.item(&id) else {
-        let closed = Closed::read(&web, caller, &id).await?;
-        // A double click.
-        if closed.is_some_and(|closed| closed.is_by(caller, send::decision(&posted))) {
-            return Ok(continue_after(&visitor, &run, &id, &list, None));
-        }
-        return decided::page(&web, &visitor, &run, &id, Some(posted.one("note").unwrap_or_default())).await;
+        return after_closing(&web, &visitor, (&run, &id), &list, &posted).await;
     };
     let status = match &*refused.code {
         "retry" => StatusCode::SERVICE_UNAVAILABLE,
@@ -140,6 +149,30 @@ async fn decide(
     let draft = Draft { posted, issues, message: message.to_owned(), is_repeat };
     let page = Page::new(&web, &visitor, (&run, &item), draft, (None, &list)).await?;
     Ok((status, visible_html(&page)).into_response())
+}
+
+/// Answers a form whose item is closed: by this correction, by the first click of a double click, or by somebody else.
+async fn after_closing(
+    web: &Web,
+    visitor: &Visitor,
+    (run, id): (&Run, &str),
+    list: &Filter,
+    posted: &Posted,
+) -> Result<Response, PageError> {
+    let decision = send::decision(posted);
+    let closed = Closed::read(web, &visitor.caller, id).await?.filter(|closed| closed.is_by(&visitor.caller, decision));
+    let is_approved = closed.as_ref().is_some_and(|closed| !closed.is_amended()) && decision == Some("approved");
+    let has_other_ticks = is_approved && amend::has_other_ticks(web, visitor, id, posted).await?;
+    let Some(closed) = closed.filter(|_| !has_other_ticks) else {
+        return decided::page(web, visitor, run, id, Some(send::note(posted).unwrap_or_default())).await;
+    };
+    let Some(successor) = closed.successor(run).filter(|_| decision == Some(CORRECTED)) else {
+        return Ok(continue_after(visitor, run, id, list, None));
+    };
+    let address = list.add_to(&successor, id);
+    let unticked = amend::unticked_positions(web, visitor, id, posted).await?;
+    let address = if unticked.is_empty() { address } else { format!("{address}&{}={unticked}", amend::UNTICKED) };
+    Ok(Redirect::to(&address).into_response())
 }
 
 /// Whether the person can mend it in the form, or send it again.

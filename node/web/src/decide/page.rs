@@ -3,22 +3,25 @@
 use agentprocess::time::Timestamp;
 use askama::Template;
 use quorate_model::admin::RunCalls;
-use quorate_model::sentence::title;
+use quorate_model::bindings::holds_calls;
 use quorate_model::story::{Story, Wording};
-use quorate_model::view::{Change, own_part};
+use quorate_model::view::own_part;
 use quorate_service::api::FileInfos;
 use uuid::Uuid;
 
-use super::approval::Approval;
+use super::amend::TICKED;
+use super::approval::{Approval, read_changes};
 use super::ballot::{Ballot, Way, deciders, routes};
 use super::briefing::Briefing;
 use super::calls::Call;
 use super::changes::{StepChanges, seen, since};
-use super::start_form::start_form;
+use super::held;
+use super::issues::issue_lines;
+use super::proposal::Proposal;
+use super::quotes::{self, Quote};
 use super::upload::Limit;
 use crate::Web;
 use crate::actions::CallList;
-use crate::backend::read_view;
 use crate::error::PageError;
 use crate::form::{self, Field, Posted};
 use crate::frame::{Frame, Section};
@@ -65,6 +68,9 @@ pub(super) struct Page {
     /// An approval has no form to fill in, so its choice comes right after its question.
     is_approval: bool,
     approval: Approval,
+    /// Set if approving makes actions. The page has another layout then.
+    proposal: Option<Proposal>,
+    quotes: Vec<Quote>,
     /// Those of the run, if its step is escalated, and the question is not about all of them.
     actions: Option<CallList>,
     numbers: Vec<Number>,
@@ -143,8 +149,7 @@ impl Page {
         (done, list): (Option<Done>, &Filter),
     ) -> Result<Self, PageError> {
         let (clock, step) = (&visitor.clock, run.step(item));
-        let is_first = draft.posted.one("request").is_none();
-        let posted = if is_first { start_form(run, item, clock, done.is_some()) } else { draft.posted };
+        let posted = draft.posted;
         let (org, id) = (&visitor.caller.org, run.id()?);
         let standing = Standing::read(web, visitor, id, item);
         let cases = web.api.cases(&visitor.caller, [id].into());
@@ -154,13 +159,17 @@ impl Page {
         let RunCalls { mut calls, omitted: omitted_calls, .. } = calls?;
         calls.retain(|call| call.can_come_again(&step.id));
         let standing = standing?;
-        let changes: Vec<Change> = journal?.changes.iter().map(read_view).collect::<Result<_, _>>()?;
-        let approval = Approval::read(web, visitor, item, &standing, &changes, &names).await;
+        let changes = read_changes(journal?.changes, item)?;
+        let mut approval = Approval::read(web, visitor, item, &standing, &changes, &names).await;
+        let proposal = Proposal::new((run, item), &mut approval, &standing, &posted);
         let actions = if item.view.is_escalated() { CallList::of_run(web, visitor, id, None).await? } else { None };
         let shown = approval.allows.as_ref().map_or(0, |list| list.allowed.calls.len());
         let actions = actions.filter(|all| all.allowed.too_large.is_some() || all.allowed.calls.len() > shown);
         let mut story = Story::new(&run.view, &changes, Wording { name: &|who| run.who(&names, who), time: clock });
         story.shorten();
+        let guide = Guide::for_decision(visitor, &run.view, &story);
+        let said = proposal.as_ref().map(|_| quotes::take(&mut story, &approval, visitor)).unwrap_or_default();
+        held::omit_fixed_sentences(&mut story, run);
         let mut cited = cited_files(&story);
         let uploaded: Vec<_> = posted.all("uploaded").iter().filter_map(|file| file.parse().ok()).collect();
         let hidden = web.api.hidden_files(&visitor.caller, &uploaded).await?;
@@ -183,7 +192,7 @@ impl Page {
         let limit = if step.work().is_some() { Some(Limit::read(web, visitor).await?) } else { None };
         let work = limit.map(|limit| Work::new((run, item), limit, fields, &posted, &files));
         let mut page = Self {
-            guide: Guide::for_decision(visitor, &run.view, &story),
+            guide,
             frame: visitor.frame(&format!("{}: {}", run.name(), run.titles.step(&step.id)), Section::Inbox),
             run: run.view.run.id.clone(),
             item: item.view.id.clone(),
@@ -200,6 +209,8 @@ impl Page {
             }),
             is_approval: step.work().is_none(),
             approval,
+            proposal,
+            quotes: said.quotes,
             actions,
             numbers: cases.get(&id).map(|case| first_numbers(case, &run.titles, clock.locale)).unwrap_or_default(),
             waits_for: standing.asked.as_deref().map(|who| names.of(who)),
@@ -229,14 +240,45 @@ impl Page {
             posted,
             keeper,
         };
-        if let Some(ballot) = page.ballot.as_mut().filter(|_| page.approval.is_incomplete) {
-            ballot.remove_approval();
-        }
+        page.briefing.warnings.extend(said.refusals);
+        page.fit_to_calls(web, visitor, (run, item)).await;
         if draft.is_repeat {
             let sent = |name| page.posted.one(name).unwrap_or_default().to_owned();
             (page.request, page.snapshot, page.seen) = (sent("request"), sent("snapshot"), sent("seen"));
         }
         Ok(page)
+    }
+
+    /// Drops what would only repeat the calls, or approve unseen ones. Adds what a held call has instead of inputs.
+    async fn fit_to_calls(&mut self, web: &Web, visitor: &Visitor, (run, item): (&Run, &Item)) {
+        if let Some(ballot) = self.ballot.as_mut().filter(|_| self.approval.is_incomplete) {
+            ballot.remove_approval();
+        }
+        if holds_calls(&run.version.process) && (self.approval.allows.is_some() || self.actions.is_some()) {
+            self.inputs.clear();
+            self.quotes.retain(|quote| !quote.is_by_agent);
+            self.quotes.push(held::claim(run));
+            self.briefing.warnings.extend(held::warnings(run));
+        }
+        let Some(proposal) = &mut self.proposal else { return };
+        self.frame.title = proposal.headline.headline.to_string();
+        // Her rejections are quoted.
+        let has_only_rejected = run
+            .view
+            .data
+            .all_records()
+            .all(|(_, record)| record.by != visitor.caller.id || record.decision.as_deref() == Some("rejected"));
+        if has_only_rejected && run.view.run.started_by != visitor.caller.id {
+            self.own_part.clear();
+        }
+        // Without other results, only the claim and the calls can have changed.
+        self.briefing.changed.take_if(|_| self.briefing.results.is_empty());
+        if proposal.is_held {
+            proposal.next_call = held::next_call(web, visitor, (run, item)).await;
+        }
+        for (control, _) in self.issues.iter_mut().filter(|(control, _)| proposal.is_rejecting && control == "note") {
+            "why".clone_into(control);
+        }
     }
 
     /// For templates: what was typed, or nothing.
@@ -273,32 +315,4 @@ fn named_deciders(reader: &Reader, run: &Run, item: &Item) -> String {
     let mut named = Item { view: item.view.clone(), step: item.step };
     named.view.assigned_to.person = item.view.assigned_to.person.as_deref().map(|person| reader.names.of(person));
     deciders(run, &named)
-}
-
-/// All issues of a form, each with the id of its control.
-fn issue_lines(fields: &[Field], issues: &[String]) -> Vec<(String, String)> {
-    let of_fields = fields
-        .iter()
-        .flat_map(|field| field.issues.iter().map(|issue| (field.id.clone(), format!("{}: {issue}", field.label))));
-    let others = issues.iter().filter(|issue| !issue.starts_with("output.")).map(|issue| {
-        if let Some((name @ ("note" | "reason" | "summary"), limit)) = issue.split_once(": over ") {
-            return (name.to_owned(), format!("{}: at most {limit} are possible; shorten the text", title(name)));
-        }
-        let (control, text) = match issue.split_once(':').map_or("", |(name, _)| name) {
-            "note" => ("note", "Note: say why"),
-            "reference" if issue.ends_with("required") => {
-                ("note", "Reference: enter it, such as the id of the payment")
-            }
-            "reference" => ("note", issue.as_str()),
-            "reason" => ("reason", "Reason: say why you chose this way"),
-            "next" | "decision" => ("ballot", "Choose what should happen"),
-            "evidence" if issue.contains("file") => ("file", "A file is needed"),
-            "evidence" => ("links", "A link or a document number is needed"),
-            name if name.starts_with("evidence ") => ("file", issue.trim_start_matches("evidence ")),
-            "summary" => ("summary", issue.as_str()),
-            _ => ("main", issue.as_str()),
-        };
-        (control.to_owned(), text.to_owned())
-    });
-    of_fields.chain(others).collect()
 }

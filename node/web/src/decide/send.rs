@@ -15,11 +15,13 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
+use super::amend::{self, TICKED};
 use super::approval::informed_caller;
 use super::ballot::{MADE_BY_HAND, ROUTE, SKIPPED};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Posted};
+use crate::item::decided::CORRECTED;
 use crate::item::run::{Item, Run};
 use crate::time::Clock;
 use crate::visitor::Visitor;
@@ -103,11 +105,26 @@ fn upload(run: &str, request: &str, name: &str, content_type: &str, content: &[u
     file.arguments(&(prefix + &file.request_id(request)))
 }
 
-/// The decision of the tool that a choice stands for. `None` if nothing was chosen.
+/// The answer that a choice stands for. `None` if nothing was chosen.
 pub(super) fn decision(posted: &Posted) -> Option<&str> {
+    if amend::correction(posted).is_some() {
+        return Some(CORRECTED);
+    }
     let chosen = posted.filled("decision")?;
+    if chosen == TICKED {
+        return Some("approved");
+    }
     let completes = matches!(chosen, "accepted" | "corrected") || chosen.starts_with(ROUTE);
     Some(if completes { "completed" } else { chosen })
+}
+
+pub(super) fn is_refusal(posted: &Posted) -> bool {
+    matches!(decision(posted), Some("rejected" | "failed"))
+}
+
+/// The page of actions has a field of its own for the note of a refusal.
+pub(super) fn note(posted: &Posted) -> Option<&str> {
+    posted.filled("why").filter(|_| is_refusal(posted)).or(posted.filled("note"))
 }
 
 /// Warns of addresses in the result that the server has never seen. The tool is not called then, so the other issues of the
@@ -154,6 +171,15 @@ pub(super) async fn decide(
         });
         return record.await.map(drop);
     }
+    if decision(posted) == Some(CORRECTED) {
+        return amend::correct(web, visitor, &item_id, posted).await;
+    }
+    if decision(posted) == Some("approved") && amend::has_ticks(posted) {
+        let left_out = amend::left_out(web, visitor, &item_id, posted).await?;
+        if !left_out.is_empty() {
+            return amend::approve_some(web, visitor, &item_id, posted, left_out).await;
+        }
+    }
     let informed = informed_caller(&visitor.caller, posted);
     let arguments = arguments(run, item, posted, &visitor.clock);
     web.call::<IgnoredAny>(informed.as_ref().unwrap_or(&visitor.caller), "decide", &arguments).await.map(drop)
@@ -167,7 +193,7 @@ fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
     arguments.set("decision", decision(posted).unwrap_or_default());
     arguments.set("requestId", posted.filled("request").map(|id| format!("{run}:{id}")).unwrap_or_default());
     if decision(posted) != Some("completed") {
-        set_if_filled(&mut arguments, "note", posted.filled("note"));
+        set_if_filled(&mut arguments, "note", note(posted));
         return arguments;
     }
     // Without an output, the tool takes the submitted work.

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_model::view::Locale;
-use quorate_model::view::allowed::Allowed;
+use quorate_model::view::allowed::{Allowed, Headline};
 use quorate_model::view::shown::Titled;
 use quorate_proto::titles::{NO_TITLES, Titles};
 use quorate_proto::{Case, InboxItem, RunId, WorkItemId};
 
 use super::row::Kind;
 use crate::Web;
+use crate::actions::HeadlineHtml;
 use crate::lists::{Number, Versions, first_numbers};
 use crate::visitor::Visitor;
 
@@ -28,7 +29,8 @@ pub(super) struct Cases {
 
 #[derive(Default)]
 struct Summary {
-    text: Option<String>,
+    headline: Option<Headline>,
+    has_actions: bool,
     size: Option<f64>,
     limit_mark: Option<&'static str>,
 }
@@ -55,7 +57,8 @@ impl Cases {
                 Some(allowed) if allowed.is_empty() => continue,
                 Some(allowed) => {
                     let size = allowed.too_large.map(|_| f64::INFINITY).or(allowed.sums.largest());
-                    Summary { text: Some(allowed.summary()), size, limit_mark: allowed.limits.mark() }
+                    let has_actions = allowed.calls.iter().any(|call| call.action.is_some());
+                    Summary { headline: Some(allowed.headline()), has_actions, size, limit_mark: allowed.limits.mark() }
                 }
                 None => Summary::default(),
             };
@@ -73,7 +76,12 @@ impl Cases {
     }
 
     pub(super) fn summary(&self, item: &InboxItem) -> Option<String> {
-        self.allowed.get(&item.id)?.text.clone()
+        self.allowed.get(&item.id)?.headline.as_ref().map(Headline::to_string)
+    }
+
+    pub(super) fn headline(&self, item: &InboxItem) -> Option<HeadlineHtml> {
+        let headline = self.allowed.get(&item.id).filter(|summary| summary.has_actions)?.headline.clone()?;
+        Some(HeadlineHtml { headline })
     }
 
     pub(super) fn limit_mark(&self, item: &InboxItem) -> Option<&'static str> {

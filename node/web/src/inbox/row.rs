@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use agentprocess::{Step, StepKind};
+use quorate_model::bindings::holds_calls;
 use quorate_proto::InboxItem;
 use quorate_service::api::Names;
 
 use super::cases::Cases;
 use super::filter::Filter;
 use super::order::Order;
+use crate::actions::HeadlineHtml;
 use crate::lists::{Number, Versions};
 use crate::next_item::{address, name};
 use crate::time::{Clock, Moment};
@@ -103,11 +105,15 @@ pub(super) struct Row {
     pub(super) is_test: bool,
     pub(super) has_failed_check: bool,
     pub(super) name: String,
+    /// What its actions do. It takes the place of the name.
+    pub(super) headline: Option<HeadlineHtml>,
+    /// Whether a gateway holds the call. The name of its run only repeats the call then.
+    pub(super) is_held: bool,
     /// With its process.
     pub(super) step: String,
     /// Why an agent or a check gave the step to people.
     pub(super) reason: Option<String>,
-    /// What approving does. It takes the place of the numbers.
+    /// What approving does, if it makes no action. It takes the place of the numbers.
     pub(super) allows: Option<String>,
     /// Such as “Paid before”.
     pub(super) limit_mark: Option<&'static str>,
@@ -162,18 +168,21 @@ impl Context<'_> {
         let asked = self.waiting.get(&item.id.to_string()).map(|who| format!("Asked: {}", self.names.of(who)));
         let again = if item.is_again { " (again)" } else { "" };
         let group_name = |group| self.versions.group_name((&item.process, item.version), &titles, &item.step, group);
+        let headline = self.cases.headline(item);
         Row {
             address: self.filter.add_to(&address(item), ""),
             kind: Kind::of(item, self.versions),
             is_test: item.is_test,
             has_failed_check: self.cases.has_failed_check(item),
             name: name(item, &titles),
+            allows: self.cases.summary(item).filter(|_| headline.is_none()),
+            headline,
+            is_held: self.versions.get((&item.process, item.version)).is_some_and(|row| holds_calls(&row.process)),
             step: format!("{}{again} · {}", titles.step(&item.step), titles.process(&item.process)),
             reason: asked.or(item.escalation.as_ref().map(|escalation| {
                 let why = if escalation.by_check { "A check was unsure" } else { "An agent cannot go on" };
                 if escalation.note.is_empty() { why.to_owned() } else { format!("{why}: “{}”", escalation.note) }
             })),
-            allows: self.cases.summary(item),
             limit_mark: self.cases.limit_mark(item),
             numbers: self.cases.numbers(item, &titles, self.clock.locale),
             requester: case.map(|case| self.names.of(&case.started_by)),

@@ -1,5 +1,7 @@
 //! One item in the table for several approvals. The table shows it whole, or leaves it out with the reason.
 
+use agentprocess::json::Object;
+use quorate_model::bindings::holds_calls;
 use quorate_model::story::{Story, Wording};
 use quorate_model::view::allowed::{Allowed, Sums};
 use quorate_model::view::instruction::Values;
@@ -24,6 +26,8 @@ const CELL_MAX: usize = 2000;
 /// Of what one item allows: its calls and arguments, and their JSON.
 const CALL_ROWS_MAX: usize = 40;
 pub(super) const CALL_BYTES_MAX: u64 = 64 << 10;
+/// The inputs that the table shows of a call that a gateway holds.
+const HELD_INPUTS: [&str; 3] = ["earlier", "agent_reason", "requester"];
 
 pub(super) struct Row {
     pub(super) id: WorkItemId,
@@ -98,9 +102,9 @@ impl Row {
         if let Some(warning) = allowed.limits.warnings.first() {
             self.obstacle.get_or_insert(format!("{}.", warning.heading));
         }
-        self.allows = CallList::new(allowed);
+        self.allows = CallList::new(allowed).map(|list| CallList { is_narrow: true, ..list });
         let is_too_long = |list: &CallList| {
-            list.allowed.too_large.is_some() || list.rows() > CALL_ROWS_MAX || list.has_folded_value()
+            list.allowed.too_large.is_some() || list.rows() > CALL_ROWS_MAX || list.has_longer_value(CELL_MAX)
         };
         let why = match &self.allows {
             _ if actions.is_none() => "The server cannot say now what approving does.".to_owned(),
@@ -117,9 +121,13 @@ fn data(run: &Run, clock: &Clock) -> (Vec<(String, String)>, Sums) {
     let outputs = run.version.process.steps.iter().filter_map(|step| {
         Some((Some(&step.id), &step.work()?.output, &run.view.data.step(&step.id)?.record.as_ref()?.output))
     });
-    for (step, declared, values) in
-        [(None, &run.version.process.inputs, &run.view.data.inputs)].into_iter().chain(outputs)
-    {
+    // The other inputs of a held call repeat its arguments, with their secrets.
+    let mut inputs = Object::new();
+    let is_held = holds_calls(&run.version.process);
+    for (name, value) in run.view.data.inputs.iter().filter(|(name, _)| !is_held || HELD_INPUTS.contains(name)) {
+        inputs.set(name, value.clone());
+    }
+    for (step, declared, values) in [(None, &run.version.process.inputs, &inputs)].into_iter().chain(outputs) {
         let title = step.map(|step| clock.titles.step(step));
         sums.add(&Sums::of_data(title.as_deref().unwrap_or_default(), values, clock));
         let source = title.map(|title| format!(" ({title})")).unwrap_or_default();

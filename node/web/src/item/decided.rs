@@ -1,9 +1,10 @@
 //! Work items that somebody has decided.
 
+use agentprocess::Target;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use quorate_model::sentence::{AWAITS_SECOND_PERSON, after};
+use quorate_model::sentence::{AWAITS_SECOND_PERSON, after, leads_to, list};
 use quorate_model::view::ClosedItem;
 use quorate_proto::{Caller, WorkItemId};
 use serde::Deserialize;
@@ -15,6 +16,10 @@ use crate::error::PageError;
 use crate::frame::{Frame, Section};
 use crate::visible::visible_html;
 use crate::visitor::Visitor;
+
+/// What has closed an item without deciding it, since its actions have changed.
+pub(crate) const CORRECTED: &str = "corrected";
+const LEFT_OUT: &str = "left_out";
 
 /// The query of the page that opens after a decision.
 #[derive(Deserialize)]
@@ -44,10 +49,33 @@ impl Closed {
     pub(crate) fn is_by(&self, caller: &Caller, decision: Option<&str>) -> bool {
         let what = match self.0.what.as_str() {
             "submitted" => "completed",
+            LEFT_OUT => "approved",
             AWAITS_SECOND_PERSON => "returned",
             other => other,
         };
         self.0.by == caller.id && decision == Some(what)
+    }
+
+    pub(crate) fn is_amended(&self) -> bool {
+        matches!(self.0.what.as_str(), CORRECTED | LEFT_OUT)
+    }
+
+    /// The address of the open item that has taken the place of an amended one.
+    pub(crate) fn successor(&self, run: &Run) -> Option<String> {
+        let item = run.view.work_items.iter().find(|item| self.is_amended() && item.step_id == self.0.step)?;
+        Some(format!("/runs/{}/items/{}", run.view.run.id, item.id))
+    }
+
+    /// Who has the amended actions now. Empty if no approval is open.
+    fn after_amendment(&self, run: &Run) -> String {
+        if self.successor(run).is_some() {
+            return "It is not approved yet".to_owned();
+        }
+        let process = &run.version.process;
+        let open = run.view.work_items.iter().filter(|item| item.kind == "approve");
+        let steps = open.filter_map(|item| process.step_index(&item.step_id));
+        let names: Vec<_> = steps.map(|step| leads_to(process, &run.titles, Target::Step(step)).name).collect();
+        if names.is_empty() { String::new() } else { format!("Next to approve: {}", list(&names)) }
     }
 
     /// What the person did to the run, and what it leads to.
@@ -60,6 +88,8 @@ impl Closed {
             "skipped" => "skipped an action of",
             "made_by_hand" => "recorded an action by hand for",
             AWAITS_SECOND_PERSON => "allowed a call of",
+            CORRECTED => return ("corrected an action of", self.after_amendment(run)),
+            LEFT_OUT => return ("left out actions of", self.after_amendment(run)),
             "failed" => "ended",
             "cancelled" => "cancelled",
             _ => "completed",
@@ -106,6 +136,8 @@ struct Decided {
     /// What the person wrote who came too late.
     unused_note: Option<String>,
     next: Option<String>,
+    is_amended: bool,
+    successor: Option<String>,
     /// Those that the item showed.
     actions: Option<CallList>,
 }
@@ -125,6 +157,7 @@ pub(crate) async fn page(
     let heading = match closed.0.what.as_str() {
         "withdrawn" => "This is no longer needed".to_owned(),
         "cancelled" => format!("{who} {has} cancelled this run"),
+        CORRECTED | LEFT_OUT => format!("{who} {has} changed this proposal"),
         _ => format!("{who} {has} decided this already"),
     };
     let (act, then) = closed.act(run);
@@ -142,6 +175,8 @@ pub(crate) async fn page(
         then,
         note: closed.0.note.clone().unwrap_or_default(),
         unused_note: unused_note.map(str::to_owned),
+        is_amended: closed.is_amended(),
+        successor: closed.successor(run),
         next: web.next_item(&visitor.caller, item).await,
     };
     let status = if unused_note.is_some() { StatusCode::CONFLICT } else { StatusCode::OK };

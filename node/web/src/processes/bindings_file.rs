@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{Form, Path, State};
-use axum::http::StatusCode;
+use axum::extract::{Form, Path, Query, State};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{Applied, BindingsQuery, ErrorDetails};
 use quorate_service::operations::Viewer;
-use quorate_statemachine::catalog::read;
+use quorate_statemachine::catalog::{bindings, read};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -20,6 +20,7 @@ use crate::visitor::Visitor;
 
 #[derive(Template)]
 #[template(path = "bindings.html")]
+#[expect(clippy::struct_excessive_bools, reason = "independent parts of the page")]
 struct BindingsPage {
     frame: Frame,
     /// `None` if there is only a draft.
@@ -33,6 +34,8 @@ struct BindingsPage {
     /// The hash of a draft that is not published yet.
     draft: Option<String>,
     with_draft: bool,
+    /// Then only the page of the draft publishes it.
+    has_draft_bindings: bool,
     /// What somebody else has saved meanwhile.
     theirs: Option<String>,
     /// The change that waits for a second person, as a dry run of its confirmation, and who proposed it.
@@ -53,12 +56,25 @@ pub(super) struct BindingsForm {
     check: bool,
 }
 
+#[derive(Deserialize)]
+pub(super) struct Options {
+    #[serde(default)]
+    download: bool,
+}
+
 pub(super) async fn show(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
+    Query(options): Query<Options>,
     visitor: Visitor,
 ) -> Result<Response, PageError> {
-    Ok(html(&page(&web, &visitor, &visitor.viewer().await?, &name).await?))
+    let page = page(&web, &visitor, &visitor.viewer().await?, &name).await?;
+    Ok(if options.download { download(page.text) } else { html(&page) })
+}
+
+pub(super) fn download(text: String) -> Response {
+    let name = (header::CONTENT_DISPOSITION, "attachment; filename=\"bindings.yaml\"");
+    ([(header::CONTENT_TYPE, "application/yaml; charset=utf-8"), name], text).into_response()
 }
 
 pub(super) async fn send(
@@ -109,7 +125,8 @@ pub(super) async fn send(
 
 async fn page(web: &Web, visitor: &Visitor, viewer: &Viewer, name: &str) -> Result<BindingsPage, PageError> {
     let present = web.operations.show_bindings(viewer, name).await?;
-    let draft = read::draft(&catalog(web).await?, &visitor.caller.org, name)?.map(|row| row.draft.hash);
+    let catalog = catalog(web).await?;
+    let draft = read::draft(&catalog, &visitor.caller.org, name)?.map(|row| row.draft.hash);
     let mut proposed = None;
     if let Some(proposal) = &present.proposal {
         let by = web.names(&visitor.caller.org).await.of(&proposal.set.by);
@@ -130,6 +147,7 @@ async fn page(web: &Web, visitor: &Visitor, viewer: &Viewer, name: &str) -> Resu
         text: present.file.to_yaml(),
         draft: draft.filter(|hash| present.latest.as_ref().is_none_or(|latest| latest.hash != *hash)),
         with_draft: false,
+        has_draft_bindings: bindings::of_draft(&catalog, &visitor.caller.org, name)?.is_some(),
         theirs: None,
         proposed,
         applied: None,

@@ -127,7 +127,7 @@ async fn drafts(web: &Web, visitor: &Visitor) -> Result<Vec<DraftItem>, PageErro
         imported_by: draft.imported_by_name.unwrap_or(draft.imported_by),
     };
     // A published draft stays.
-    Ok(page.items.into_iter().filter(|draft| !draft.identical).map(item).collect())
+    Ok(page.items.into_iter().filter(|draft| !draft.is_published()).map(item).collect())
 }
 
 /// One page, and the `after` of the next one. Only operators, owners and auditors see retired processes.

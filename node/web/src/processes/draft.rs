@@ -8,6 +8,9 @@ use axum::extract::{Form, Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::{Draft, ErrorDetails, PublishRequest};
+use quorate_model::bindings::{WritingTools, sentences};
+use quorate_model::view::shown::Titled;
+use quorate_service::operations::DraftPreview;
 use quorate_statemachine::catalog::read;
 use serde_json::json;
 
@@ -15,7 +18,7 @@ use super::bindings::{RoleForm, chosen, groups};
 use super::changes::{Change, compare};
 use super::lines::{Line, difference};
 use super::workflow::compare_workflows;
-use super::{Maps, catalog, damaged, new_request};
+use super::{Maps, catalog, damaged, new_request, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -39,6 +42,11 @@ struct DraftPage {
     changes: Vec<Change>,
     lines: Vec<Line>,
     maps: Maps,
+    writes: WritingTools,
+    actions: Vec<String>,
+    /// In its bindings.
+    has_issues: bool,
+    has_triggers: bool,
     /// Why it was not published.
     error: Option<ErrorDetails>,
 }
@@ -58,10 +66,9 @@ async fn page(
     name: &str,
     sent: Option<(BTreeMap<String, String>, ErrorDetails)>,
 ) -> Result<DraftPage, PageError> {
-    let draft = web.operations.show_draft(&visitor.viewer().await?, name).await?;
+    let DraftPreview { draft, row, bindings: file } =
+        web.operations.preview_draft(&visitor.viewer().await?, name).await?;
     let (catalog, org) = (catalog(web).await?, &visitor.caller.org);
-    let row = read::draft(&catalog, org, name).map_err(|fatal| damaged(&fatal))?;
-    let row = row.ok_or_else(|| PageError::not_found("This draft does not exist any more."))?;
     let latest = match draft.latest_version {
         Some(number) => read::version(&catalog, org, name, number).map_err(|fatal| damaged(&fatal))?,
         None => None,
@@ -73,14 +80,15 @@ async fn page(
         None => String::new(),
     };
     let process = &row.draft.process;
-    let present = web.operations.show_bindings(&visitor.viewer().await?, name).await?.file;
     let (form, mut error) = sent.unzip();
     let (bound, escalations) = match &form {
         Some(form) => (chosen(form), form.get("escalations").cloned()),
-        None => (present.roles, present.escalations),
+        None => (file.roles, file.escalations),
     };
     let mut issues = error.as_mut().map(|error| std::mem::take(&mut error.issues)).unwrap_or_default();
-    let titles = &present.bindings.rules.controls.titles;
+    let controls = &file.bindings.rules.controls;
+    let titles = &controls.titles;
+    let writes = writing_tools(process, controls, visitor);
     let roles = RoleForm::new(process, titles, groups(web, visitor).await?, &bound, &mut issues);
     if let Some(error) = &mut error {
         error.issues = issues;
@@ -102,7 +110,13 @@ async fn page(
             })
             .unwrap_or_default(),
         lines: if latest.is_some() { difference(&source, &row.draft.source) } else { Vec::new() },
-        maps: Maps::of(process),
+        maps: Maps::new(process, None, controls, titles, Some(&writes)),
+        writes,
+        actions: sentences::actions(&controls.tools, &Titled(&visitor.clock, titles)),
+        has_issues: draft.bindings.as_ref().is_some_and(|bindings| !bindings.issues.is_empty()),
+        has_triggers: !(file.bindings.schedules.is_empty()
+            && file.bindings.inbound.is_empty()
+            && file.bindings.rules.outbound.is_empty()),
         draft,
         error,
     })
@@ -125,6 +139,9 @@ pub(super) async fn publish(
     let published =
         web.change(change, async move |operations, id| operations.publish(&caller, id, &process, input).await).await;
     let error = match published {
+        Ok(published) if !published.created && !published.changes.is_empty() => {
+            return Ok(Redirect::to(&format!("/processes/{name}")).into_response());
+        }
         Ok(published) => {
             let address = format!("/processes/{name}?published={}", published.version.version);
             return Ok(Redirect::to(&address).into_response());

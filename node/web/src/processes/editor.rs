@@ -1,53 +1,41 @@
-//! The editor: the text of a process with its issues, its map and its rehearsal. Everybody may use it.
+//! The editor: the steps and rules of a process, with its issues, its map and its rehearsal. Everybody may use it.
 //!
 //! The page is one form with the text and the moves. Each answer to it has the text again, whatever went wrong.
 
 use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
-use agentprocess::{Issue, truncate_for_issue};
+use agentprocess::{Document, Issue, truncate_for_issue};
 use askama::Template;
 use axum::extract::{Form, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_http::admin::queue_rehearsal;
-use quorate_raft::groups::Groups;
+use quorate_model::admin::ErrorDetails;
+use quorate_model::bindings::{BindingsFile, WritingTools};
+use quorate_proto::Code;
+use quorate_service::operations::{Operations, Viewer};
 use quorate_service::rehearsal::{IsLate, published_rules};
-use quorate_statemachine::catalog::read;
-use quorate_statemachine::catalog::suggestions;
+use quorate_statemachine::store::Fatal;
 use quorate_workflow::read_process;
-use serde::Deserialize;
 
 use super::catalogue::dismiss_draft;
+use super::editor_rules::Rules;
 use super::examples::{self, Example};
 use super::import::import_draft;
+use super::origin::{Opened, Origin, SUGGESTION};
 use super::reference::{self, Heading};
 use super::rehearsal::{self, Panel};
-use super::{Maps, catalog, damaged, new_request, version, words};
+use super::{Maps, bindings_file, new_request, refused, words, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{Posted, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
-/// Of the form: the largest process and all moves, with room for percent-encoding.
-pub(super) const FORM_BYTES_MAX: usize = 4 << 20;
+/// Of the form: the largest process, its rules and all moves, with room for percent-encoding.
+pub(super) const FORM_BYTES_MAX: usize = 5 << 20;
 const TITLE: &str = "Write a process";
-/// The start of the origin of a draft that was handed over.
-const SUGGESTION: &str = "suggestion/";
-
-/// The text to start from.
-#[derive(Deserialize)]
-pub(super) struct Origin {
-    example: Option<String>,
-    process: Option<String>,
-    /// Of `process`. Default: the latest one.
-    version: Option<u32>,
-    draft: Option<String>,
-    /// The process of a draft that the person `by` has handed over.
-    suggestion: Option<String>,
-    by: Option<String>,
-}
 
 #[derive(Template)]
 #[template(path = "examples.html")]
@@ -66,6 +54,11 @@ struct Editor {
     is_fresh: bool,
     is_handed_over: bool,
     text: String,
+    rules: Rules,
+    /// The bindings after the publication, if the form has valid rules.
+    bindings: Option<BindingsFile>,
+    rule_issues: Vec<String>,
+    rule_warnings: Vec<String>,
     /// The moves as JSON, and how many of them fit the text.
     moves: String,
     played: usize,
@@ -76,6 +69,8 @@ struct Editor {
     /// The name of the process, if the text is valid.
     name: Option<String>,
     maps: Option<Maps>,
+    /// `None` also if the visitor may not read the rules.
+    writes: Option<WritingTools>,
     panel: Option<Panel>,
     /// Safe HTML. Only the first page has it, because browsers store the later ones.
     people: String,
@@ -95,37 +90,13 @@ pub(super) async fn show(
     Query(origin): Query<Origin>,
     visitor: Visitor,
 ) -> Result<Response, PageError> {
-    let Some((origin, text)) = source(&web, &visitor, origin).await? else {
+    let Some(Opened { name, text, rules }) = origin.open(&web, &visitor).await? else {
         return Ok(html(&ExamplesPage { frame: visitor.frame(TITLE, Section::Processes), examples: examples::all() }));
     };
-    let posted = [("origin".to_owned(), origin), ("text".to_owned(), text)].into_iter().collect();
+    let posted = [("origin".to_owned(), name), ("text".to_owned(), text)].into_iter().collect();
     let people = people_list(&web, &visitor).await;
-    let page = page(&web, visitor, posted).await;
+    let page = page(&web, visitor, posted, rules).await;
     Ok(respond(&Editor { is_fresh: true, people, ..page }))
-}
-
-/// The name of the origin, and its text.
-async fn source(web: &Web, visitor: &Visitor, origin: Origin) -> Result<Option<(String, String)>, PageError> {
-    let org = &visitor.caller.org;
-    let (name, text) = if let Some(name) = origin.example {
-        let example = examples::all().iter().find(|example| example.name == name);
-        (format!("example/{name}"), example.map(|example| example.source.to_owned()))
-    } else if let Some(name) = origin.process {
-        let catalog = catalog(web).await?;
-        let number = version(&catalog, visitor, &name, origin.version)?.number;
-        (format!("process/{name}"), read::source(&catalog, org, &name, number).map_err(|fatal| damaged(&fatal))?)
-    } else if let Some(name) = origin.draft {
-        visitor.viewer().await?.check(&name)?;
-        let catalog = catalog(web).await?;
-        let row = read::draft(&catalog, org, &name).map_err(|fatal| damaged(&fatal))?;
-        (format!("draft/{name}"), row.map(|row| row.draft.source))
-    } else if let Some((name, by)) = origin.suggestion.zip(origin.by) {
-        visitor.viewer().await?.check(&name)?;
-        (format!("{SUGGESTION}{name}/{by}"), suggestions::source(&catalog(web).await?, org, &name, &by)?)
-    } else {
-        return Ok(None);
-    };
-    Ok(Some((name, text.ok_or_else(|| PageError::not_found("There is no example, process or draft with this name."))?)))
 }
 
 pub(super) async fn send(
@@ -134,28 +105,27 @@ pub(super) async fn send(
     Form(pairs): Form<Vec<(String, String)>>,
 ) -> Response {
     let posted: Posted = pairs.into_iter().collect();
+    let mut rules = Rules::of_form(&posted);
     let problem = match posted.one("do") {
         Some("download") => {
             let name = (header::CONTENT_DISPOSITION, "attachment; filename=\"PROCESS.md\"");
             return ([(header::CONTENT_TYPE, "text/markdown; charset=utf-8"), name], text(&posted)).into_response();
         }
-        Some("publish") => {
-            // After Back, the same form can be sent again, and must replace the draft again.
-            match import_draft(&web, &visitor, &new_request(), text(&posted)).await {
-                Ok(draft) => {
-                    let origin =
-                        posted.one("origin").and_then(|origin| origin.strip_prefix(SUGGESTION)?.split_once('/'));
-                    if let Some((process, by)) = origin {
-                        // If this fails, the list still has its button.
-                        dismiss_draft(&web, &visitor, &new_request(), process.to_owned(), by.to_owned()).await.ok();
-                    }
-                    return Redirect::to(&format!("/drafts/{}", draft.process)).into_response();
-                }
-                Err(PageError::Refused(error)) => Some(error.message),
-                Err(_) => Some("The draft may not be saved. The server's log says why.".to_owned()),
-            }
+        Some("download_bindings") => {
+            // With the schedules and webhooks of the process, which applying the file would otherwise remove.
+            let page = page(&web, visitor, posted, rules).await;
+            return bindings_file::download(page.bindings.map_or(page.rules.text, |file| file.to_yaml()));
         }
-        Some("hand_over") => match hand_over(&web, &visitor, text(&posted)).await {
+        Some("publish") => match save_draft(&web, &visitor, &posted, &rules).await {
+            Ok(process) => return Redirect::to(&format!("/drafts/{process}")).into_response(),
+            Err(PageError::Refused(ErrorDetails { code, message, .. })) => {
+                // The author now knows of the other change, and the next page lists what she would undo.
+                rules.seen_number.take_if(|_| code == Code::Conflict.as_str());
+                Some(message)
+            }
+            Err(_) => Some("The draft may not be saved. The server's log says why.".to_owned()),
+        },
+        Some("hand_over") => match hand_over(&web, &visitor, text(&posted), &rules).await {
             Ok(()) => None,
             Err(PageError::Refused(error)) => Some(error.message),
             Err(_) => Some("The draft may not be handed over. The server's log says why.".to_owned()),
@@ -163,17 +133,38 @@ pub(super) async fn send(
         Some(_) | None => None,
     };
     let is_handed_over = posted.one("do") == Some("hand_over") && problem.is_none();
-    let mut page = Editor { is_handed_over, ..page(&web, visitor, posted).await };
+    let mut page = Editor { is_handed_over, ..page(&web, visitor, posted, rules).await };
     page.problem = problem.or(page.problem);
     // With `no-store`, Back would ask to send the form again. The browser now stores the page, so it names no work.
     page.frame.urgent.clear();
     ([(header::CACHE_CONTROL, "private, no-cache")], respond(&page)).into_response()
 }
 
-async fn hand_over(web: &Web, visitor: &Visitor, source: String) -> Result<(), PageError> {
+/// Returns the name of the process.
+async fn save_draft(web: &Web, visitor: &Visitor, posted: &Posted, rules: &Rules) -> Result<String, PageError> {
+    let source = text(posted);
+    let bindings = rules.to_import(web, visitor, &process_name(&source)?).await?;
+    // After Back, the same form can be sent again, and must replace the draft again.
+    let draft = import_draft(web, visitor, &new_request(), source, bindings).await?;
+    if let Some((process, by)) =
+        posted.one("origin").and_then(|origin| origin.strip_prefix(SUGGESTION)?.split_once('/'))
+    {
+        // If this fails, the list still has its button.
+        dismiss_draft(web, visitor, &new_request(), process.to_owned(), by.to_owned()).await.ok();
+    }
+    Ok(draft.process)
+}
+
+async fn hand_over(web: &Web, visitor: &Visitor, source: String, rules: &Rules) -> Result<(), PageError> {
     let (human, request) = (visitor.human()?, new_request());
-    let change = visitor.form_change(&request, serde_json::json!(["suggest_draft", source]));
-    web.change(change, async move |operations, id| operations.suggest_draft(&human, id, source).await).await
+    let bindings = rules.to_hand_over(web, visitor, &process_name(&source)?).await?;
+    let change = visitor.form_change(&request, serde_json::json!(["suggest_draft", source, bindings]));
+    web.change(change, async move |operations, id| operations.suggest_draft(&human, id, source, bindings).await).await
+}
+
+fn process_name(source: &str) -> Result<String, PageError> {
+    let document = Document::read(source.as_bytes()).map_err(|_| refused(Code::Invalid, "Fix all issues first."))?;
+    Ok(document.process.name)
 }
 
 /// Browsers send the line ends of a text field as CR LF.
@@ -186,17 +177,26 @@ fn respond(page: &Editor) -> Response {
     (status, html(page)).into_response()
 }
 
-async fn page(web: &Web, visitor: Visitor, posted: Posted) -> Editor {
-    let (org, now) = (visitor.caller.org.clone(), web.now());
-    let unchecked = Editor::new(&visitor, &posted);
-    let groups = Arc::clone(web.api.groups());
-    let checked =
-        queue_rehearsal(&org, move |is_late| Editor::checked(&*groups, &visitor, &posted, now, is_late)).await;
+/// What the check of a form needs, on its own thread.
+struct Request {
+    operations: Arc<Operations>,
+    viewer: Option<Viewer>,
+    visitor: Visitor,
+    posted: Posted,
+    now: Timestamp,
+}
+
+async fn page(web: &Web, visitor: Visitor, posted: Posted, rules: Rules) -> Editor {
+    let org = visitor.caller.org.clone();
+    let unchecked = Editor::new(&visitor, &posted, rules.clone());
+    let viewer = if rules.is_blank() { None } else { visitor.viewer().await.ok() };
+    let request = Request { operations: Arc::clone(&web.operations), viewer, visitor, posted, now: web.now() };
+    let checked = queue_rehearsal(&org, move |is_late| Editor::checked(&request, rules, is_late)).await;
     checked.unwrap_or_else(|refusal| Editor { problem: Some(refusal.message), ..unchecked })
 }
 
 impl Editor {
-    fn new(visitor: &Visitor, posted: &Posted) -> Self {
+    fn new(visitor: &Visitor, posted: &Posted, rules: Rules) -> Self {
         let field = |name: &str| posted.one(name).unwrap_or_default().to_owned();
         Self {
             frame: visitor.frame(TITLE, Section::Processes),
@@ -204,6 +204,10 @@ impl Editor {
             is_fresh: false,
             is_handed_over: false,
             text: text(posted),
+            rules,
+            bindings: None,
+            rule_issues: Vec::new(),
+            rule_warnings: Vec::new(),
             moves: field("moves"),
             played: field("played").parse().unwrap_or_default(),
             problem: None,
@@ -211,39 +215,54 @@ impl Editor {
             warnings: Vec::new(),
             name: None,
             maps: None,
+            writes: None,
             panel: None,
             people: String::new(),
         }
     }
 
-    fn checked(groups: &dyn Groups, visitor: &Visitor, posted: &Posted, now: Timestamp, is_late: IsLate<'_>) -> Self {
-        let mut page = Self::new(visitor, posted);
+    fn checked(request: &Request, rules: Rules, is_late: IsLate<'_>) -> Self {
+        let mut page = Self::new(&request.visitor, &request.posted, rules);
         let document = match read_process(None, page.text.as_bytes()) {
             Ok((document, _)) => document,
             Err(issues) => return Self { issues: findings(&page.text, &issues), ..page },
         };
         page.warnings = findings(&page.text, &document.warnings);
-        page.name = Some(words::title(&document.process.name));
-        let played = published_rules(groups, &visitor.caller.org, &document.process.name).and_then(|rules| {
-            Ok((
-                rehearsal::play(&document, &rules, (&page.moves, page.played), (visitor, posted), (now, is_late))?,
-                rules,
-            ))
-        });
-        match played {
-            Ok((played, rules)) => {
-                page.maps =
-                    Some(Maps::with_gates(&document.process, played.marks.as_ref(), &rules, &visitor.clock.titles));
-                (page.moves, page.played) = (played.moves, played.panel.history.len());
-                page.panel = Some(played.panel);
-            }
-            Err(fatal) => {
-                tracing::error!(%fatal, "cannot rehearse a process");
-                page.problem = Some("The rehearsal failed. The server's log says why.".to_owned());
-                (page.moves, page.played) = (String::new(), 0);
+        if !page.rules.is_blank() {
+            match page.rules.check(&request.operations, request.viewer.as_ref(), &document) {
+                Ok((file, warnings)) => {
+                    page.bindings = Some(file);
+                    page.rule_warnings = warnings;
+                }
+                Err(rule_issues) => return Self { rule_issues, ..page },
             }
         }
+        page.name = Some(words::title(&document.process.name));
+        if let Err(fatal) = page.rehearse(request, &document, is_late) {
+            tracing::error!(%fatal, "cannot rehearse a process");
+            page.problem = Some("The rehearsal failed. The server's log says why.".to_owned());
+            (page.moves, page.played) = (String::new(), 0);
+        }
         page
+    }
+
+    fn rehearse(&mut self, request: &Request, document: &Document, is_late: IsLate<'_>) -> Result<(), Fatal> {
+        let Request { operations, visitor, posted, now, .. } = request;
+        let process = &document.process;
+        let rules_of = if self.rules.are_hidden { &self.rules.original } else { &process.name };
+        let mut rules = match &self.bindings {
+            Some(file) => file.bindings.rules.controls.clone(),
+            None => published_rules(&**operations.api.groups(), &visitor.caller.org, rules_of)?,
+        };
+        // An author finds steps by their names.
+        rules.titles.clone_from(&visitor.clock.titles);
+        let played = rehearsal::play(document, &rules, (&self.moves, self.played), (visitor, posted), (*now, is_late))?;
+        let may_read = self.bindings.is_some() || visitor.inspects(rules_of);
+        self.writes = may_read.then(|| writing_tools(process, &rules, visitor));
+        self.maps = Some(Maps::new(process, played.marks.as_ref(), &rules, &rules.titles, self.writes.as_ref()));
+        (self.moves, self.played) = (played.moves, played.panel.history.len());
+        self.panel = Some(played.panel);
+        Ok(())
     }
 }
 

@@ -7,11 +7,13 @@ mod changes;
 mod charts;
 mod draft;
 mod editor;
+mod editor_rules;
 mod examples;
 mod figures;
 mod import;
 mod limits;
 mod lines;
+mod origin;
 mod reference;
 mod rehearsal;
 mod rule_forms;
@@ -35,11 +37,12 @@ use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 use quorate_model::admin::ErrorDetails;
-use quorate_model::bindings::map_notes;
+use quorate_model::bindings::{WritingTools, map_notes};
+use quorate_model::view::shown::Titled;
 use quorate_proto::Code;
 use quorate_proto::bindings::{Access, Principal};
 use quorate_proto::controls::Controls;
-use quorate_proto::titles::{NO_TITLES, Titles};
+use quorate_proto::titles::Titles;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::rights;
@@ -134,22 +137,28 @@ struct Maps {
 }
 
 impl Maps {
-    fn of(process: &Process) -> Self {
-        Self::with_gates(process, None, &Controls::default(), &NO_TITLES)
-    }
-
-    fn with_gates(process: &Process, run: Option<&RunMarks>, rules: &Controls, titles: &Titles) -> Self {
+    fn new(
+        process: &Process,
+        run: Option<&RunMarks>,
+        rules: &Controls,
+        titles: &Titles,
+        writes: Option<&WritingTools>,
+    ) -> Self {
         let process = &crate::prose::without_markdown(process);
+        let mut notes = map_notes(rules, titles);
+        if let Some(writes) = writes {
+            writes.add_to_map(&mut notes);
+        }
         let map = |narrow| {
-            svg_with_all_titles(
-                process,
-                &MapOptions { narrow, standalone: false, run },
-                &map_notes(rules, titles),
-                &titles.for_map(),
-            )
+            svg_with_all_titles(process, &MapOptions { narrow, standalone: false, run }, &notes, &titles.for_map())
         };
         Self { usual: map(false), narrow: map(true) }
     }
+}
+
+/// For `writing_tools.html`.
+fn writing_tools(process: &Process, rules: &Controls, visitor: &Visitor) -> WritingTools {
+    WritingTools::of(process, rules, &Titled(&visitor.clock, &rules.titles))
 }
 
 /// The id of the change that a form makes.

@@ -8,6 +8,7 @@ use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::GroupList;
+use quorate_model::bindings::WritingTools;
 use quorate_proto::titles::Titles;
 use quorate_raft::blocker::BlockReason;
 use quorate_statemachine::catalog::bindings;
@@ -19,7 +20,7 @@ use super::bindings::{RoleForm, groups};
 use super::limits::Limits;
 use super::schedules::Schedules;
 use super::steps::{StepText, steps};
-use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version};
+use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -41,6 +42,8 @@ struct ProcessPage {
     process: Head,
     latest: u32,
     maps: Maps,
+    /// For those who may read the bindings.
+    writes: Option<WritingTools>,
     steps: Vec<StepText>,
     limits: Limits,
     schedules: Schedules,
@@ -95,11 +98,13 @@ pub(super) async fn show(
         let group = row.roles.get(role).cloned().unwrap_or_default();
         (visitor.clock.titles.role(role), group)
     });
+    let writes = visitor.inspects(&name).then(|| writing_tools(process, &controls, &visitor));
     Ok(html(&ProcessPage {
         frame: visitor.frame(&visitor.clock.titles.process(&name), Section::Processes),
         process: Head::read(&web, &row, &visitor, "").await?,
         latest,
-        maps: Maps::with_gates(process, None, &controls, &visitor.clock.titles),
+        maps: Maps::new(process, None, &controls, &visitor.clock.titles, writes.as_ref()),
+        writes,
         steps: steps(process, &workflows, &visitor.clock.titles),
         limits,
         schedules,

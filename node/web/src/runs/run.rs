@@ -20,6 +20,7 @@ use quorate_raft::blocker::BlockReason;
 use quorate_service::operations::typed;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::rows::VersionRow;
+use quorate_statemachine::shard::actions::secrets::MASK;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
 use serde_json::json;
@@ -83,7 +84,7 @@ struct RunPage {
     earlier: Option<u64>,
     inputs: Vec<Datum>,
     instructions: Vec<(String, String)>,
-    snapshot: String,
+    snapshot: Option<String>,
     is_open: bool,
     is_requester: bool,
     can_withdraw: bool,
@@ -194,7 +195,7 @@ async fn show(
         is_complete: story.is_complete,
         inputs: reader.inputs(),
         instructions: instructions(&reader, version.as_ref().map_or("", |version| &version.body)),
-        snapshot: quorate_statemachine::shard::data::snapshot(&view.data.json),
+        snapshot: data_hash(&view),
         is_open: ended.is_none(),
         is_requester: !found.started_by_agent && view.run.started_by == caller.id,
         is_printed: choice.print.is_some(),
@@ -202,6 +203,11 @@ async fn show(
         request: new_request()?,
         run: found,
     }))
+}
+
+/// `None` if the view masks a secret, since its hash would then match no decision.
+fn data_hash(view: &RunView) -> Option<String> {
+    (!view.data.json.to_string().contains(MASK)).then(|| quorate_statemachine::shard::data::snapshot(&view.data.json))
 }
 
 impl Choice {

@@ -13,6 +13,7 @@ use quorate_model::sentence::quantity;
 use quorate_proto::{FeatureLevels, Refusal, RunCount, RunId};
 use quorate_service::api::envelope::invalid;
 use quorate_service::operations::typed;
+use quorate_statemachine::shard::lists::call_terms::TERMS_PER_CALL_MAX;
 use quorate_statemachine::shard::search_terms::TERMS_PER_RUN_MAX;
 
 use super::super::Web;
@@ -36,6 +37,8 @@ struct RunsPage {
     frame: Frame,
     /// As it was typed.
     query: RunQuery,
+    /// The first page lists the open runs. Nobody has chosen that state, so a search from there finds all runs.
+    is_first_page: bool,
     /// The titles that the form suggests.
     processes: Vec<String>,
     outcomes: Vec<String>,
@@ -64,12 +67,15 @@ impl RunsPage {
     /// For templates: whether the folded part of the form has a value.
     fn has_more_filters(&self) -> bool {
         let RunQuery { process, version, outcome, after, before, refused_call, .. } = &self.query;
-        *refused_call || [process, version, outcome, after, before].into_iter().flatten().any(|text| !text.is_empty())
+        let limits_text = !self.is_state("") && self.query.q.as_deref().is_some_and(|text| !text.is_empty());
+        limits_text
+            || *refused_call
+            || [process, version, outcome, after, before].into_iter().flatten().any(|text| !text.is_empty())
     }
 
     /// For templates.
     fn is_state(&self, state: &str) -> bool {
-        self.query.state.as_deref().unwrap_or_default() == state
+        self.query.state.as_deref().filter(|_| !self.is_first_page).unwrap_or_default() == state
     }
 }
 
@@ -83,10 +89,11 @@ async fn show(
     if let Some(run) = query.q.as_deref().and_then(|text| text.trim().parse::<RunId>().ok()) {
         return Ok(Redirect::to(&format!("/runs/{run}")).into_response());
     }
-    if text.is_none_or(|text| text.is_empty()) {
+    let is_first_page = text.is_none_or(|text| text.is_empty());
+    if is_first_page {
         query.state = Some("open".to_owned());
     }
-    // The form starts with “Open”, but only ended runs have an outcome.
+    // Only ended runs have an outcome.
     if query.outcome.as_deref().is_some_and(|outcome| !outcome.trim().is_empty())
         && query.state.as_deref() == Some("open")
     {
@@ -125,6 +132,7 @@ async fn show(
         mine: with_query("/runs", [("person", visitor.name())]),
         address: address("/runs", &query, None),
         query,
+        is_first_page,
     }))
 }
 
@@ -133,7 +141,7 @@ fn text_limit(level: u32) -> String {
         return "Until the upgrade of the server is complete, it covers the first 8 words of each input, and accents count.".to_owned();
     }
     format!(
-        "It covers {TERMS_PER_RUN_MAX} different words of a run, from the start of each input. In Chinese and similar scripts, each letter counts as a word."
+        "It covers {TERMS_PER_RUN_MAX} different words of a run, from the start of each input, and {TERMS_PER_CALL_MAX} of each tool call. In Chinese and similar scripts, each letter counts as a word."
     )
 }
 

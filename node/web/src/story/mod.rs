@@ -22,7 +22,8 @@ pub(crate) use values::{Datum, size};
 const BY_AGENT: &str = "in the agent’s words";
 
 /// The labels of the lines that the page of a decision folds away. It shows the actions in a section of their own.
-const FOLDED: [&str; 6] = ["Claimed", "Assigned to", "Next", "Proposed", "Final proposal", "Shown for approval"];
+const FOLDED: [&str; 7] =
+    ["Attempted", "Claimed", "Assigned to", "Next", "Proposed", "Final proposal", "Shown for approval"];
 
 /// Shows the story and the data of one run.
 pub(crate) struct Reader<'a> {

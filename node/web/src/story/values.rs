@@ -13,6 +13,9 @@ use quorate_proto::FileInfo;
 use super::Reader;
 use crate::table::table;
 
+/// These inputs of a held call repeat its action, or only serve the gateway.
+const CALL_INPUTS: [&str; 7] = ["call", "tool", "arguments", "digest", "position", "session", "replica"];
+
 /// A name and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Datum {
@@ -80,7 +83,12 @@ impl Reader<'_> {
     pub(crate) fn inputs(&self) -> Vec<Datum> {
         let nothing = Fields::default();
         let declared = self.process.map_or(&nothing, |process| &process.inputs);
-        let inputs = shown::as_declared(declared, &self.view.data.inputs);
+        let mut inputs = shown::as_declared(declared, &self.view.data.inputs);
+        if self.process.is_some_and(quorate_model::bindings::holds_calls) {
+            for name in CALL_INPUTS {
+                inputs.remove(name);
+            }
+        }
         let mut data = self.data(declared, &inputs);
         for (datum, (input, _)) in data.iter_mut().zip(inputs.iter()) {
             let Some(file) = self.view.input_files.get(input) else { continue };

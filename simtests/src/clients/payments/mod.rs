@@ -5,6 +5,7 @@
 
 pub mod actions;
 mod agent;
+pub mod amendment;
 mod approver;
 pub mod claim;
 pub mod order;

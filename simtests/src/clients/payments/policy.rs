@@ -92,6 +92,7 @@ fn action_rule(shape: &Shape, tool: &str) -> ActionRule {
         receipt: dice().percent(40),
         limits: LIMITS.into_iter().filter(|_| dice().percent(12)).collect(),
         valid_minutes: None,
+        correctable: None,
         call: ToolRule { approvals: Vec::new(), ..call },
     }
 }

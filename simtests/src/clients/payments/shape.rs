@@ -12,7 +12,7 @@ use crate::world::world;
 
 pub const APPROVALS: [&str; 3] = ["budget", "release", "review"];
 pub const AGENT_STEPS: [&str; 4] = ["assess", "amend", "quote", "pay"];
-const PARALLEL: &str = "both";
+pub const PARALLEL: &str = "both";
 
 #[derive(Clone)]
 pub struct Shape {

@@ -61,6 +61,9 @@ pub(in crate::catalog) fn set(
     if store.get(&Key::Proposal(org, process).encode())?.is_some() {
         store.delete(Key::Proposal(org, process).encode());
     }
+    if bindings::of_draft(store, org, process)?.is_some() && is_draft_published(store, org, process)? {
+        store.delete(Key::DraftBindings(org, process).encode());
+    }
     if !set.changes.is_empty() {
         let command = ProcessCommand { store, at, org, process, by, client };
         command.add_audit_row(AuditAction::Bound { changes: set.changes.clone() })?;
@@ -129,6 +132,11 @@ fn put(store: &mut dyn Store, org: &str, process: &str, row: &BindingsRow) -> Re
 /// Also of a retired process.
 fn latest(store: &dyn Read, org: &str, process: &str) -> Result<Option<VersionRow>, Fatal> {
     read::version(store, org, process, read::head(store, org, process)?.unwrap_or_default().latest)
+}
+
+fn is_draft_published(store: &dyn Read, org: &str, process: &str) -> Result<bool, Fatal> {
+    let draft = read::draft(store, org, process)?.map(|row| row.draft.hash);
+    Ok(draft == latest(store, org, process)?.map(|version| version.hash))
 }
 
 fn map_groups(store: &mut dyn Store, before: &VersionRow, set: &SetBindings) {

@@ -29,6 +29,9 @@ impl ProcessCommand<'_> {
     pub fn import_draft(self, draft: &ImportDraft) -> Result<CommandResult, Fatal> {
         let row = DraftRow { draft: draft.clone(), imported_at: self.at };
         self.store.put(Key::Draft(self.org, self.process).encode(), codec::encode(&row));
+        if crate::catalog::bindings::of_draft(self.store, self.org, self.process)?.is_some() {
+            self.store.delete(Key::DraftBindings(self.org, self.process).encode());
+        }
         self.add_audit_row(AuditAction::Imported { hash: draft.hash.clone() })?;
         Ok(Ok(CatalogReply::DraftImported))
     }

@@ -50,7 +50,9 @@ fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> R
     let mut issues = Vec::new();
     for made_in in draft.actions.iter().map(|(_, made_in)| *made_in).collect::<BTreeSet<_>>() {
         let violations = judge::judgement(facts, rules, plan, made_in as StepIndex)?.violations;
-        issues.extend(violations.into_iter().map(|violation| format!("{violation} Withdraw an action, or escalate.")));
+        issues.extend(
+            violations.into_iter().map(|violation| format!("{} Withdraw an action, or escalate.", violation.text)),
+        );
     }
     // The agent may have withdrawn an action that a later one refers to.
     let mut earlier = BTreeSet::new();
@@ -93,7 +95,7 @@ fn is_unavoidable(process: &Process, start: StepIndex, step: StepIndex) -> bool 
     !following(process, [start], Some(step)).iter().any(is_finish)
 }
 
-fn required_tools<'a>(rules: &'a ToolRules, made_in: &str) -> Vec<&'a str> {
+pub(super) fn required_tools<'a>(rules: &'a ToolRules, made_in: &str) -> Vec<&'a str> {
     let required = rules.actions().filter(|bound| bound.made_in == made_in && bound.rule.effect.required);
     required.map(|bound| bound.tool).collect()
 }

@@ -17,17 +17,19 @@ use quorate_proto::tools::{ToolCall, ToolRules};
 use quorate_proto::{FeatureLevels, codec};
 use sha2::{Digest, Sha256};
 
+use super::context::Context;
 use super::plan::{Action, ActionRow, Plan};
 use super::sentences::Judged;
 use crate::shard::rules;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
+use crate::shard::tools::objection::Violation;
 use crate::store::Fatal;
 
 #[derive(Default)]
 pub(crate) struct Judgement {
     /// Why no action of the queue may be made.
-    pub(crate) violations: Vec<String>,
+    pub(crate) violations: Vec<Violation>,
     pub(crate) reasons: Vec<Reason>,
 }
 
@@ -62,7 +64,9 @@ pub(crate) fn judgement(
             let Action { row, call, .. } = Action::of(facts, number)?;
             let proposer = &facts.process.steps[row.proposed_in as StepIndex].id;
             if rules.proposal(proposer, &call.tool).is_none_or(|bound| bound.made_in != id) {
-                judgement.violations.push(format!("The bindings no longer allow action {number}, of {}.", call.tool));
+                judgement
+                    .violations
+                    .push(format!("The bindings no longer allow action {number}, of {}.", call.tool).into());
             }
             by_tool.entry(call.tool).or_default().queued.push(call.arguments.into());
             continue;
@@ -77,13 +81,17 @@ pub(crate) fn judgement(
         let Some(calls) = by_tool.get(bound.tool).filter(|calls| !calls.queued.is_empty()) else { continue };
         let count = calls.queued.len() + calls.earlier.len();
         if let Some(max) = bound.rule.calls.filter(|max| count > *max as usize) {
-            judgement.violations.push(format!("The run has {count} actions of {}, and may have {max}.", bound.tool));
+            judgement
+                .violations
+                .push(format!("The run has {count} actions of {}, and may have {max}.", bound.tool).into());
         }
         // A proposal with that argument is refused, but the rule can get its `key_argument` later.
         let is_given = |pointer: &&String| calls.queued.iter().any(|arguments| at(arguments, pointer).is_some());
         if let Some(pointer) = bound.rule.effect.key_argument.as_ref().filter(is_given) {
             let tool = bound.tool;
-            judgement.violations.push(format!("The idempotency key would replace the argument {pointer} of {tool}."));
+            judgement
+                .violations
+                .push(format!("The idempotency key would replace the argument {pointer} of {tool}.").into());
         }
         judgement.violations.extend(violations(facts, bound.tool, bound.action, calls)?);
         for tier in bound.action.tiers() {
@@ -94,7 +102,7 @@ pub(crate) fn judgement(
 }
 
 /// What one call breaks by itself.
-pub(crate) fn violations_of(facts: Facts<'_>, rule: &ActionRule, call: &ToolCall) -> Result<Vec<String>, Fatal> {
+pub(crate) fn violations_of(facts: Facts<'_>, rule: &ActionRule, call: &ToolCall) -> Result<Vec<Violation>, Fatal> {
     violations(facts, &call.tool, rule, &Calls { queued: vec![call.arguments.clone().into()], earlier: Vec::new() })
 }
 
@@ -106,7 +114,7 @@ pub(crate) fn only_reads(facts: Facts<'_>, rule: &ActionRule, call: &ToolCall) -
     rule.only_reads(&call.arguments.clone().into(), read::feature_level(facts.store())?, |path| facts.value(path))
 }
 
-fn violations(facts: Facts<'_>, tool: &str, rule: &ActionRule, calls: &Calls) -> Result<Vec<String>, Fatal> {
+fn violations(facts: Facts<'_>, tool: &str, rule: &ActionRule, calls: &Calls) -> Result<Vec<Violation>, Fatal> {
     let mut found = Vec::new();
     for check in &rule.require.0 {
         let operand = operand(facts, check)?;
@@ -141,11 +149,17 @@ fn reasons(facts: Facts<'_>, tool: &str, rule: &ActionRule, tier: &Tier, calls: 
         found.push(reason(format!("{} in {tool} {doubt}.", amount.at), Object::new()));
     }
     // Otherwise an agent could answer a rejection with a smaller amount, and nobody would see it.
-    let approval = facts.process.step_index(&tier.approval).map(|step| &facts.head.steps[step]);
-    if approval.is_some_and(|step| !step.history.is_empty() || step.current.is_some_and(|current| current.kept)) {
+    if facts.process.step_index(&tier.approval).map_or(Ok(false), |approval| has_decided(facts, approval))? {
         found.push(reason("A person has decided about the actions of this run before.".to_owned(), Object::new()));
     }
     Ok(found)
+}
+
+fn has_decided(facts: Facts<'_>, approval: StepIndex) -> Result<bool, Fatal> {
+    let step = &facts.head.steps[approval];
+    Ok(!step.history.is_empty()
+        || step.current.is_some_and(|current| current.kept)
+        || Context::of(facts)?.is_amended_in(approval))
 }
 
 impl Calls {
@@ -205,7 +219,8 @@ pub(crate) fn explain(facts: Facts<'_>, made_in: StepIndex, approval: &str) -> R
     Ok(Some(texts).filter(|texts| !texts.is_empty()))
 }
 
-/// A digest of all that a judgement depends on. Lists, run data and approvals change only together with a completion.
+/// A digest of all that a judgement depends on. Lists, run data and approvals change only together with a completion, or with an
+/// amendment, which drops the stored judgements.
 pub(super) fn basis(facts: Facts<'_>, rules: &ToolRules) -> Result<[u8; 16], Fatal> {
     let mut bytes = codec::encode(&(rules, facts.head.completions));
     // The same rules read some values in another way from this level on.

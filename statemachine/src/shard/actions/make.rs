@@ -9,6 +9,7 @@ use quorate_proto::actions::ActionRule;
 use quorate_proto::question::Question;
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
 
+use super::context::Context;
 use super::plan::{Action, ActionRow, Plan, Progress};
 use super::state::{self, State};
 use super::{expiry, judge, references, skip, tiers};
@@ -22,6 +23,9 @@ use crate::shard::tools::calls::holder;
 use crate::shard::tools::check::CALLS_MAX;
 use crate::shard::tools::{CallRow, Calls, NewCall, receipts};
 use crate::store::Fatal;
+
+/// A maker puts this before its hash if the recorded definition is not its own. A proposer could foresee any plain hash.
+const OTHER_DEFINITION: &str = "differs:";
 
 pub(crate) enum Next {
     /// Nothing in the run stops the call. If it begins, [`Progressed::store`] follows.
@@ -141,7 +145,7 @@ fn progress(
     }
     let judgement = judge::judgement(facts, rules, plan, step)?;
     if let Some(violation) = judgement.violations.into_iter().next() {
-        return Ok(Err(violation));
+        return Ok(Err(violation.text));
     }
     let needs: BTreeSet<_> = judgement.reasons.into_iter().map(|reason| reason.approval).collect();
     for approval in &needs {
@@ -197,7 +201,9 @@ fn doubt(
     schema: Option<&str>,
 ) -> Result<Option<Question>, Fatal> {
     let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
-    let is_changed = action.schema.is_some() && action.schema.as_deref() != schema;
+    let has_other_definition = schema.is_some_and(|schema| schema.starts_with(OTHER_DEFINITION))
+        && Context::of(facts)?.definition(facts.journal, &action.call.tool)?.is_some();
+    let is_changed = has_other_definition || (action.schema.is_some() && action.schema.as_deref() != schema);
     let is_passed_over = state::was_passed_over(facts, &action.row);
     let expiring = rule.action().and_then(|rule| Some((rule, rule.valid_for?)));
     if !is_changed && !is_passed_over && expiring.is_none() {

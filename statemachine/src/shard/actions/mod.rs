@@ -5,20 +5,29 @@
 //! the approval, whose work item records that it shows action 1 ([`shown`]). The agent of `pay` then asks for action 1, and gets the
 //! stored arguments ([`make`]). From there on, it is a call like any other in the [journal](super::tools).
 
+pub(crate) mod amend;
 pub(crate) mod by_hand;
 pub(crate) mod completion;
+pub mod context;
+mod correction;
+pub(crate) mod decisions;
 mod expiry;
+pub(crate) mod in_claim;
 pub(crate) mod judge;
+pub(crate) mod lineage;
 pub(crate) mod make;
+mod names;
 pub mod plan;
 pub(crate) mod propose;
 pub(crate) mod references;
+pub mod secrets;
 mod sentences;
 pub(crate) mod shown;
 pub(crate) mod skip;
 pub(crate) mod state;
 pub(crate) mod tiers;
 pub mod view;
+mod voiding;
 
 use agentprocess::StepKind;
 
@@ -40,6 +49,7 @@ pub(crate) fn unfinished(facts: Facts<'_>, step: usize, number: u32) -> Result<O
 
 /// Follows each change of a run, so that no way to end a claim or to open an approval is forgotten.
 pub(crate) fn after_change(change: &mut Change) -> Result<(), Fatal> {
+    context::update(change)?;
     let mut plan = Plan::of(Facts::of(change))?;
     let mut has_changed = plan.drop_abandoned_drafts(&change.head);
     let opened_before = change.before.as_ref().map_or(0, |before| before.items);

@@ -6,8 +6,8 @@ use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules, Try};
 use sha2::{Digest, Sha256};
 
-use super::plan::{self, ActionRow, List, Plan};
-use super::{judge, references};
+use super::plan::{self, Action, ActionRow, List, Plan};
+use super::{judge, lineage, references};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
@@ -15,6 +15,7 @@ use crate::shard::run::gates::Facts;
 use crate::shard::storage::keys::Key;
 use crate::shard::tools::calls::WHOLE_CLAIM;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
+use crate::shard::tools::objection::Objection;
 use crate::shard::tools::{check, event};
 use crate::store::Fatal;
 
@@ -31,12 +32,13 @@ pub(crate) fn add(
     call: &ToolCall,
     in_try: Option<Try>,
     schema: Option<String>,
-) -> Result<Result<u32, String>, Fatal> {
+) -> Result<Result<u32, Objection>, Fatal> {
     let (facts, own) = (Facts::of(change), position(step)?);
     let bound = rules.proposal(&facts.process.steps[step].id, &call.tool);
     let bound = bound.ok_or_else(|| Fatal("a proposal without a rule".to_owned()))?;
     let Some(made_in) = facts.process.step_index(bound.made_in) else {
-        return Ok(Err(format!("This version has no step {} to make the call. Escalate the step.", bound.made_in)));
+        let advice = format!("This version has no step {} to make the call. Escalate the step.", bound.made_in);
+        return Ok(Err(Objection::Malformed { advice }));
     };
     let made_in = position(made_in)?;
     let Try { number: try_number, is_program } = in_try.unwrap_or(WHOLE_CLAIM);
@@ -45,50 +47,82 @@ pub(crate) fn add(
     let draft = plan.lists.remove(&own).filter(|list| list.round == round && list.try_number == try_number);
     let mut draft = draft.unwrap_or(List { round, try_number, actions: Vec::new() });
     let arguments = Value::from(call.arguments.clone());
-    let text = canonical(&arguments);
     plan.bytes += codec::encoded_len(&call.arguments) as u64;
 
     let is_earlier = |number| draft.actions.contains(&(number, made_in));
-    let refusal = too_large(facts, &plan, &draft, call)
-        .or_else(|| check::misplaced_key(bound.rule, call, in_try))
-        .or_else(|| references::check(&arguments, &is_earlier));
-    if let Some(reason) = refusal {
-        return Ok(Err(reason));
+    if let Some(advice) = too_large(facts, &plan, &draft, call) {
+        return Ok(Err(Objection::TooLarge { advice }));
+    }
+    let malformed =
+        check::misplaced_key(bound.rule, call, in_try).or_else(|| references::check(&arguments, &is_earlier));
+    if let Some(advice) = malformed {
+        return Ok(Err(Objection::Malformed { advice }));
     }
     let violations = judge::violations_of(facts, bound.action, call)?;
     if !violations.is_empty() {
-        return Ok(Err(format!("{} Correct the call, or escalate.", violations.join(" "))));
+        return Ok(Err(Objection::Require(violations)));
     }
 
-    let mut copy = 1;
-    let (key, known) = loop {
-        let digest = Sha256::digest(format!("{made_in} {copy} {}\n{text}", call.tool));
-        let key = Key::ActionNumber { run: facts.head.run, digest: std::array::from_fn(|index| digest[index]) };
-        match facts.row::<u32>(&key)? {
-            Some(number) if is_program && is_earlier(number) => copy += 1,
-            known => break (key, known),
-        }
-    };
-    let number = known.unwrap_or(plan.last + 1);
-    let earlier = known.map(|number| ActionRow::of(facts, number)).transpose()?;
+    let mut proposal = Proposal { proposed_in: own, made_in, call: call.clone(), schema, copy: 1 };
+    let successors = lineage::called_successors(facts)?;
+    let present = |number| successors.get(&number).copied().unwrap_or(number);
+    let proposed = proposal.number(change, &mut plan, |number| is_program && is_earlier(present(number)))?;
+    let number = present(proposed);
+    if number != proposed {
+        let Action { call, copy, .. } = Action::of(Facts::of(change), number)?;
+        proposal = Proposal { call, copy, ..proposal };
+    }
     if !is_earlier(number) {
         draft.actions.push((number, made_in));
     }
-    plan.last = plan.last.max(number);
     plan.lists.insert(own, draft);
-
-    let proposed = change.next_place()?;
-    let made_in_id = bound.made_in.to_owned();
-    change.emit(event(
-        own,
-        ToolEvent::Proposed { action: number, call: call.clone(), copy, made_in: made_in_id, schema },
-    ))?;
-    let call = earlier.as_ref().and_then(|row| row.call);
-    let is_skipped = earlier.is_some_and(|row| row.is_skipped);
-    ActionRow { proposed_in: own, made_in, proposed, call, is_skipped }.store(change, number);
-    change.rows.put(&key, codec::encode(&number));
+    proposal.record(change, number)?;
     plan.store(change);
     Ok(Ok(number))
+}
+
+/// A call that becomes an action, from an agent or from a correction.
+pub(super) struct Proposal {
+    pub(super) proposed_in: u32,
+    pub(super) made_in: u32,
+    pub(super) call: ToolCall,
+    pub(super) schema: Option<String>,
+    pub(super) copy: u32,
+}
+
+impl Proposal {
+    /// The number that the same call has had before, or a new one. If that number is taken, the call is a further copy.
+    pub(super) fn number(
+        &mut self,
+        change: &mut Change,
+        plan: &mut Plan,
+        is_taken: impl Fn(u32) -> bool,
+    ) -> Result<u32, Fatal> {
+        let text = canonical(&self.call.arguments.clone().into());
+        loop {
+            let digest = Sha256::digest(format!("{} {} {}\n{text}", self.made_in, self.copy, self.call.tool));
+            let key = Key::ActionNumber { run: change.head.run, digest: std::array::from_fn(|index| digest[index]) };
+            let number = Facts::of(change).row(&key)?.unwrap_or(plan.last + 1);
+            if !is_taken(number) {
+                plan.last = plan.last.max(number);
+                change.rows.put(&key, codec::encode(&number));
+                return Ok(number);
+            }
+            self.copy += 1;
+        }
+    }
+
+    pub(super) fn record(self, change: &mut Change, number: u32) -> Result<(), Fatal> {
+        let Self { proposed_in, made_in, call, schema, copy } = self;
+        let earlier: Option<ActionRow> = Facts::of(change).row(&Key::Action { run: change.head.run, number })?;
+        let proposed = change.next_place()?;
+        let id = change.process().steps[made_in as StepIndex].id.clone();
+        change.emit(event(proposed_in, ToolEvent::Proposed { action: number, call, copy, made_in: id, schema }))?;
+        let call = earlier.as_ref().and_then(|row| row.call);
+        let is_skipped = earlier.is_some_and(|row| row.is_skipped);
+        ActionRow { proposed_in, made_in, proposed, call, is_skipped }.store(change, number);
+        Ok(())
+    }
 }
 
 /// `plan` lacks the draft.

@@ -3,9 +3,11 @@
 //! For example, action 1 creates an invoice, and action 2 sends `{"id": {"$result": {"action": 1, "pointer": "/id"}}}`. A reference
 //! gives only a text, a number or a boolean. An object could bring fields that no person and no rule has seen.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use agentprocess::json::{self, Value};
 use quorate_proto::actions::{REFERENCE, Reference};
-use quorate_proto::condition::at;
+use quorate_proto::condition::{at, at_mut};
 use quorate_proto::tools::CallResult;
 
 use crate::store::Fatal;
@@ -58,12 +60,7 @@ pub(super) fn resolve(
         *value = found;
         return Ok(None);
     }
-    let parts: Vec<&mut Value> = match value {
-        Value::Object(fields) => fields.iter_mut().map(|(_, value)| value).collect(),
-        Value::Array(items) => items.iter_mut().collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
-    };
-    for part in parts {
+    for part in parts_mut(value) {
         if let Some(why) = resolve(part, result_of)? {
             return Ok(Some(why));
         }
@@ -99,5 +96,30 @@ pub(crate) fn has_any(value: &Value) -> bool {
         Value::Array(items) => items.iter().any(has_any),
         Value::Object(fields) => Reference::of(value).is_some() || fields.iter().any(|(_, value)| has_any(value)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}
+
+/// The actions to which these arguments refer.
+pub(super) fn needed(arguments: &Value) -> BTreeSet<u32> {
+    candidates(arguments).into_iter().filter_map(Reference::of).map(|reference| reference.action).collect()
+}
+
+/// Lets the references follow actions that have got new numbers.
+pub(super) fn renumber(value: &mut Value, numbers: &BTreeMap<u32, u32>) {
+    if let Some(new) = Reference::of(value).and_then(|reference| numbers.get(&reference.action))
+        && let Some(action) = at_mut(value, &format!("/{REFERENCE}/action"))
+    {
+        *action = u64::from(*new).into();
+    }
+    for part in parts_mut(value) {
+        renumber(part, numbers);
+    }
+}
+
+fn parts_mut(value: &mut Value) -> Vec<&mut Value> {
+    match value {
+        Value::Object(fields) => fields.iter_mut().map(|(_, value)| value).collect(),
+        Value::Array(items) => items.iter_mut().collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     }
 }

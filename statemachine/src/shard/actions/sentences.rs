@@ -7,6 +7,8 @@ use quorate_proto::condition::{Comparison, for_people};
 use quorate_proto::money::{Money, by_currency};
 use quorate_proto::reading::Finding;
 
+use crate::shard::tools::objection::Violation;
+
 pub(super) struct Judged<'a> {
     pub(super) tool: &'a str,
     pub(super) check: &'a Check,
@@ -17,8 +19,14 @@ pub(super) struct Judged<'a> {
 
 impl Judged<'_> {
     /// For a check of `require`.
-    pub(super) fn violation(&self) -> String {
-        format!("{}, but the rule requires that it {}.", self.fact(), self.predicate())
+    pub(super) fn violation(&self) -> Violation {
+        let text = format!("{}, but the rule requires that it {}.", self.fact(), self.predicate());
+        let name = self.check.pointer.rsplit('/').find(|part| *part != "*").unwrap_or_default().replace('_', " ");
+        let total = if self.finding.count > 1 { "total " } else { "" };
+        let for_people = format!("The rule requires that the {total}{name} {}.", self.predicate());
+        let mut details = self.details();
+        details.set("text", for_people.as_str());
+        Violation { text, for_people, details }
     }
 
     /// For a check of a tier.

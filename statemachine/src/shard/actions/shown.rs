@@ -12,7 +12,9 @@ use quorate_proto::money::{AmountRule, Money};
 use quorate_proto::question::Question;
 use quorate_proto::tools::{Approved, ToolRule, ToolRules};
 
+use super::context::Context;
 use super::plan::{Action, HEADING, Plan, QUESTION_HEADING};
+use super::secrets;
 use super::state::{self, State};
 use crate::gates::following;
 use crate::shard::rules;
@@ -104,7 +106,7 @@ pub(super) fn record_late(change: &mut Change, plan: &mut Plan, approval: StepIn
     store(change, plan, approval, Shown { text: Some(String::new()), ..shown }).map(|()| true)
 }
 
-fn store(change: &mut Change, plan: &mut Plan, step: StepIndex, mut shown: Shown) -> Result<(), Fatal> {
+pub(super) fn store(change: &mut Change, plan: &mut Plan, step: StepIndex, mut shown: Shown) -> Result<(), Fatal> {
     // The offsets of a zone are larger than the rest of a run, and only the present rules need them.
     let rules = shown.rules.steps.values_mut().flatten().filter_map(|(_, rule)| rule.effect.action.as_mut());
     for calendar in rules.flat_map(|rule| rule.limits.values_mut()).filter_map(|limit| limit.calendar.as_mut()) {
@@ -209,12 +211,16 @@ fn text(
     shown: &Shown,
     unseen_tools: &BTreeSet<&str>,
 ) -> Result<Option<String>, Fatal> {
+    let context = Context::of(facts)?;
     let mut text = String::new();
     for number in &shown.actions {
         let Action { row, call, .. } = Action::of(facts, *number)?;
         let note = if State::of(facts, &row)?.is_finished() { " (finished before, and not made again)" } else { "" };
         let rule = shown.rules.rule(&facts.process.steps[row.made_in as StepIndex].id, &call.tool);
-        let arguments = Value::from(call.arguments);
+        let mut arguments = Value::from(call.arguments);
+        let definition = context.definition(facts.journal, &call.tool)?;
+        let secret = secrets::pointers(rule.and_then(ToolRule::action), definition.as_ref(), &arguments);
+        secrets::mask(&mut arguments, &secret);
         let money = rule.and_then(|rule| rule.action()?.amount.as_ref()).map(|amount| money_note(amount, &arguments));
         _ = write!(text, "\nAction {number}: {} {arguments}{}{note}", call.tool, money.unwrap_or_default());
         if text.len() > TEXT_BYTES_MAX {

@@ -6,56 +6,38 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{StepIndex, StepKind};
 use quorate_proto::actions::{ActionRule, ActionsOf};
+use quorate_proto::limits::period_text;
 use quorate_proto::money::AmountRule;
-use quorate_proto::tools::{ToolRule, ToolRules};
+use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
 
+use super::amend::Amendable;
+use super::context::Context;
+use super::decisions::Round;
+use super::in_claim::{set_list, texts};
+use super::names::Names;
 use super::plan::{Action, ActionRow, Plan};
 use super::shown::{self, BoundCall};
 use super::state::{self, State};
-use super::{expiry, judge};
+use super::voiding::Voiding;
+use super::{expiry, judge, references, secrets};
 use crate::shard::questions::ask;
 use crate::shard::questions::waivers::Waivers;
 use crate::shard::rules;
-use crate::shard::run::data::value_bytes;
+use crate::shard::run::data::{set_if_some, value_bytes};
 use crate::shard::run::event::Shown;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::StepState;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
+use crate::shard::tools;
+use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
 /// The field with what the limits know about the actions of an open approval.
 pub const LIMITS: &str = "limits";
 /// Of the result of one action.
 const RESULT_BYTES_MAX: usize = 1024;
-
-/// `extensions.tools.actions` of a claim. `None` if neither the rules nor the run have actions.
-pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<Object>, Fatal> {
-    let step = position as StepIndex;
-    let id = &facts.process.steps[step].id;
-    let queue = Plan::of(facts)?.queue(facts, step);
-    if rules.actions().next().is_none() && queue.is_empty() {
-        return Ok(None);
-    }
-    let mut propose = Object::new();
-    for bound in rules.actions().filter(|bound| bound.action.proposed_in.contains(id)) {
-        propose.set(bound.tool, bound.rule.to_json());
-    }
-    let reads = rules.actions().filter(|bound| !bound.action.reads_if.0.is_empty()).map(|bound| bound.tool);
-    let mut fields = Object::new();
-    fields.set("propose", propose).set("reads", texts(reads.collect::<BTreeSet<_>>()));
-    if rules.makes_actions(id) || !queue.is_empty() {
-        let mut make = Vec::new();
-        for number in state::unfinished(facts, if facts.head.test { &[] } else { &queue })? {
-            let mut entry = Object::new();
-            entry.set("action", u64::from(number)).set("tool", Action::of(facts, number)?.call.tool);
-            make.push(Value::from(entry));
-        }
-        fields.set("make", make);
-    }
-    Ok(Some(fields))
-}
 
 /// Answers [`Query::Actions`](quorate_proto::Query::Actions).
 pub fn of_runs(
@@ -74,12 +56,13 @@ pub fn of_runs(
         }
         let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, of.run));
         let facts = Facts::stored(&definition.process, &head, &journal);
-        let rules = rules::tools(store, org, &head.process)?;
-        let mut view = View { facts, at, plan: Plan::of(facts)?, rules, bytes_left: Some(bytes_max) };
-        let (count, content) = match of.item {
+        let mut view = View::new(facts, at, of.item, bytes_max)?;
+        let (count, mut content) = match of.item {
             Some(item) => view.of_item(item)?,
             None => view.of_run()?,
         };
+        view.add_context(&mut content)?;
+        Secrets::of_run(store, of.run)?.hide(&mut content);
         let mut fields = if view.bytes_left.is_some() { content } else { Object::new() };
         if view.bytes_left.is_none() {
             fields.set("tooLarge", count as u64);
@@ -95,11 +78,78 @@ struct View<'a> {
     at: Timestamp,
     plan: Plan,
     rules: ToolRules,
+    context: Context,
+    definitions: Object,
+    round: Round,
+    names: Names,
     /// `None` once the answer is too large.
     bytes_left: Option<u64>,
 }
 
-impl View<'_> {
+impl<'a> View<'a> {
+    fn new(facts: Facts<'a>, at: Timestamp, item: Option<u32>, bytes_max: u64) -> Result<Self, Fatal> {
+        let plan = Plan::of(facts)?;
+        let context = Context::of(facts)?;
+        let until = item.and_then(|item| plan.shown.get(&item)).map_or(facts.head.revision, |(_, at)| at.revision);
+        Ok(Self {
+            rules: rules::tools(facts.store(), &facts.head.org, &facts.head.process)?,
+            definitions: context.definitions(facts)?,
+            round: Round::of(facts, &plan, &context, until)?,
+            names: Names::until(until),
+            bytes_left: Some(bytes_max),
+            facts,
+            at,
+            plan,
+            context,
+        })
+    }
+
+    /// Adds what the run knows around its actions.
+    fn add_context(&mut self, fields: &mut Object) -> Result<(), Fatal> {
+        let listed: BTreeSet<_> = self.plan.fixed_for(self.facts, |_| true).into_iter().collect();
+        let left_out: Vec<_> = self.round.left_out.difference(&listed).copied().collect();
+        set_list(fields, "leftOut", self.actions(&left_out, None, None)?);
+        let mut refused = Vec::new();
+        for (call, objection) in self.context.refusals(self.facts.journal)? {
+            let rule = self.rules.actions().find(|bound| bound.tool == call.tool).map(|bound| bound.action);
+            let mut entry = self.call(call, rule);
+            entry.set("objection", objection);
+            refused.push(entry.into());
+        }
+        // These never make an answer too large for a list.
+        for (name, items) in [("refused", refused), ("amendments", std::mem::take(&mut self.round.amendments))] {
+            if self.bytes_left >= Some(items.iter().map(value_bytes).sum()) {
+                set_list(fields, name, items);
+            }
+        }
+        if !self.definitions.is_empty() {
+            fields.set("definitions", std::mem::take(&mut self.definitions));
+        }
+        Ok(())
+    }
+
+    /// A call without its secrets, and what its rule says about its view. A secret of the present rule counts, too.
+    fn call(&self, call: ToolCall, rule: Option<&ActionRule>) -> Object {
+        let mut arguments = Value::from(call.arguments);
+        let definition = self.definitions.get(&call.tool).and_then(Value::as_object);
+        let mut secret = secrets::pointers(rule, definition, &arguments);
+        for present in self.rules.actions().filter(|bound| bound.tool == call.tool) {
+            secret.extend(secrets::pointers(Some(present.action), None, &arguments));
+        }
+        secrets::mask(&mut arguments, &secret);
+        let show = rule.map(|rule| show_with_amount(rule, &arguments)).unwrap_or_default();
+        let mut fields = Object::new();
+        fields.set("tool", call.tool).set("arguments", arguments).set("show", show);
+        set_list(&mut fields, "secrets", texts(BTreeSet::from_iter(secret)));
+        let Some(rule) = rule else { return fields };
+        if let Some(amount) = &rule.amount {
+            fields.set("amount", amount.to_json());
+        }
+        set_if_some(&mut fields, "headline", rule.headline.as_deref());
+        set_if_some(&mut fields, "validFor", rule.valid_for.map(period_text).as_deref());
+        fields
+    }
+
     /// Returns the number of actions, too.
     fn of_run(&mut self) -> Result<(usize, Object), Fatal> {
         let mut listed = self.plan.fixed_for(self.facts, |_| true);
@@ -134,7 +184,8 @@ impl View<'_> {
         let previous = previous.map(|item| self.plan.shown(journal, item)).transpose()?.flatten();
         let before: BTreeSet<_> = previous.iter().flat_map(|shown| &shown.actions).copied().collect();
         let present: BTreeSet<_> = shown.actions.iter().copied().collect();
-        let replaced: Vec<_> = before.difference(&present).copied().collect();
+        let replaced: Vec<_> =
+            before.difference(&present).copied().filter(|it| !self.round.left_out.contains(it)).collect();
         fields.set("actions", self.actions(&shown.actions, Some(&shown), Some(&before))?);
         fields.set("replaced", self.actions(&replaced, previous.as_ref(), None)?).set("isAgain", !before.is_empty());
         fields.set("expectsActions", shown.rules.actions().next().is_some());
@@ -144,6 +195,10 @@ impl View<'_> {
             fields.set("made", self.actions(&made, None, None)?).set("calls", self.calls(&shown)?);
             fields.set("reasons", self.reasons(Some(&process.steps[step].id))?);
             fields.set("unseenTools", texts(shown::unseen_tools(process, &self.rules, step)));
+            let voiding = Voiding::of(self.facts, &self.plan, &present)?;
+            let ids = |steps: &[StepIndex]| texts(steps.iter().map(|step| &process.steps[*step].id));
+            set_list(&mut fields, "voids", ids(&voiding.given));
+            set_list(&mut fields, "returnsTo", ids(&voiding.before(self.facts, step)));
             // The node fills it, since the counters are in other shards.
             if !shown.actions.is_empty() && self.rules.limits().next().is_some() {
                 fields.set(LIMITS, Vec::<Value>::new());
@@ -200,17 +255,25 @@ impl View<'_> {
         shown: Option<&Shown>,
         before: Option<&BTreeSet<u32>>,
     ) -> Result<Vec<Value>, Fatal> {
+        if numbers.is_empty() {
+            return Ok(Vec::new());
+        }
         let facts = self.facts;
         let fixed: BTreeSet<_> = self.plan.fixed_for(facts, |_| true).into_iter().collect();
         let drafts = self.plan.lists.keys().filter_map(|position| self.plan.draft(facts.head, *position));
         let drafted: BTreeSet<_> = drafts.flat_map(super::plan::List::numbers).collect();
+        let open = shown.and_then(|shown| facts.head.open_item(shown.item));
+        let amendable = open.map(|(step, _)| Amendable::of(facts, step)).transpose()?.flatten();
         let mut all = Vec::new();
         for number in numbers {
-            let Action { row, call, .. } = Action::of(facts, *number)?;
+            let action = Action::of(facts, *number)?;
+            let correctable = amendable.as_ref().map(|item| item.correctable(facts, &action)).unwrap_or_default();
+            let Action { row, call, .. } = action;
             let [proposed_in, made_in] = [row.proposed_in, row.made_in].map(|it| &facts.process.steps[it as usize].id);
             let state = State::of(facts, &row)?;
             let is_passed = state::was_passed_over(facts, &row) && !facts.head.steps[row.made_in as usize].is_open();
             let name = match state {
+                State::Open if self.round.left_out.contains(number) && !fixed.contains(number) => "left_out",
                 State::Open if facts.head.ended.is_some() => "not_made",
                 State::Open if drafted.contains(number) && !fixed.contains(number) => "proposed",
                 State::Open if is_passed || !fixed.contains(number) => "not_made",
@@ -219,15 +282,18 @@ impl View<'_> {
             };
             let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(made_in, &call.tool);
             let rule = rule.and_then(ToolRule::action);
-            let arguments = Value::from(call.arguments);
-            let show = rule.map(|rule| show_with_amount(rule, &arguments)).unwrap_or_default();
-            let mut fields = Object::new();
-            fields.set("action", u64::from(*number)).set("tool", call.tool.as_str()).set("arguments", arguments);
-            fields.set("proposedIn", proposed_in.as_str()).set("madeIn", made_in.as_str()).set("state", name);
-            fields.set("show", show);
-            if let Some(amount) = rule.and_then(|rule| rule.amount.as_ref()) {
-                fields.set("amount", amount.to_json());
+            let mut fields = self.call(call, rule);
+            let arguments = fields.get("arguments").unwrap_or(&Value::Null);
+            let needs = Vec::from_iter(references::needed(arguments));
+            let names = rule.map(|rule| self.names.of_call(facts, rule, arguments)).transpose()?;
+            if let Some(names) = names.filter(|names| !names.is_empty()) {
+                fields.set("names", names);
             }
+            fields.set("action", u64::from(*number)).set("state", name);
+            fields.set("proposedIn", proposed_in.as_str()).set("madeIn", made_in.as_str());
+            set_list(&mut fields, "needs", tools::view::numbers(&needs));
+            set_list(&mut fields, "correctable", texts(correctable));
+            set_list(&mut fields, "corrected", self.round.corrections_of(*number));
             if let Some(before) = before {
                 fields.set("isNew", !before.contains(number));
             }
@@ -306,8 +372,4 @@ fn show_with_amount(rule: &ActionRule, arguments: &Value) -> Object {
         show.set(amount.at.as_str(), fields);
     }
     show
-}
-
-fn texts<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Vec<Value> {
-    texts.into_iter().map(|text| text.as_ref().into()).collect()
 }

@@ -136,6 +136,17 @@ impl Walk<'_> {
                     case.claimed.fixed.clone_from(actions);
                 }
             }
+            // The approval that follows is not one of the agent's result.
+            Event::Tool { step, .. } => {
+                if let Some(amendment) = event.amendment()
+                    && let Some(case) = self.cases.last_mut().filter(|case| case.is_current)
+                    && amendment.old_actions().any(|action| case.claimed.fixed.contains(&action))
+                {
+                    let note = format!("{} {}", amendment.summary(), amendment.note);
+                    case.decision = Some((*step, Some(note.trim_end().to_owned())));
+                    case.is_current = false;
+                }
+            }
             Event::Completed { step, record: Record::Work(work), .. } if *step == own => {
                 let case = |claimed| Case { claimed, work: work.clone(), decision: None, is_current: true };
                 self.cases.extend(self.claimed.take().map(case));
@@ -192,6 +203,9 @@ impl Try {
             | ToolEvent::Skipped { .. }
             | ToolEvent::MadeByHand { .. }
             | ToolEvent::Shown(_)
+            | ToolEvent::Amended(_)
+            | ToolEvent::Described { .. }
+            | ToolEvent::Explained { .. }
             | ToolEvent::Refused { .. }
             | ToolEvent::Repeated { .. }
             | ToolEvent::Settled { .. }

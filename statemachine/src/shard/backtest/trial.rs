@@ -177,9 +177,9 @@ impl<'a> Trial<'a> {
             Permission::Propose => {
                 let rules = &self.draft.controls.tools;
                 let proposed = propose::add(&mut self.change, rules, self.draft.step, call, Some(in_try), None)?;
-                Ok(proposed.map_or_else(Begun::Refused, Begun::Proposed))
+                Ok(proposed.map_or_else(|objection| Begun::Refused(objection.for_model()), Begun::Proposed))
             }
-            Permission::Refused(reason) => Ok(Begun::Refused(reason)),
+            Permission::Refused(objection) => Ok(Begun::Refused(objection.for_model())),
         }
     }
 

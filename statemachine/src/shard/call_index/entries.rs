@@ -2,11 +2,13 @@
 //!
 //! The row of an entry has the fields that outlast an erasure. The journal has the others: arguments, results and reasons.
 
+use std::collections::BTreeSet;
+
 use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::call_list::CallFacet;
-use quorate_proto::{RunId, codec, share_name};
+use quorate_proto::{EventName, RunId, codec, share_name};
 
 use super::rows::{ListedCall, Standing};
 use super::tool_event;
@@ -34,6 +36,8 @@ pub(super) struct NewEntry<'a> {
     pub(super) approvers: Vec<String>,
     /// From [`answer_of_requester`].
     pub(super) answered: Option<Object>,
+    /// The words by which the call is found.
+    pub(super) terms: BTreeSet<String>,
 }
 
 /// The number of the call that the event begins, ends or settles.
@@ -54,6 +58,9 @@ pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
         | ToolEvent::Withdrawn { .. }
         | ToolEvent::Fixed { .. }
         | ToolEvent::Skipped { .. }
+        | ToolEvent::Amended(_)
+        | ToolEvent::Described { .. }
+        | ToolEvent::Explained { .. }
         | ToolEvent::Shown(_) => None,
     }
 }
@@ -90,6 +97,7 @@ impl NewEntry<'_> {
                 CallFacet::Agent(agent.to_owned()),
             ];
             facets.extend(self.approvers.iter().cloned().map(CallFacet::Approver));
+            facets.extend(self.terms.iter().cloned().map(CallFacet::Term));
             let step = &head.steps[self.step as StepIndex];
             let standing = self.call.map_or(Standing::REFUSED, |call| Standing::of(call, step));
             ListedCall { at: self.at, facets, standing }.add(head, self.revision, writes);
@@ -170,8 +178,23 @@ pub(crate) fn add_fields(
         view::add_call(fields, call).set("result", reference.as_str());
     } else if let ToolEvent::Refused { call, reason } = event {
         view::add_call(fields, call).set("reason", reason.as_str());
+        if let Some(objection) = details_of(row, EventName::RefusalExplained) {
+            fields.set("objection", objection);
+        }
     } else if let ToolEvent::Ended { result, .. } = event {
         fields.set("result", conceal::shortened(result.clone()).text);
     }
     Ok(())
+}
+
+/// The fields of a row's first event about tools with this name.
+pub(super) fn details_of(row: &JournalRow, name: EventName) -> Option<Object> {
+    row.events.iter().find_map(|event| {
+        let Event::Tool { event, .. } = event else { return None };
+        (view::name(event) == name).then(|| {
+            let mut fields = Object::new();
+            view::add_details(&mut fields, event);
+            fields
+        })
+    })
 }

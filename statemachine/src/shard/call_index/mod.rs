@@ -6,6 +6,8 @@
 //! For example, a refund begins in revision 7 and ends in revision 8. Both revisions get an entry. Revision 7 stands for the call, and
 //! revision 8 moves it from the index of running calls to that of done ones.
 
+pub(crate) mod amendments;
+pub(crate) mod arguments;
 pub(crate) mod entries;
 pub mod erasure;
 pub(crate) mod old_calls;
@@ -32,7 +34,12 @@ use crate::store::{Fatal, Read, Store};
 
 /// Follows each change of a run. `writes` must have its calls. Returns whether the change is an agent's, and needs a row in the
 /// audit log. Those of people get one anyway.
-pub(crate) fn update(change: &Change, by: &str, writes: &mut WriteBatch) -> Result<bool, Fatal> {
+pub(crate) fn update(
+    change: &Change,
+    by: &str,
+    terms: BTreeSet<String>,
+    writes: &mut WriteBatch,
+) -> Result<bool, Fatal> {
     let Some((revision, row)) = &change.journal.pending else { return Ok(false) };
     entries::store_answer(change, by, *revision, row, writes);
     let stored = stored_calls(writes)?;
@@ -57,7 +64,7 @@ pub(crate) fn update(change: &Change, by: &str, writes: &mut WriteBatch) -> Resu
         Vec::new()
     };
     let answered = entries::answer_of_requester(&change.head, row);
-    let new = entries::NewEntry { revision: *revision, at: row.at, by, step, event, call, approvers, answered };
+    let new = entries::NewEntry { revision: *revision, at: row.at, by, step, event, call, approvers, answered, terms };
     Ok(new.store(change, writes)? && !is_by_person)
 }
 

@@ -2,8 +2,8 @@
 //!
 //! They get no rows in the audit log, since a signed export of their time would lack them.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::StepIndex;
 use quorate_proto::codec;
@@ -45,6 +45,7 @@ pub(crate) fn list(change: &Change, writes: &mut WriteBatch) -> Result<usize, Fa
             call: None,
             approvers: Vec::new(),
             answered: None,
+            terms: BTreeSet::new(),
         };
         let past;
         if let ToolEvent::Begun { number, rule, .. } = event {

@@ -21,7 +21,8 @@ use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
 use crate::shard::tools::announced::ANNOUNCED_AT;
-use crate::shard::tools::{conceal, view};
+use crate::shard::tools::masking::SecretsByRun;
+use crate::shard::tools::{self, conceal, for_people, view};
 use crate::store::{Fatal, Read};
 
 /// A page ends after this many look-ups, once it has passed all calls of one millisecond. Only calls that it leaves out lead there.
@@ -47,6 +48,7 @@ pub(crate) fn page(
     let mut passed = after.max(filter.before.map(end_of));
     let mut page = Page { rows: Vec::new(), more: None };
     let mut readable = BTreeMap::new();
+    let mut secrets = SecretsByRun::default();
     let mut candidate: Option<CallKey> = None;
     let (mut agreed, mut bytes) = (0, 0);
     for (lookups, facet) in facets.iter().cycle().enumerate() {
@@ -74,7 +76,12 @@ pub(crate) fn page(
             page.more = page.rows.last().map(|(place, _)| *place);
             break;
         }
-        let item = Value::from(show(store, next)?);
+        let mut call = show(store, next)?;
+        secrets.get(store, next.run)?.hide(&mut call);
+        if let Some(process) = call.get("objection").and(call.get("process")).and_then(Value::as_str) {
+            for_people::add_display(&tools::rules(store, org, process)?, &mut call);
+        }
+        let item = Value::from(call);
         let size = value_bytes(&item);
         bytes += size;
         page.rows.push((next, WorkListItem { item, bytes: size }));

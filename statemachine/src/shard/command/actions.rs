@@ -2,10 +2,9 @@
 
 use quorate_proto::limits::Clearance;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{ToolCall, Try};
 use quorate_proto::{Code, Refusal, Reply};
 
-use super::tool_calls::{REVISIONS_MAX, call_refused, check_none_runs, check_not_held, refuse_call};
+use super::tool_calls::{Asked, REVISIONS_MAX, call_refused, check_none_runs, check_not_held, refuse_call};
 use super::{Call, CommandResult};
 use crate::shard::actions::make::{self, Next};
 use crate::shard::actions::propose;
@@ -14,22 +13,18 @@ use crate::shard::refuse;
 use crate::shard::run::change::Change;
 use crate::shard::tools::Calls;
 
-pub(super) fn propose(
-    call: &Call,
-    mut change: Change,
-    token: &Token,
-    tool_call: ToolCall,
-    in_try: Option<Try>,
-    schema: Option<String>,
-) -> CommandResult {
+pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: Asked) -> CommandResult {
     check_size(&change)?;
     let rules = &call.rules(&change.head.process)?.controls.tools;
-    match propose::add(&mut change, rules, token.step as usize, &tool_call, in_try, schema)? {
+    match propose::add(&mut change, rules, token.step as usize, &asked.call, asked.in_try, asked.schema.clone())? {
         Ok(action) => {
+            if let Some(description) = asked.description {
+                change.emit(description)?;
+            }
             let reply = Reply::Proposed { action, is_done: make::is_done(&change, action)? };
             call.finish(change, reply)
         }
-        Err(reason) => refuse_call(&change, token, tool_call, reason),
+        Err(objection) => refuse_call(&change, token, asked, &objection),
     }
 }
 

@@ -9,6 +9,7 @@ use quorate_proto::{Code, Refusal, WorkItemId};
 
 use super::return_step::{self, Calling};
 use super::{Call, CommandResult, work};
+use crate::shard::actions::amend::Amendable;
 use crate::shard::actions::{by_hand, skip};
 use crate::shard::limits::{forecast, late};
 use crate::shard::people::{choosers, four_eyes};
@@ -22,6 +23,7 @@ use crate::shard::refuse::CommandError;
 use crate::shard::run::advance::{complete, end, fail_step, follow, position};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Record, WorkRecord};
+use crate::shard::run::gates::Facts;
 use crate::shard::run::head::ItemHead;
 use crate::shard::run::{data, rework};
 use crate::shard::steps::item;
@@ -50,9 +52,7 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
     }
     let answer = answer(&decide.decision);
     if !pending.is_possible(&change, answer)? {
-        let verb = if answer == Answer::Skip { "skip" } else { "record as made by hand" };
-        let message = format!("This work item has no action that you can {verb}. Choose another decision.");
-        return Err(refuse::conflict("no_action", &message).into());
+        return Err(no_action(&decide.decision).into());
     }
     let permit = respondent.permit(answer)?;
 
@@ -100,12 +100,40 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
             change.emit(Event::OneOfSeveral { step: position(step)?, count: *count })?;
             follow(&mut change, step, *next)?;
         }
+        (Decision::LeftOut { actions, note }, StepKind::Approve { next, .. }, _) => {
+            if amendable(&change, step)?.leave_out(&mut change, actions, note)? {
+                let note = Some(note.clone()).filter(|note| !note.is_empty());
+                complete(&mut change, step, by, Record::Approved { note })?;
+                follow(&mut change, step, *next)?;
+            }
+        }
+        (Decision::Corrected { action, pointer, value, note }, StepKind::Approve { .. }, _) => {
+            amendable(&change, step)?.correct(&mut change, *action, pointer, value, note)?;
+        }
         (Decision::Rejected { note }, StepKind::Approve { on_reject, .. }, _) => {
             reject(&mut change, step, *on_reject, by, note)?;
         }
         _ => return Err(Fatal("a work item offers a decision that its step does not support".to_owned()).into()),
     }
     call.catch_up_and_finish(change)
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other decisions are always possible")]
+fn no_action(decision: &Decision) -> Refusal {
+    let verb = match decision {
+        Decision::Skipped { .. } => "skip",
+        Decision::LeftOut { .. } => "leave out",
+        Decision::Corrected { .. } => "correct",
+        _ => "record as made by hand",
+    };
+    refuse::conflict(
+        "no_action",
+        &format!("This work item has no action that you can {verb}. Choose another decision."),
+    )
+}
+
+fn amendable(change: &Change, step: StepIndex) -> Result<Amendable, Fatal> {
+    Amendable::of(Facts::of(change), step)?.ok_or_else(|| Fatal("an amendment without actions".to_owned()))
 }
 
 /// The first of two people closes her work item, and the second one gets a new item with the same question.
@@ -212,7 +240,10 @@ fn reject(
 fn decision_name(decision: &Decision) -> &'static str {
     match decision {
         Decision::Completed(_) => "completed",
-        Decision::Approved { .. } | Decision::ApprovedAmong { .. } => "approved",
+        Decision::Approved { .. }
+        | Decision::ApprovedAmong { .. }
+        | Decision::LeftOut { .. }
+        | Decision::Corrected { .. } => "approved",
         Decision::Rejected { .. } => "rejected",
         Decision::Returned { .. } | Decision::Skipped { .. } | Decision::MadeByHand { .. } => "returned",
         Decision::Failed { .. } => "failed",
@@ -229,6 +260,8 @@ fn answer(decision: &Decision) -> Answer {
         Decision::Skipped { .. } => Answer::Skip,
         Decision::MadeByHand { .. } => Answer::MadeByHand,
         Decision::Failed { .. } => Answer::Fail,
+        Decision::LeftOut { .. } => Answer::LeaveOut,
+        Decision::Corrected { .. } => Answer::Correct,
     }
 }
 
@@ -238,6 +271,8 @@ fn note(decision: &Decision) -> &str {
         | Decision::Returned { note }
         | Decision::Skipped { note }
         | Decision::Failed { note }
+        | Decision::LeftOut { note, .. }
+        | Decision::Corrected { note, .. }
         | Decision::MadeByHand { reference: note } => note,
         Decision::Approved { note } => note.as_deref().unwrap_or_default(),
         Decision::Completed(_) | Decision::ApprovedAmong { .. } => "",

@@ -5,7 +5,7 @@ use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
-use quorate_proto::{CallerKind, Code, Grant, Refusal, Reply};
+use quorate_proto::{CallerKind, Code, FeatureLevels, Grant, Refusal, Reply};
 
 use super::{Call, CommandResult};
 use crate::shard::limits::late;
@@ -13,27 +13,44 @@ use crate::shard::questions::ask::ask;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::advance::fail_step;
 use crate::shard::run::change::{Change, SERVER};
-use crate::shard::run::event::ToolEvent;
+use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::gates;
+use crate::shard::storage::read;
 use crate::shard::tools::check::{self, Permission};
+use crate::shard::tools::objection::Objection;
 use crate::shard::tools::{self, CallRow, Calls, NewCall, conceal, event, receipts, size};
 use crate::store::Fatal;
 
 /// A run with this many changes records no more reads, refusals and repeats.
 pub(super) const REVISIONS_MAX: u64 = 10_000;
 
+/// A call that the holder asks for.
+pub(super) struct Asked {
+    pub(super) call: ToolCall,
+    pub(super) in_try: Option<Try>,
+    pub(super) schema: Option<String>,
+    /// Follows the event of the call, if the run lacks the tool's definition.
+    pub(super) description: Option<Event>,
+}
+
 pub(super) fn record(call: &Call, token: &Token, entry: &CallEntry) -> CommandResult {
     record_with(call, token, entry, &Clearance::default())
 }
 
 fn record_with(call: &Call, token: &Token, entry: &CallEntry, clearance: &Clearance) -> CommandResult {
+    let new = |call, in_try, schema| Asked { call, in_try, schema, description: None };
     // The proposer has done this too, unless the rules have changed since.
     match conceal::entry(call.store, &call.caller().org, token, entry.clone())? {
         CallEntry::Cleared(entry, clearance) => record_with(call, token, &entry, &clearance),
-        CallEntry::Begin(tool_call) => begin(call, token, tool_call, None, None, clearance),
-        CallEntry::BeginInTry(tool_call, in_try) => begin(call, token, tool_call, Some(in_try), None, clearance),
+        CallEntry::Begin(tool_call) => begin(call, token, new(tool_call, None, None), clearance),
+        CallEntry::BeginInTry(tool_call, in_try) => begin(call, token, new(tool_call, Some(in_try), None), clearance),
         CallEntry::BeginWithSchema(tool_call, in_try, schema) => {
-            begin(call, token, tool_call, Some(in_try), Some(schema), clearance)
+            begin(call, token, new(tool_call, Some(in_try), Some(schema)), clearance)
+        }
+        CallEntry::BeginWithDefinition(tool_call, in_try, schema, definition) => {
+            let description =
+                Some(event(token.step, ToolEvent::Described { tool: tool_call.tool.clone(), definition }));
+            begin(call, token, Asked { description, ..new(tool_call, Some(in_try), Some(schema)) }, clearance)
         }
         CallEntry::Withdraw { action } => super::actions::withdraw(call, token, action),
         CallEntry::BeginAction { action, schema } => {
@@ -101,39 +118,37 @@ pub(super) fn check_none_runs(
 }
 
 /// People see the attempt, unless the journal is full.
-pub(super) fn refuse_call(change: &Change, token: &Token, tool_call: ToolCall, reason: String) -> CommandResult {
+pub(super) fn refuse_call(change: &Change, token: &Token, asked: Asked, objection: &Objection) -> CommandResult {
+    let reason = objection.for_model();
     let refusal = call_refused(&reason);
     if reached_limit(change)?.is_some() {
         return Err(refusal.into());
     }
-    let event = Box::new(event(token.step, ToolEvent::Refused { call: tool_call, reason }));
-    Err(CommandError::Recorded { run: token.run, event, refusal })
+    let mut events = vec![event(token.step, ToolEvent::Refused { call: asked.call, reason })];
+    if read::feature_level(change.store)? >= FeatureLevels::AMENDMENTS {
+        events.push(event(token.step, ToolEvent::Explained { objection: objection.to_json() }));
+    }
+    events.extend(asked.description);
+    Err(CommandError::Recorded { run: token.run, events, refusal })
 }
 
-fn begin(
-    call: &Call,
-    token: &Token,
-    tool_call: ToolCall,
-    in_try: Option<Try>,
-    schema: Option<String>,
-    clearance: &Clearance,
-) -> CommandResult {
+fn begin(call: &Call, token: &Token, asked: Asked, clearance: &Clearance) -> CommandResult {
     let (change, step) = call.open_token(token)?;
     let run_rules = call.rules(&change.head.process)?;
     let rules = &run_rules.controls.tools;
     let calls = Calls::in_change(&change, step)?;
-    let permission = check::permission(&change, rules, &calls, &tool_call, in_try)?;
+    let permission = check::permission(&change, rules, &calls, &asked.call, asked.in_try)?;
     // A proposal has no effect outside the cluster.
     if !matches!(permission, Permission::Propose) {
         check_not_held(call)?;
     }
     let row = match permission {
         Permission::Make(row) => *row,
-        Permission::Repeat(number) => return repeat(call, change, calls, number, in_try),
-        Permission::Propose => return super::actions::propose(call, change, token, tool_call, in_try, schema),
-        Permission::Refused(reason) => {
-            check_none_runs(call, &change, &calls, Some(&tool_call))?;
-            return refuse_call(&change, token, tool_call, reason);
+        Permission::Repeat(number) => return repeat(call, change, calls, number, asked.in_try),
+        Permission::Propose => return super::actions::propose(call, change, token, asked),
+        Permission::Refused(objection) => {
+            check_none_runs(call, &change, &calls, Some(&asked.call))?;
+            return refuse_call(&change, token, asked, &objection);
         }
     };
     let only_reads = row.details.kind == tools::calls::CallKind::Read || rules.writes(&row.tool) == Some(false);
@@ -141,12 +156,13 @@ fn begin(
         return super::paused::end_claim(call, change, step, &stop);
     }
     debug_assert!(gates::lacking_at(&change, step)?.is_empty(), "a call begins although its gate is closed");
-    debug_assert!(!row.is_secret || tool_call.arguments.is_empty(), "a secret argument gets into the journal");
+    debug_assert!(!row.is_secret || asked.call.arguments.is_empty(), "a secret argument gets into the journal");
     let tool = row.tool.clone();
     let rule = rules.rule(&change.process().steps[step].id, &tool).map(ToolRule::to_json);
-    let new = NewCall { calls, row, call: tool_call, rule, is_approved: false };
+    let new = NewCall { calls, row, call: asked.call, rule, is_approved: false };
     super::admission::begin(call, change, token, new, clearance, |change, _| {
-        receipts::record_if_due(change, run_rules, step, Some(&tool))
+        receipts::record_if_due(change, run_rules, step, Some(&tool))?;
+        asked.description.map_or(Ok(()), |description| change.emit(description))
     })
 }
 

@@ -83,11 +83,11 @@ fn block(
         CheckResult::Pass => return Err(Fatal(format!("run {run}: a passed check blocks a step")).into()),
         CheckResult::Fail => {
             let event = Event::CheckFailed { step: step_number, issues: issues.clone(), verdict: record };
-            return Err(CommandError::Recorded { run, event: Box::new(event), refusal: refuse::not_accepted(issues) });
+            return Err(CommandError::Recorded { run, events: vec![event], refusal: refuse::not_accepted(issues) });
         }
         CheckResult::Error if !is_last_try => {
             let event = Event::EvaluationEnded { step: step_number, failed: true };
-            return Err(CommandError::Recorded { run, event: Box::new(event), refusal: refuse::not_evaluated() });
+            return Err(CommandError::Recorded { run, events: vec![event], refusal: refuse::not_evaluated() });
         }
         CheckResult::Unsure | CheckResult::Error => {}
     }

@@ -168,6 +168,13 @@ impl Walk<'_> {
                 self.add(Counter::Step(*step, StepCounter::SampleEnded), (!is_blind).into());
             }
             Event::Rewound { steps } => self.verdicts.retain(|step, _| !steps.contains(step)),
+            Event::ApprovalsVoided { steps, .. } => {
+                for step in steps {
+                    if self.attempts.remove(step).is_some() {
+                        self.add(Counter::Step(*step, StepCounter::Open), -1);
+                    }
+                }
+            }
             Event::Ended { outcome, .. } => self.end(outcome.clone(), at),
             _ => {}
         }

@@ -14,6 +14,7 @@ use quorate_proto::{FeatureLevels, RunId};
 use super::counters::anchor;
 use super::demand::{BoundLimit, Demands, short_hash};
 use super::recount;
+use crate::shard::actions::lineage;
 use crate::shard::actions::plan::Plan;
 use crate::shard::actions::skip;
 use crate::shard::questions::seen::Accepted;
@@ -181,10 +182,12 @@ fn next_object(org: &str, identity: &str, waivers: &Waivers) -> Announcement {
 /// So an action is known by the request id of its run's start. Other calls can have arguments that are hashed with the run's id.
 fn identity(change: &Change, NewCall { calls, row, call, .. }: &NewCall) -> Result<String, Fatal> {
     let start = change.journal.with_row(1, |row| row.write.as_ref().map(|write| write.request.clone()))?;
-    let Some(start) = start.filter(|_| row.details.action.is_some()) else { return Ok(row.key()) };
-    let (step, copy) = (&change.process().steps[calls.position as StepIndex].id, row.effect.to_string());
+    let Some((start, action)) = start.zip(row.details.action) else { return Ok(row.key()) };
+    let mut arguments = Value::from(call.arguments.clone());
+    let copy = lineage::undo_corrections(Facts::of(change), action, &mut arguments)?.unwrap_or(row.effect).to_string();
+    let step = &change.process().steps[calls.position as StepIndex].id;
     let names = [&*change.head.process, &*start, &**step, &*call.tool, &*copy];
-    let parts: Vec<_> = names.into_iter().map(Value::from).chain([call.arguments.clone().into()]).collect();
+    let parts: Vec<_> = names.into_iter().map(Value::from).chain([arguments]).collect();
     Ok(canonical(&parts.into()))
 }
 

@@ -133,13 +133,13 @@ impl<'a> BoundLimit<'a> {
         }
         let Some(pointer) = &self.limit.sum else { return LimitUnit::Actions {} };
         let Some(amount) = self.rule.reading(pointer, level).amount else {
-            return LimitUnit::Amount { currency, show: self.rule.show.get(pointer).cloned() };
+            return LimitUnit::Amount { currency, show: self.rule.show.get(pointer).cloned().map(Box::new) };
         };
         let code =
             Some(counted).filter(|code| !code.is_empty()).or(amount.fixed_currency()).map(str::to_ascii_uppercase);
         let money =
             code.and_then(|currency| Some(LimitUnit::Money { decimals: amount.decimals_of(&currency)?, currency }));
-        let show = Some(Show { minor_units: amount.minor_units, ..Show::default() });
+        let show = Some(Box::new(Show { minor_units: amount.minor_units, ..Show::default() }));
         money.unwrap_or(LimitUnit::Amount { currency: String::new(), show })
     }
 

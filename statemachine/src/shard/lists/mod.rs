@@ -1,5 +1,6 @@
 //! Lists and searches runs.
 
+pub mod call_terms;
 pub(crate) mod cases;
 pub mod list;
 pub mod reindex;

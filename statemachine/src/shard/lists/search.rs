@@ -12,7 +12,7 @@ use quorate_proto::{Caller, Page, RunCount, RunId, RunListItem, RunSearch, RunsK
 use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
 use super::search_terms::{Wanted, folded_inputs, input_terms};
-use super::{list, reindex};
+use super::{call_terms, list, reindex};
 use crate::shard::access::Sight;
 use crate::shard::people::follow_up;
 use crate::shard::people::subject::subject;
@@ -25,6 +25,7 @@ use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Facet;
 use crate::shard::storage::ranges::word_range;
 use crate::shard::storage::read;
+use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
 /// If more words start with the last word of a search, the search reads the inputs of runs instead. Then many runs match, so it finds
@@ -122,7 +123,7 @@ fn matching<T>(
         if let Some(prefix) = &prefix {
             let inputs = list::run_inputs(store, place.run)?;
             let words = if has_terms { input_terms(&inputs) } else { input_words(&inputs) };
-            if !words.iter().any(|word| word.starts_with(prefix)) {
+            if !words.iter().any(|word| word.starts_with(prefix)) && !call_terms::has_words(store, place.run, prefix)? {
                 return Ok(None);
             }
         }
@@ -167,7 +168,7 @@ fn has_all(store: &dyn Read, run: RunId, substrings: &[String]) -> Result<bool, 
         return Ok(true);
     }
     let text = folded_inputs(&list::run_inputs(store, run)?);
-    Ok(substrings.iter().all(|part| text.contains(part)))
+    call_terms::has_all(store, run, substrings.iter().map(String::as_str).filter(|part| !text.contains(part)))
 }
 
 /// The lists of each condition.
@@ -243,6 +244,9 @@ pub(crate) fn item(
     }
     if let Some(reason) = requester::reason(store, head, &definition.process)? {
         item.set("reason", reason);
+    }
+    if item.get("reason").is_some() {
+        Secrets::of_run(store, head.run)?.hide(&mut item);
     }
     Ok(RunListItem { item, input_bytes })
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use agentprocess::json::{Object, Value};
 use quorate_proto::{FeatureLevels, RunId, RunsKey};
 
+use super::call_terms;
 use super::search_terms::input_terms;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::data;
@@ -16,6 +17,7 @@ use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Facet, Key};
 use crate::shard::storage::ranges::participants;
 use crate::shard::storage::read;
+use crate::shard::tools::masking::held_call;
 use crate::store::{Fatal, Read, Store};
 
 /// So that a long text does not hide the inputs after it.
@@ -96,6 +98,13 @@ pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, level: u32) -> imp
     rows(org, place, words)
 }
 
+/// The arguments of a held call can have secrets. The others are indexed with its proposal.
+pub(crate) fn without_arguments(inputs: &Object) -> Object {
+    let mut rest = inputs.clone();
+    rest.remove("arguments");
+    rest
+}
+
 /// The rows that a run of feature level 1 lacks.
 pub(crate) fn term_rows(org: &str, place: RunsKey, inputs: &Object) -> impl Iterator<Item = Key> {
     rows(org, place, &input_terms(inputs) - &input_words(inputs))
@@ -133,6 +142,12 @@ pub(crate) fn delete_rows(store: &mut dyn Store, head: &Head) -> Result<(), Fata
     for key in input_rows(org, place, &inputs, level) {
         store.delete(key.encode());
     }
+    if level >= FeatureLevels::AMENDMENTS && held_call(&inputs).is_some() {
+        for key in input_rows(org, place, &without_arguments(&inputs), level) {
+            store.delete(key.encode());
+        }
+    }
+    call_terms::delete_rows(store, head)?;
     for person in people(store, run)? {
         store.delete(Key::Participant { run, person: person.clone() }.encode());
         store.delete(Key::RunList { org: org.to_owned(), facet: Facet::Person(person), place }.encode());

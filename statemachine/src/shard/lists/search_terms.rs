@@ -121,14 +121,19 @@ fn terms(text: &str) -> Vec<String> {
     terms
 }
 
-/// The terms by which a run is found. The values take turns, so that a long text does not hide the inputs after it.
+/// The terms by which a run is found.
 pub fn input_terms(inputs: &Object) -> BTreeSet<String> {
+    first_terms(inputs, TERMS_PER_RUN_MAX)
+}
+
+/// The values take turns, so that a long text does not hide those after it.
+pub(super) fn first_terms(fields: &Object, count_max: usize) -> BTreeSet<String> {
     let start = |text: &str| text.chars().take(LETTERS_PER_VALUE_MAX).collect::<String>();
-    let values = texts(inputs).into_iter().take(TERMS_PER_RUN_MAX);
+    let values = texts(fields).into_iter().take(count_max);
     let mut values: Vec<_> = values.map(|text| terms(&start(text)).into_iter()).collect();
     let mut found = BTreeSet::new();
     while !values.is_empty() {
-        values.retain_mut(|terms| found.len() < TERMS_PER_RUN_MAX && terms.any(|term| found.insert(term)));
+        values.retain_mut(|terms| found.len() < count_max && terms.any(|term| found.insert(term)));
     }
     found
 }

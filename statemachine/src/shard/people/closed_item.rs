@@ -40,7 +40,8 @@ pub fn closed_item(
             if let (Some(step), None) = (step, open) {
                 let mut fields = Object::new();
                 fields.set("at", row.at.to_string()).set("by", row.by.as_str());
-                let (answer, said) = row.events.iter().find_map(special_answer).unzip();
+                let is_approved = matches!(event, Event::Completed { record: Record::Approved { .. }, .. });
+                let (answer, said) = row.events.iter().find_map(special_answer).filter(|_| !is_approved).unzip();
                 fields.set("what", answer.unwrap_or_else(|| act(event).map_or("withdrawn", |(what, _)| what)));
                 let step = u32::try_from(step).ok().and_then(|step| step_id(&definition.process, step));
                 set_if_some(&mut fields, "step", step);
@@ -59,6 +60,10 @@ fn special_answer(event: &Event) -> Option<(&'static str, &str)> {
         let given = &answer.0;
         let name = if given.needs_second_person { "answered" } else { given.answer.as_str() };
         return (given.needs_second_person || given.answer == Answer::MadeByHand).then_some((name, &given.note));
+    }
+    if let Some(amendment) = event.amendment() {
+        let answer = if amendment.correction.is_some() { Answer::Correct } else { Answer::LeaveOut };
+        return Some((answer.as_str(), &amendment.note));
     }
     let Event::Tool { event, .. } = event else { return None };
     if let ToolEvent::Skipped { note, .. } = &**event { Some(("skipped", note)) } else { None }

@@ -190,7 +190,7 @@ pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller
 /// What the journal lacks about a caller: the person behind an assistant, or the address of a person who decides.
 pub(crate) fn new_aliases(change: &Change, write: &Write) -> Result<Option<Vec<String>>, Fatal> {
     let (Change { store, head, .. }, caller) = (change, &write.caller);
-    let approves = matches!(&write.action, Action::Decide(it) if matches!(it.decision, Decision::Approved { .. } | Decision::ApprovedAmong { .. }));
+    let approves = matches!(&write.action, Action::Decide(it) if matches!(it.decision, Decision::Approved { .. } | Decision::ApprovedAmong { .. } | Decision::LeftOut { .. }));
     let mut names: Vec<&str> = Vec::new();
     if head.revision == 1 {
         names.extend(caller.acts_for());

@@ -13,8 +13,8 @@ use quorate_proto::{CallerKind, Inbox, InboxEscalation, InboxItem, InboxQuery, W
 use super::decidable;
 use super::subject::{shorten, subject};
 use crate::shard::lists::search_terms::{fold, folded_inputs};
+use crate::shard::lists::{call_terms, list};
 use crate::shard::questions::note;
-use crate::shard::run::data;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Assigned, Head, Pointer};
 use crate::shard::run::journal::Journal;
@@ -23,6 +23,7 @@ use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::inbox_range;
 use crate::shard::storage::read;
+use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read, Row};
 
 /// How many items of one assignee are counted and searched at most.
@@ -88,9 +89,12 @@ fn item(
     let (step, state) = process.steps.get(position).zip(head.steps.get(position)).ok_or_else(no_item)?;
     let open = state.item.as_ref().ok_or_else(no_item)?;
     let journal = Journal::new(store, place.run);
-    let inputs = data::inputs(&journal)?;
-    if !words.is_empty() && !has_all(&head, process, step, &inputs, words) {
-        return Ok(None);
+    let inputs = list::run_inputs(store, place.run)?;
+    if !words.is_empty() {
+        let text = searched_text(&head, process, step, &inputs);
+        if !call_terms::has_all(store, head.run, words.iter().copied().filter(|word| !text.contains(word)))? {
+            return Ok(None);
+        }
     }
     Ok(Some(InboxItem {
         id: WorkItemId { run: head.run, number: open.number },
@@ -101,22 +105,24 @@ fn item(
         since: open.opened,
         due: state.due,
         group: if let Assigned::Group(group) = &open.assigned { Some(group.clone()) } else { None },
-        escalation: open.escalation.map(|place| escalation(&journal, place)).transpose()?,
+        escalation: open
+            .escalation
+            .map(|place| escalation(&journal, place, &Secrets::of_run(store, head.run)?))
+            .transpose()?,
         is_again: state.current.is_some() || !state.history.is_empty(),
         is_test: head.test,
     }))
 }
 
-/// `words` must be folded.
-fn has_all(head: &Head, process: &Process, step: &Step, inputs: &Object, words: &[&str]) -> bool {
+/// It is folded.
+fn searched_text(head: &Head, process: &Process, step: &Step, inputs: &Object) -> String {
     // A name such as “Invoice 17” begins with that of its field.
     let field = subject(process, inputs).map(|(field, _)| field).unwrap_or_default();
     let requester = if let Some(Assigned::Person(address)) = &head.initiator { address.as_str() } else { "" };
-    let text = fold(&format!("{}\n{}\n{field}\n{requester}\n", process.name, step.id)) + &folded_inputs(inputs);
-    words.iter().all(|word| text.contains(word))
+    fold(&format!("{}\n{}\n{field}\n{requester}\n", process.name, step.id)) + &folded_inputs(inputs)
 }
 
-fn escalation(journal: &Journal, place: Pointer) -> Result<InboxEscalation, Fatal> {
+fn escalation(journal: &Journal, place: Pointer, secrets: &Secrets) -> Result<InboxEscalation, Fatal> {
     let (note, by_check) = journal.find(place, |event, _| {
         if let Event::Escalated { note, .. } = event {
             return Some((note.clone(), false));
@@ -126,7 +132,7 @@ fn escalation(journal: &Journal, place: Pointer) -> Result<InboxEscalation, Fata
         }
         if let Event::CheckEscalated(check) = event { Some((check.issues.join("; "), true)) } else { None }
     })?;
-    let note = note.split_whitespace().collect::<Vec<_>>().join(" ");
+    let note = secrets.without_echoes(&note).split_whitespace().collect::<Vec<_>>().join(" ");
     Ok(InboxEscalation { note: shorten(&note, NOTE_LENGTH_MAX), by_check })
 }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::shard::run::advance::position;
 use crate::shard::run::change::WriteBatch;
+use crate::shard::run::event::Event;
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
@@ -58,7 +59,13 @@ pub(crate) fn set(writes: &mut WriteBatch, head: &Head, step: StepIndex, marks: 
 }
 
 /// Deletes the marks of items that were closed or reassigned.
-pub(crate) fn update(store: &dyn Read, (before, after): (&Head, &Head), writes: &mut WriteBatch) -> Result<(), Fatal> {
+pub(crate) fn update(
+    store: &dyn Read,
+    (before, after): (&Head, &Head),
+    events: &[Event],
+    writes: &mut WriteBatch,
+) -> Result<(), Fatal> {
+    let is_amended = events.iter().any(|event| event.amendment().is_some());
     for (step, (old, new)) in before.steps.iter().zip(&after.steps).enumerate() {
         let Some(closed) = old.item.as_ref().filter(|_| old.item != new.item) else { continue };
         let marks = get(store, before, step)?;
@@ -76,6 +83,8 @@ pub(crate) fn update(store: &dyn Read, (before, after): (&Head, &Head), writes: 
             Marks { task_taken_from: marks.taken_from, ..Marks::default() }
         } else if closed.assignee.as_ref() == Some(&open.assigned) {
             Marks { taken_from: marks.task_taken_from, ..Marks::default() }
+        } else if is_amended && closed.assigned == open.assigned {
+            marks
         } else {
             continue;
         };

@@ -20,7 +20,7 @@ use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// The other answers are about a call or a whole run.
-const OF_ITEMS: [Answer; 9] = [
+const OF_ITEMS: [Answer; 11] = [
     Answer::Approve,
     Answer::ApproveSeveral,
     Answer::Reject,
@@ -30,6 +30,8 @@ const OF_ITEMS: [Answer; 9] = [
     Answer::Complete,
     Answer::Fail,
     Answer::Reassign,
+    Answer::LeaveOut,
+    Answer::Correct,
 ];
 
 /// `None` if the work item is not open.

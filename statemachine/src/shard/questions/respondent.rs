@@ -90,9 +90,9 @@ impl<'a> Respondent<'a> {
             add_item_facts(&mut person, change, step, item, caller)?;
         }
         let mut recorded_rules = Object::new();
+        let names = || caller.own_names();
+        person.is_requester = share_name(&four_eyes::requester(*store, head)?, names());
         if is_about_calls(pending) {
-            let names = || caller.own_names();
-            person.is_requester = share_name(&four_eyes::requester(*store, head)?, names());
             person.is_chooser = share_name(&choosers::get(*store, head, process, step)?, names());
             let approvals = approvals_of(change, rules, pending, &release)?;
             for (approval, scope) in &approvals {

@@ -133,6 +133,8 @@ pub fn rows(question: QuestionKind) -> &'static [Row] {
         QuestionKind::Approval => &[
             (Answer::Approve, &[Assignee, Shown]),
             (Answer::ApproveSeveral, &[Assignee, Shown, NotOneByOne, NotBlind]),
+            (Answer::LeaveOut, &[Assignee, Shown]),
+            (Answer::Correct, &[Assignee, Protection, Shown]),
             (Answer::Reject, &[Assignee]),
             FAIL,
             REASSIGN,
@@ -278,6 +280,8 @@ fn act(answer: Answer) -> &'static str {
         Answer::Approve
         | Answer::ApproveSeveral
         | Answer::Reject
+        | Answer::LeaveOut
+        | Answer::Correct
         | Answer::MadeByHand
         | Answer::Complete
         | Answer::Fail

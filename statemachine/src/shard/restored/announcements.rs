@@ -121,8 +121,9 @@ fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, foun
             // Its name depends on a lost result. It may have followed the action before it, and no later try could notice that.
             None => previous_time.map(|at| ForeignCall { at, objects: Vec::new() }),
         };
-        previous_time = foreign.as_ref().map(|foreign| foreign.at);
         let Some(foreign) = foreign else { continue };
+        // People may have left out the actions between two calls.
+        previous_time = Some(foreign.at);
         let question = match state {
             State::Called(call, row) if !row.is_repeatable => {
                 foreign.accept(&mut change)?;

@@ -131,6 +131,11 @@ impl History {
             self.acts.push(format!("{text} at {at}"));
             self.items.push((UndoneKind::Decision, *at, text));
         }
+        if let ToolEvent::Amended(amendment) = event {
+            let text = format!("{id}: {} by {by}", amendment.act().replace('_', " "));
+            self.acts.push(format!("{text} at {at}"));
+            self.items.push((UndoneKind::Decision, *at, text));
+        }
         // The restored run would make this call again.
         if let ToolEvent::Settled { number, tool, .. } | ToolEvent::Ended { number, tool, .. } = event
             && call(sources.restored, *number)?.is_some_and(|row| !row.counts())

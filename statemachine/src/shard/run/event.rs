@@ -1,7 +1,7 @@
 //! The events in a run's journal. The journal alone determines the run's state.
 
 use agentprocess::EvidenceKind;
-use agentprocess::json::Object;
+use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::Principal;
 use quorate_proto::codec::Named;
@@ -149,6 +149,16 @@ pub enum Event {
     Asked { step: u32, to: Assigned, question: Box<Named<Question>> },
     /// A person answered a question about calls. The events around it are the effect. `rules` is for auditors.
     Answered { step: u32, answer: Box<Named<GivenAnswer>>, rules: Object },
+    /// An amendment sends the run back to earlier approvals. It closes the open `steps`. Each of `branches` is a parallel step and the first
+    /// step of a branch that must join it again. Since feature level 6.
+    ApprovalsVoided { steps: Vec<u32>, branches: Vec<(u32, u32)> },
+}
+
+impl Event {
+    pub fn amendment(&self) -> Option<&Amendment> {
+        let Self::Tool { event, .. } = self else { return None };
+        if let ToolEvent::Amended(amendment) = &**event { Some(amendment) } else { None }
+    }
 }
 
 /// These change no head and no run data.
@@ -238,6 +248,51 @@ pub enum ToolEvent {
         rule: Option<Object>,
         reference: String,
     },
+    /// Its step is the approval. A `Proposed` follows for each new action. Since feature level 6, like the events below.
+    Amended(Amendment),
+    /// What the holder knows about a tool. A run keeps the first definition of each.
+    Described {
+        tool: String,
+        definition: Object,
+    },
+    /// The kind and the parts of the `Refused` before this event.
+    Explained {
+        objection: Object,
+    },
+}
+
+/// What an approver has changed in the fixed actions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Amendment {
+    /// The number of her work item.
+    pub item: u32,
+    pub left_out: Vec<u32>,
+    /// The old and the new number of the corrected action, and of those that refer to it.
+    pub replaced: Vec<(u32, u32)>,
+    pub correction: Option<Correction>,
+    pub note: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Correction {
+    /// Its old number.
+    pub action: u32,
+    pub tool: String,
+    pub pointer: String,
+    pub from: Value,
+    pub to: Value,
+}
+
+impl Amendment {
+    /// Its name in the audit log.
+    pub fn act(&self) -> &'static str {
+        if self.correction.is_some() { "action_corrected" } else { "actions_left_out" }
+    }
+
+    /// The numbers that leave the lists.
+    pub fn old_actions(&self) -> impl Iterator<Item = u32> {
+        self.left_out.iter().copied().chain(self.replaced.iter().map(|(old, _)| *old))
+    }
 }
 
 /// What an approval allows. Other bindings can narrow it, but never add to it.

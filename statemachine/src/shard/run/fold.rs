@@ -82,6 +82,7 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
             Some(at)
         }
         Event::Rewound { steps } => rewind(head, steps).map(|()| Some(at))?,
+        Event::ApprovalsVoided { steps, branches } => void(head, steps, branches).map(|()| Some(at))?,
         Event::EventHeld { bytes, .. } => {
             head.held_bytes = head.held_bytes.saturating_add(*bytes);
             None
@@ -244,6 +245,19 @@ fn rewind(head: &mut Head, steps: &[u32]) -> Result<(), Fatal> {
         let step = step_mut(head, *step)?;
         step.state = None;
         step.history.extend(step.current.take());
+    }
+    Ok(())
+}
+
+fn void(head: &mut Head, closed: &[u32], branches: &[(u32, u32)]) -> Result<(), Fatal> {
+    for step in closed {
+        let step = step_mut(head, *step)?;
+        *step = StepHead { current: step.current, history: std::mem::take(&mut step.history), ..StepHead::default() };
+    }
+    for (parallel, entry) in branches {
+        let parallel = step_mut(head, *parallel)?;
+        parallel.state = Some(StepState::Waiting);
+        parallel.joined.retain(|joined| joined != entry);
     }
     Ok(())
 }

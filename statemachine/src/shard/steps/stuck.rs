@@ -35,6 +35,7 @@ use crate::shard::storage::ranges::{
 };
 use crate::shard::storage::read;
 use crate::shard::tools::for_people;
+use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read, Store};
 
 /// How many rows one read scans at most.
@@ -355,6 +356,7 @@ fn item(
     if escalated.is_some() {
         offers::add_to_row(&Change::open(store, definitions, head.clone(), at)?, position, &mut fields)?;
     }
+    Secrets::of_run(store, head.run)?.hide(&mut fields);
     let item = Value::from(fields);
     Ok(WorkListItem { bytes: data::value_bytes(&item), item })
 }

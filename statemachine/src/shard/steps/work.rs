@@ -19,6 +19,7 @@ use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{item_range, ready_range};
 use crate::shard::storage::{index, read};
+use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
 /// A work item contains a hash over all data of its run. This many bytes of run data count as one byte of the page, so
@@ -152,6 +153,7 @@ pub fn list_item(
             run_data_bytes = data::bytes(&head, process);
             let snapshot = data::snapshot(&data::run_data(&head, process, &journal)?);
             fields.set("workItem", item::work_item(&head, process, (position, open), &journal, &snapshot)?);
+            Secrets::of_run(store, head.run)?.hide(&mut fields);
         }
     }
     let item = Value::from(fields);

@@ -99,7 +99,7 @@ enums! {
     Option<String> { 0 None, 1 Some(text) },
     Assigned { 0 Group(name), 1 Person(address), 2 Identity(id) },
     Principal { 0 Group(name), 1 Person(address), 2 Identity(id), 3 Agent(id), 4 Through(gateway, only) },
-    CallFacet { 0 All, 1 Process(name), 2 Tool(name), 3 Agent(id), 4 Approver(id), 5 Outcome(outcome) },
+    CallFacet { 0 All, 1 Process(name), 2 Tool(name), 3 Agent(id), 4 Approver(id), 5 Outcome(outcome), 6 Term(term) },
     Facet {
         0 All, 1 Process(name), 2 State(state), 3 ProcessState(name, state), 4 Input(digest), 5 Outcome(outcome),
         6 Person(name), 7 Word(word), 8 Reader(principal), 9 RefusedCall

@@ -177,6 +177,8 @@ rows! {
     0x4c Plain PastCalls { run: RunId, position: u32, offset: u32 },
     /// What people have allowed by their answers (`Named<Vec<Granted>>`); since feature level 6.
     0x4d Rare Waivers { run: RunId },
+    /// `Named<Context>`; since feature level 6.
+    0x4e Plain ActionContext { run: RunId },
     /// The names of those who chose the assignee of a work item (`Vec<String>`); since feature level 5.
     0x4f Rare Choosers { run: RunId, item: u32 },
     /// Nothing.
@@ -261,6 +263,12 @@ rows! {
     0xd2 Plain CallList { org: String, facet: CallFacet, place: CallKey },
     /// The audit log keeps the calls of this erased run; since feature level 5. Nothing, or since level 6 one byte if they are anonymous.
     0xd3 Plain ErasedRun { run: RunId },
+    /// `SecretsRow`; since feature level 6, like the next two.
+    0xd4 Rare CallSecrets { run: RunId, revision: u64 },
+    /// Nothing; a word in the arguments of the run's calls.
+    0xd5 Plain CallTerm { run: RunId, term: String },
+    /// The number of those words (`u64`).
+    0xd6 Rare CallTermCount { run: RunId },
 }
 
 impl Tag {
@@ -299,7 +307,7 @@ pub enum Facet {
     Outcome(String),
     /// Runs on which this person has acted ([`crate::shard::lists::search_index`]).
     Person(String),
-    /// Runs with this word or term in their inputs ([`crate::shard::lists::search_index`]).
+    /// Runs with this word or term in their inputs or calls ([`crate::shard::lists::search_index`]).
     Word(String),
     /// Restricted runs with this participant ([`crate::shard::access::readers`]). Since feature level 3.
     Reader(Principal),

@@ -36,7 +36,7 @@ pub(crate) fn record_issues(
     let state = head.steps.get(step as usize).ok_or_else(|| Fatal(format!("run {run} has no step {step}")))?;
     stuck::count_refusal(store, &head, (step, state))?;
     if state.check.running.is_some() {
-        return record_event(store, definitions, run, refused, (by, at));
+        return record_events(store, definitions, run, vec![refused], (by, at));
     }
     // Nobody sees the issues of a claim before it ends.
     let of_claim = state.claim.as_ref().and_then(|claim| claim.issues.filter(|_| claim.issues != claim.check));
@@ -51,20 +51,22 @@ pub(crate) fn record_issues(
     if last.events.iter().all(|event| matches!(event, Event::Refused { .. })) {
         return add_to_last_row(store, head, last, refused, (by, at));
     }
-    record_event(store, definitions, run, refused, (by, at))
+    record_events(store, definitions, run, vec![refused], (by, at))
 }
 
 /// Adds an event that a refused call leaves in a run. The lease may have ended during an evaluation, so due timers fire.
-pub(crate) fn record_event(
+pub(crate) fn record_events(
     store: &mut dyn Store,
     definitions: &Definitions,
     run: RunId,
-    event: Event,
+    events: Vec<Event>,
     (by, at): (&str, Timestamp),
 ) -> Result<(), Fatal> {
     let head = read::any_head(store, run)?.ok_or_else(|| Fatal(format!("run {run} is gone")))?;
     let mut change = Change::open(store, definitions, head, at)?;
-    change.emit(event)?;
+    for event in events {
+        change.emit(event)?;
+    }
     catch_up(&mut change)?;
     finish(change, by)?.apply(store);
     Ok(())
@@ -82,7 +84,7 @@ pub(crate) fn end_evaluation(
     let waits = |step: &StepHead| step.check.running.is_some_and(|running| running.call == write.fingerprint);
     let Some(step) = head.steps.iter().position(waits) else { return Ok(()) };
     let ended = Event::EvaluationEnded { step: position(step)?, failed: false };
-    record_event(store, definitions, run, ended, (&write.caller.id, at))
+    record_events(store, definitions, run, vec![ended], (&write.caller.id, at))
 }
 
 /// Adds a refusal to a row that has only refusals, or replaces that of the same step. No reply names such a revision.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
-use agentprocess::{StepIndex, truncate_for_issue};
 use quorate_proto::FeatureLevels;
 use quorate_proto::condition::{at, split_path};
 use quorate_proto::controls::Gates;
@@ -11,6 +11,7 @@ use quorate_proto::tools::{Approved, CallOutcome, CallResult, ToolCall, ToolRule
 
 use super::calls::CallKind;
 use super::conceal::{self, digest, digests};
+use super::objection::Objection;
 use super::repeats::{self, Plan};
 use super::{CallRow, Calls, view};
 use crate::shard::actions::{judge, plan, shown};
@@ -29,8 +30,7 @@ pub(crate) enum Permission {
     Repeat(u32),
     /// The call is not made now, but can become an action.
     Propose,
-    /// Why, in words for a model and for people.
-    Refused(String),
+    Refused(Objection),
 }
 
 pub(crate) fn permission(
@@ -48,14 +48,13 @@ pub(crate) fn permission(
     let rule = rules.rule(id, tool);
     let is_open_to_others = rules.steps.is_empty() || rules.writes(tool) == Some(false);
     if rule.is_none() && (rules.steps.contains_key(id) || !is_open_to_others) {
-        let reason = format!("The step {id} does not have the tool {tool}. Do the step without it, or escalate.");
-        return Ok(Permission::Refused(reason));
+        return Ok(Permission::Refused(Objection::NoTool { step: id.clone(), tool: tool.clone() }));
     }
     let unlimited = ToolRule::default();
     let rule = rule.unwrap_or(&unlimited);
     let values = match approved_values(Facts::of(change), change.gates()?, id, &rule.approved)? {
         Ok(values) => values,
-        Err(why) => return Ok(Permission::Refused(format!("{why} Escalate the step."))),
+        Err(why) => return Ok(Permission::Refused(Objection::NotApproved { why })),
     };
     let row = CallRow::of_holder(change, step, rules, call, in_try)?;
     let is_single = rule.calls == Some(1);
@@ -69,34 +68,32 @@ pub(crate) fn permission(
     if has_way_out && in_try.is_none() {
         plan = repeats::plan(calls, &row, in_try, is_single, &refused_in_claim(change, calls)?);
     }
-    let reason = match plan {
+    let earlier = match plan {
         Plan::Make { identity, effect } => {
             let row = CallRow { identity, effect, ..row };
             let reason = too_many(calls, rule, &row)
-                .or_else(|| misplaced_key(rule, call, in_try))
+                .or_else(|| misplaced_key(rule, call, in_try).map(|advice| Objection::Malformed { advice }))
                 .or_else(|| wrong_arguments(change, rule, &values, call));
             let reason = if reason.is_none() { not_shown(change, rule, calls, call, &row)? } else { reason };
             return Ok(reason.map_or_else(|| Permission::Make(Box::new(row)), Permission::Refused));
         }
         Plan::Repeat(number) if in_try.is_some() => return Ok(Permission::Repeat(number)),
-        Plan::Repeat(number) => {
-            format!("An earlier try has made this call, and {}", what_became(change, calls, number)?)
-        }
-        Plan::Unsettled(number) => format!("It repeats call {number}, and {}", what_became(change, calls, number)?),
+        Plan::Repeat(number) | Plan::Unsettled(number) | Plan::Ambiguous(number) => number,
+    };
+    let relation = match plan {
+        Plan::Make { .. } | Plan::Repeat(_) => "An earlier try has made this call".to_owned(),
+        Plan::Unsettled(_) => format!("It repeats call {earlier}"),
         // Asking for it again would change nothing.
-        Plan::Ambiguous(number) if has_way_out && calls.get(number).is_some_and(|old| !old.state().is_done()) => {
-            format!(
-                "It differs from call {number} only in free arguments, so it may be a repeat. That call was made, and {}",
-                what_became(change, calls, number)?
-            )
+        Plan::Ambiguous(_) if has_way_out && calls.get(earlier).is_some_and(|old| !old.state().is_done()) => {
+            format!("It differs from call {earlier} only in free arguments, so it may be a repeat. That call was made")
         }
-        Plan::Ambiguous(number) => format!(
-            "It differs from call {number} only in free arguments, so it may be a repeat. If you mean a further call, ask for call \
-             {number} again first, with the same arguments. That call was made, and {}",
-            what_became(change, calls, number)?
+        Plan::Ambiguous(_) => format!(
+            "It differs from call {earlier} only in free arguments, so it may be a repeat. If you mean a further call, ask for call \
+             {earlier} again first, with the same arguments. That call was made"
         ),
     };
-    Ok(Permission::Refused(reason))
+    let advice = format!("{relation}, and {}", what_became(change, calls, earlier)?);
+    Ok(Permission::Refused(Objection::Repeat { call: earlier, advice }))
 }
 
 /// The digests of the calls that the present claim was refused. An agent without tries gets the result of a repeat in such a refusal.
@@ -130,8 +127,7 @@ fn of_action_tool(
     let id = &change.process().steps[step].id;
     // Other bindings must not turn the approved actions of a step into calls that its agent chooses.
     if rules.makes_actions(id) || calls.action().is_some() || !plan::Plan::of(facts)?.queue(facts, step).is_empty() {
-        let reason = format!("The step {id} makes only the actions that were proposed for it. Submit it, or escalate.");
-        return Ok(Some(Permission::Refused(reason)));
+        return Ok(Some(Permission::Refused(Objection::OnlyActions { step: id.clone() })));
     }
     let proposal = rules.proposal(id, &call.tool);
     if proposal.is_none() && rules.steps.contains_key(id) {
@@ -156,7 +152,7 @@ fn not_shown(
     calls: &Calls,
     call: &ToolCall,
     row: &CallRow,
-) -> Result<Option<String>, Fatal> {
+) -> Result<Option<Objection>, Fatal> {
     if row.details.kind != CallKind::WithRule {
         return Ok(None);
     }
@@ -170,9 +166,9 @@ fn not_shown(
             None => !shown.limits_tools,
         };
         if !is_allowed {
-            return Ok(Some(format!(
-                "The approval {approval} has not shown this call, since the bindings were different then. Escalate the step."
-            )));
+            let why =
+                format!("The approval {approval} has not shown this call, since the bindings were different then.");
+            return Ok(Some(Objection::NotApproved { why }));
         }
     }
     Ok(None)
@@ -198,19 +194,17 @@ fn what_became(change: &Change, calls: &Calls, number: u32) -> Result<String, Fa
     })
 }
 
-fn too_many(calls: &Calls, rule: &ToolRule, new: &CallRow) -> Option<String> {
+fn too_many(calls: &Calls, rule: &ToolRule, new: &CallRow) -> Option<Objection> {
     let tool = &new.tool;
     let counted = || calls.rows.iter().filter(|old| old.tool == *tool && old.counts()).chain([new]);
     // Calls that are safe to repeat count once for each idempotency key.
     let keys: BTreeSet<_> = counted().filter(|call| call.is_repeatable).map(CallRow::key_parts).collect();
     let count = keys.len() + counted().filter(|call| !call.is_repeatable).count();
     if let Some(max) = rule.calls.filter(|max| count > *max as usize) {
-        let limit = if max == 1 { "once".to_owned() } else { format!("{max} times") };
-        return Some(format!(
-            "The step may call {tool} {limit}, and has done so. A failed call counts too. Submit what is done, or escalate."
-        ));
+        return Some(Objection::TooMany { tool: tool.clone(), max });
     }
-    (calls.rows.len() >= CALLS_MAX).then(|| format!("The step has made {CALLS_MAX} calls that may write. Escalate it."))
+    let advice = || format!("The step has made {CALLS_MAX} calls that may write. Escalate it.");
+    (calls.rows.len() >= CALLS_MAX).then(|| Objection::TooLarge { advice: advice() })
 }
 
 /// An agent of 0.3.0 would send no key. A key that a model has made up would turn each repeat into a different call.
@@ -229,18 +223,21 @@ pub(crate) fn misplaced_key(rule: &ToolRule, call: &ToolCall, in_try: Option<Try
     is_given.then(|| format!("Leave out the argument {pointer}: it takes the idempotency key."))
 }
 
-fn wrong_arguments(change: &Change, rule: &ToolRule, values: &Object, call: &ToolCall) -> Option<String> {
-    let (run, mut issues) = (change.head.run, Vec::new());
+fn wrong_arguments(change: &Change, rule: &ToolRule, values: &Object, call: &ToolCall) -> Option<Objection> {
+    let run = change.head.run;
     let given = digests(run, call);
-    let source = if rule.approved.approvals.is_empty() { "as in the run" } else { "as approved" };
+    let mut expected = Object::new();
     for (name, value) in values.iter().filter(|(name, value)| given.get(name) != Some(&digest(run, value))) {
-        issues.push(format!("{name} must be {}, {source}", truncate_for_issue(&value.to_string())));
+        expected.set(name, value.clone());
     }
-    let is_unnamed = |name: &&&str| values.get(name).is_none() && !rule.free.contains(**name);
-    for name in given.keys().filter(|_| rule.names_arguments()).filter(is_unnamed) {
-        issues.push(format!("{} is not allowed", truncate_for_issue(name)));
-    }
-    (!issues.is_empty()).then(|| format!("The arguments are wrong: {}. Correct them, or escalate.", issues.join("; ")))
+    let is_unnamed = |name: &&str| rule.names_arguments() && values.get(name).is_none() && !rule.free.contains(*name);
+    let unknown: Vec<_> = given.into_keys().filter(is_unnamed).map(str::to_owned).collect();
+    let is_approved = !rule.approved.approvals.is_empty();
+    (!expected.is_empty() || !unknown.is_empty()).then_some(Objection::WrongArguments {
+        expected,
+        unknown,
+        is_approved,
+    })
 }
 
 /// The named values, if the gate of the step is open and each approval counts and has seen them. Otherwise, why not.

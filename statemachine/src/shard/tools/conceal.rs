@@ -10,6 +10,7 @@ use quorate_proto::{FeatureLevels, RunId};
 use sha2::{Digest, Sha256};
 
 use super::{CallRow, Calls, size};
+use crate::shard::actions::context::Context;
 use crate::shard::run::data::{hex, value_bytes};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
@@ -46,11 +47,19 @@ pub(crate) fn identity((run, step): (RunId, u32), call: &ToolCall, rule: Option<
 pub fn entry(store: &dyn Read, org: &str, token: &Token, mut entry: CallEntry) -> Result<CallEntry, Fatal> {
     let head = read::head(store, org, token.run)?;
     let rules = head.map(|head| super::rules(store, org, &head.process)).transpose()?.unwrap_or_default();
+    if let CallEntry::BeginWithDefinition(call, in_try, schema, _) = &entry
+        && !Context::takes_definition(store, token.run, &call.tool)?
+    {
+        entry = CallEntry::BeginWithSchema(call.clone(), *in_try, schema.clone());
+    }
     if read::feature_level(store)? < FeatureLevels::OUTCOMES {
         entry = at_level_4(entry);
     }
     match &mut entry {
-        CallEntry::Begin(call) | CallEntry::BeginInTry(call, _) | CallEntry::BeginWithSchema(call, ..) => {
+        CallEntry::Begin(call)
+        | CallEntry::BeginInTry(call, _)
+        | CallEntry::BeginWithSchema(call, ..)
+        | CallEntry::BeginWithDefinition(call, ..) => {
             // A person must see all arguments of an action.
             let may_be_action = rules.actions().any(|bound| bound.tool == call.tool);
             let bytes_max = if may_be_action { ACTION_BYTES_MAX } else { ARGUMENTS_BYTES_MAX };
@@ -81,7 +90,9 @@ pub fn entry(store: &dyn Read, org: &str, token: &Token, mut entry: CallEntry) -
 #[expect(clippy::match_same_arms, reason = "each arm has its own reason")]
 fn at_level_4(entry: CallEntry) -> CallEntry {
     match entry {
-        CallEntry::BeginInTry(call, _) | CallEntry::BeginWithSchema(call, ..) => CallEntry::Begin(call),
+        CallEntry::BeginInTry(call, _)
+        | CallEntry::BeginWithSchema(call, ..)
+        | CallEntry::BeginWithDefinition(call, ..) => CallEntry::Begin(call),
         CallEntry::EndWithStatus { number, mut result, .. } => {
             if result.outcome == CallOutcome::NotMade {
                 result.outcome = CallOutcome::Failed;

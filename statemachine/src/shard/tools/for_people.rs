@@ -7,10 +7,11 @@ use agentprocess::time::Timestamp;
 use agentprocess::{StepIndex, StepKind};
 use quorate_proto::bindings::RunRules;
 use quorate_proto::call_state::CallState;
-use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::tools::{CallAnswer, CallOutcome, ToolRules};
 use quorate_proto::{Caller, RunId, WorkKey};
 
 use super::calls::{CallKind, CallRow, Calls};
+use super::masking::Secrets;
 use super::{conceal, unsettled, view};
 use crate::shard::actions::plan::ActionRow;
 use crate::shard::questions::pending::PendingQuestion;
@@ -83,10 +84,34 @@ pub(crate) fn at_place(
     rows.take(CALLS_MAX).map(|(number, row)| context.show(place.position, number, row, None)).collect()
 }
 
+/// For a change in a timeline.
+pub(crate) fn add_displays(rules: &ToolRules, change: &mut Object) {
+    let Some(Value::Array(events)) = change.get_mut("events") else { return };
+    for event in events {
+        if let Value::Object(event) = event {
+            add_display(rules, event);
+        }
+    }
+}
+
+/// Adds how the present rule shows the arguments of a call. Signed exports lack it, since it changes with the bindings.
+pub(crate) fn add_display(rules: &ToolRules, call: &mut Object) {
+    let text = |name| call.get(name).and_then(Value::as_str);
+    let Some((step, tool)) = text("step").zip(text("tool")) else { return };
+    let Some(bound) = rules.proposal(step, tool).filter(|_| call.get("arguments").is_some()) else { return };
+    let mut display = Object::new();
+    display.set("show", bound.action.show_json()).set("headline", bound.action.headline.clone());
+    if let Some(amount) = &bound.action.amount {
+        display.set("amount", amount.to_json());
+    }
+    call.set("display", display);
+}
+
 struct Context<'a> {
     /// It is only read.
     change: Change<'a>,
     rules: RunRules,
+    secrets: Secrets,
     /// The id of each open approval, with the steps that its rejection would rewind.
     reworks: Vec<(String, Vec<u32>)>,
 }
@@ -94,6 +119,7 @@ struct Context<'a> {
 impl<'a> Context<'a> {
     fn new(store: &'a dyn Read, definitions: &Definitions, head: Head, at: Timestamp) -> Result<Self, Fatal> {
         let rules = rules::get(store, &head.org, &head.process)?;
+        let secrets = Secrets::of_run(store, head.run)?;
         let change = Change::open(store, definitions, head, at)?;
         let mut reworks = Vec::new();
         for (index, step) in change.process().steps.iter().enumerate() {
@@ -103,7 +129,7 @@ impl<'a> Context<'a> {
                 reworks.push((step.id.clone(), steps_to_rewind(&change, index, target)?));
             }
         }
-        Ok(Self { change, rules, reworks })
+        Ok(Self { change, rules, secrets, reworks })
     }
 
     fn show(&self, position: u32, number: u32, row: &CallRow, reader: Option<&Caller>) -> Result<Value, Fatal> {
@@ -143,6 +169,7 @@ impl<'a> Context<'a> {
         fields.set("onRepeat", if is_skipped { "skipped" } else { self.on_repeat(step, row) });
         let approvals = self.reworks.iter().filter(|(_, steps)| steps.contains(&position));
         fields.set("reworkedBy", approvals.map(|(id, _)| id.as_str().into()).collect::<Vec<Value>>());
+        self.secrets.hide(&mut fields);
         Ok(fields.into())
     }
 

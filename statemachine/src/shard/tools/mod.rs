@@ -12,7 +12,9 @@ pub(crate) mod calls;
 pub(crate) mod check;
 pub mod conceal;
 pub(crate) mod for_people;
+pub mod masking;
 mod new_call;
+pub(crate) mod objection;
 pub mod receipts;
 mod repeats;
 pub(crate) mod required;
@@ -176,12 +178,12 @@ pub(super) fn rules_changed(store: &mut dyn Store, org: &str, process: &str, old
 pub(crate) fn forget_run(store: &mut dyn Store, run: RunId) -> Result<(), Fatal> {
     let has_plan = store.get(&Key::Plan { run }.encode())?.is_some();
     let of_plan = [Tag::Plan, Tag::Action, Tag::ActionNumber, Tag::PastCalls].into_iter().filter(|_| has_plan);
-    for tag in of_plan.chain([Tag::ToolCalls]) {
+    for tag in of_plan.chain([Tag::CallSecrets, Tag::ToolCalls]) {
         for (key, _) in store.scan(range(tag.prefix().run(run), None), false, usize::MAX)? {
             store.delete(key);
         }
     }
-    for key in [Key::CallBytes { run }, Key::Waivers { run }].map(|key| key.encode()) {
+    for key in [Key::CallBytes { run }, Key::Waivers { run }, Key::ActionContext { run }].map(|key| key.encode()) {
         if store.get(&key)?.is_some() {
             store.delete(key);
         }

@@ -44,6 +44,9 @@ pub(crate) fn name(event: &ToolEvent) -> EventName {
         ToolEvent::Shown(_) => EventName::CallsShown,
         ToolEvent::Skipped { .. } => EventName::ActionSkipped,
         ToolEvent::MadeByHand { .. } => EventName::CallMadeByHand,
+        ToolEvent::Amended(_) => EventName::ActionsAmended,
+        ToolEvent::Described { .. } => EventName::ToolDescribed,
+        ToolEvent::Explained { .. } => EventName::RefusalExplained,
     }
 }
 
@@ -82,6 +85,15 @@ pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
         ToolEvent::Skipped { action, tool, note } => {
             fields.set("action", u64::from(*action)).set("tool", tool.as_str()).set("note", note.as_str());
         }
+        ToolEvent::Amended(amendment) => amendment.add_to(fields),
+        ToolEvent::Described { tool, definition } => {
+            fields.set("tool", tool.as_str()).set("definition", definition.clone());
+        }
+        ToolEvent::Explained { objection } => {
+            for (name, value) in objection.iter() {
+                fields.set(name, value.clone());
+            }
+        }
         ToolEvent::Shown(shown) => {
             let rules = |tools: &BTreeMap<String, ToolRule>| {
                 object(&tools.iter().map(|(tool, rule)| (tool, rule.to_json())).collect())
@@ -105,7 +117,7 @@ pub(crate) fn add_rule(fields: &mut Object, rule: Option<&Object>) {
     }
 }
 
-fn numbers(numbers: &[u32]) -> Vec<Value> {
+pub(crate) fn numbers(numbers: &[u32]) -> Vec<Value> {
     numbers.iter().map(|number| u64::from(*number).into()).collect()
 }
 
@@ -226,7 +238,7 @@ fn tools_of_step(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<O
     let only = own.map(|tools| tools.iter().map(|(tool, rule)| (tool, rule.to_json())).collect());
     let mut fields = Object::new();
     fields.set("only", only.as_ref().map(object)).set("writes", object(&writes));
-    if let Some(actions) = actions::view::of_claim(facts, rules, position)? {
+    if let Some(actions) = actions::in_claim::of_claim(facts, rules, position)? {
         fields.set("actions", actions);
     }
     Ok(Some(fields))

@@ -105,6 +105,8 @@ async fn the_document_describes_every_route() {
         "/admin/v1/unsettled-calls",
         "/admin/v1/work",
         "/admin/v1/work/reassign",
+        "/admin/v1/work/{item}/approve-some",
+        "/admin/v1/work/{item}/correct",
         "/admin/v1/work/{item}/made-by-hand",
         "/admin/v1/work/{item}/release",
         "/admin/v1/work/{item}/skip-action",

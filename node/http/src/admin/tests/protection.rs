@@ -179,6 +179,22 @@ async fn a_ci_key_publishes_new_texts_but_no_way_around() {
 }
 
 #[tokio::test]
+async fn the_bindings_in_the_draft_of_a_ci_key_need_a_person_who_has_seen_them() {
+    let file = FILE.replace("protected: true", "");
+    let server = bound(&file).await;
+    let key = create(&server, &json!({ "publishes": ["p"] })).await;
+    for (bindings, status) in [(file.clone(), 200), (file.replace("100", "9000"), 403)] {
+        assert_eq!(server.send(Some(&key), "PUT", "/admin/v1/drafts/p", body(SOURCE, &bindings)).await.0, 200);
+        assert_eq!(server.send(Some(&key), "POST", "/admin/v1/processes/p/publish", "{}").await.0, status);
+    }
+    assert_eq!(server.error("POST", "/processes/p/publish", "{}").await.0, "conflict");
+    let hash = server.ok("GET", "/drafts/p", "").await["bindings"]["hash"].take();
+    server.ok("POST", "/processes/p/publish", json!({ "hash": hash }).to_string()).await;
+    assert!(server.ok("GET", BINDINGS, "").await.to_string().contains("9000"));
+    assert_eq!(notices(&server), 1);
+}
+
+#[tokio::test]
 async fn the_key_of_a_scanner_only_starts_runs() {
     let server = bound(&FILE.replace("agent:bank", "agent:key:bot")).await;
     let key = create(&server, &json!({ "starts": ["p"] })).await;

@@ -1,21 +1,19 @@
-//! The parts of a rule that point into the arguments of a call: its conditions, and `show`.
+//! The conditions of a rule, which point into the arguments of a call.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use agentprocess::FieldType;
 use agentprocess::json::Value;
-use quorate_proto::actions::Show;
 use quorate_proto::checks::{Check, Checks};
 use quorate_proto::condition::{Comparison, Relation, split_path};
 use quorate_proto::currency;
 use quorate_proto::money::{AmountRule, by_currency_json};
 
-use super::amount::{check_currency, needs_currency};
+use super::amount::needs_currency;
 use super::steps::Graph;
 use crate::bindings::condition::{NO_VALUE_FITS, PATHS_MAX, checked_values, doubt, excludes};
 use crate::bindings::inbound::is_pointer;
 use crate::bindings::reader::{Node, Reader};
-use crate::bindings::titles::TITLE_CHARS_MAX;
 use crate::bindings::tools::ENTRIES_MAX;
 
 const POINTER_BYTES_MAX: usize = 256;
@@ -122,7 +120,7 @@ impl Reader<'_> {
         check.from_text = false;
     }
 
-    pub(super) fn ignore_case(&mut self, node: &Node<'_>) -> BTreeSet<String> {
+    pub(super) fn pointers(&mut self, node: &Node<'_>) -> BTreeSet<String> {
         self.set(node, ENTRIES_MAX, |reader, item| {
             let pointer = reader.text(item)?;
             reader.pointer_to_argument(item, &pointer);
@@ -175,32 +173,6 @@ impl Reader<'_> {
         if schema.optional {
             self.warn(&node, "this field is optional; in a run without it, no call passes this comparison".to_owned());
         }
-    }
-
-    pub(super) fn show(&mut self, node: &Node<'_>, amount: Option<&AmountRule>) -> BTreeMap<String, Show> {
-        let mut all = BTreeMap::new();
-        for (pointer, entry) in self.entries(node, ENTRIES_MAX) {
-            self.pointer_to_argument(&entry, pointer);
-            self.has_only(&entry, &["title", "currency", "minor_units"]);
-            if amount.is_some_and(|amount| amount.at == pointer) && (entry.has("currency") || entry.has("minor_units"))
-            {
-                self.issue(
-                    &entry,
-                    "amount already has the currency and the unit; keep only a title, such as { title: Refund }",
-                );
-                continue;
-            }
-            let place = entry.get("currency");
-            let currency = self.text(&place);
-            self.accept(&place, currency.as_ref().map_or(Ok(()), |currency| check_currency(currency, pointer)));
-            let minor_units = self.flag(&entry.get("minor_units")).unwrap_or_default();
-            if minor_units {
-                self.required(&entry, "currency", "a currency, which says how many minor units make one unit");
-            }
-            let title = self.label(&entry.get("title"), TITLE_CHARS_MAX);
-            all.insert(pointer.to_owned(), Show { title, currency, minor_units });
-        }
-        all
     }
 }
 

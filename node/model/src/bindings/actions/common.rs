@@ -26,6 +26,8 @@ pub fn common(own: &ActionRule, limit: &ActionRule) -> Option<ActionRule> {
         require,
         reads_if,
         show: _,
+        headline: _,
+        correctable,
         receipt,
         limits,
         valid_for,
@@ -52,6 +54,8 @@ pub fn common(own: &ActionRule, limit: &ActionRule) -> Option<ActionRule> {
         require: joined(&own.require, require, implies)?,
         reads_if: joined_unless_empty(&own.reads_if, reads_if, implies),
         show: common_show(own, limit),
+        headline: own.headline.clone(),
+        correctable: &own.correctable & correctable,
         receipt: own.receipt && *receipt,
         limits: common_limits(&own.limits, limits)?,
         valid_for: own.valid_for.into_iter().chain(*valid_for).min(),
@@ -100,7 +104,7 @@ pub(super) fn have_same_amounts(own: &ActionRule, limit: &ActionRule) -> bool {
     own.amount == limit.amount && judged_currencies(limit).all(agrees)
 }
 
-/// Titles stay as they are.
+/// Titles and views stay as they are.
 fn common_show(own: &ActionRule, limit: &ActionRule) -> BTreeMap<String, Show> {
     let mut all = own.show.clone();
     for (pointer, show) in judged_currencies(limit).filter(|(pointer, _)| own.amount_at(pointer).is_none()) {

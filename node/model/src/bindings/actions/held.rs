@@ -13,7 +13,7 @@ const PROPOSE: &str = "propose";
 const MAKE: &str = "make";
 
 /// The gateway chooses the routes of such a process, and finishes its making step.
-pub(super) fn holds_calls(process: &Process) -> bool {
+pub fn holds_calls(process: &Process) -> bool {
     let has_input = |name: &str| process.inputs.declared.iter().any(|field| field.name == name);
     [PROPOSE, MAKE].iter().all(|step| process.step_index(step).is_some()) && has_input("tool") && has_input("digest")
 }

@@ -10,6 +10,7 @@ pub(super) mod order;
 mod plain_numbers;
 mod proof;
 pub(super) mod sentences;
+mod showing;
 mod steps;
 pub(super) mod thresholds;
 mod tiers;
@@ -25,14 +26,14 @@ use quorate_proto::tools::{BoundAction, EffectRule, ToolRule, ToolRules};
 use quorate_statemachine::gates::cost::STEPS_MAX;
 
 use self::checks::{Purpose, Scope};
-use self::held::holds_calls;
+pub use self::held::holds_calls;
 use self::steps::Graph;
 pub(super) use self::steps::can_avoid;
 use super::reader::{Node, Reader};
 use super::tools::{TOOL_NAME, TOOLS_MAX, is_tool};
 use super::write::section;
 
-const FIELDS: [&str; 21] = [
+const FIELDS: [&str; 23] = [
     "amount",
     "approvals",
     "same_approver",
@@ -44,6 +45,8 @@ const FIELDS: [&str; 21] = [
     "require",
     "reads_if",
     "show",
+    "headline",
+    "correctable",
     "limits",
     "valid_for",
     "calls",
@@ -113,8 +116,8 @@ impl Reader<'_> {
         let steps = self.action_steps(node, graph);
         let proposed_in = steps.as_ref().map(|steps| steps.proposed_in.clone()).unwrap_or_default();
         let amount = self.amount(&node.get("amount"));
-        let show = self.show(&node.get("show"), amount.as_ref());
         let scope = Scope { proposers: &proposed_in, graph, amount: amount.as_ref() };
+        let show = self.show(&node.get("show"), &scope);
         let tiers = self.tiers(node, steps.as_ref().map_or(&[], |steps| &steps.approvals), &scope);
         let same_approver = self.same_approver(&node.get("same_approver"), &tiers);
         let mut tiers = tiers.into_iter();
@@ -124,10 +127,12 @@ impl Reader<'_> {
             same_approver,
             require: self.checks(&node.get("require"), Purpose::Requirement, &scope),
             reads_if: self.checks(&node.get("reads_if"), Purpose::Reading, &scope),
-            ignore_case: self.ignore_case(&node.get("ignore_case")),
+            ignore_case: self.pointers(&node.get("ignore_case")),
             limits: self.limits(&node.get("limits"), &show, amount.as_ref()),
             amount,
             show,
+            headline: self.headline(&node.get("headline")),
+            correctable: self.pointers(&node.get("correctable")),
             receipt: self.flag(&node.get("receipt")).unwrap_or_default(),
             valid_for: self.period(&node.get("valid_for")),
             final_errors: self.flag(&node.get("final_errors")).unwrap_or_default(),
@@ -135,6 +140,7 @@ impl Reader<'_> {
             proposed_in,
         };
         self.warn_of_misspelt_values(&node.get("limits"), &action);
+        self.check_showing(node, &action);
         let effect = self.effect(node);
         let required = effect.required || !node.has("required");
         let announce = effect.announce || !node.has("announce");

@@ -1,9 +1,10 @@
 //! The order of the rules for actions. [`crate::bindings::tools::restrict`] compares what they share with other rules for tools.
 
-use quorate_proto::actions::ActionRule;
+use quorate_proto::actions::{ActionRule, Show};
 use quorate_proto::condition::Condition;
 use quorate_proto::controls::{Controls, Gates, Need};
 use quorate_proto::limits::{AllowedBy, Limit};
+use quorate_proto::showing::ValueKind;
 use quorate_proto::tools::{BoundAction, ToolRule, ToolRules};
 
 pub use super::common::common;
@@ -56,7 +57,7 @@ fn report_rule(tool: &str, action: &ActionRule, old: &ActionRule, both: Option<&
     weaker.report(action.has_own_route && !old.has_own_route, &line("calls of other tools go around its approval"));
     let has_other_steps = action.proposed_in != old.proposed_in || !has_tiers_of(action, old);
     weaker.report(has_other_steps, &line("other steps propose or approve its calls"));
-    weaker.report(action.show != old.show, &line("approvers read other titles or amounts"));
+    report_showing(tool, action, old, weaker);
     let has_other_amounts = !have_same_amounts(action, old);
     weaker.report(has_other_amounts, &line("the amount, its currency or its unit is read in another way"));
     let has_other_case = !have_same_case(action, old);
@@ -76,6 +77,31 @@ fn report_rule(tool: &str, action: &ActionRule, old: &ActionRule, both: Option<&
     weaker.report(both.same_approver != action.same_approver, &line("one person can give several approvals"));
     weaker.report(Some(&both.limits) != limits.as_ref(), &line("a further approval exempts calls from a limit"));
     weaker.report(both.reads_if != action.reads_if, &line("more calls count as reading, and need no approval"));
+}
+
+/// Each change of what approvers read could mislead them, in both directions.
+fn report_showing(tool: &str, action: &ActionRule, old: &ActionRule, weaker: &mut Weaker) {
+    let line = |text: &str| format!("actions.{tool}: {text}");
+    let mut has_other_titles = false;
+    for pointer in action.show.keys().chain(old.show.keys().filter(|pointer| !action.show.contains_key(*pointer))) {
+        let [new, old] = [action, old].map(|rule| rule.show.get(pointer).cloned().unwrap_or_default());
+        let Show { title, currency, minor_units, kind, name } = new;
+        has_other_titles |= title != old.title || currency != old.currency || minor_units != old.minor_units;
+        let change = if kind == Some(ValueKind::Secret) {
+            format!("approvers no longer see {pointer}")
+        } else if old.kind == Some(ValueKind::Secret) {
+            format!("{pointer} is no longer a secret")
+        } else {
+            format!("approvers see {pointer} in another way")
+        };
+        weaker.report(kind != old.kind, &line(&change));
+        weaker.report(name != old.name, &line(&format!("approvers can read another name for {pointer}")));
+    }
+    weaker.report(has_other_titles, &line("approvers read other titles or amounts"));
+    weaker.report(action.headline != old.headline, &line("approvers read another headline"));
+    for pointer in action.correctable.difference(&old.correctable) {
+        weaker.report(true, &line(&format!("an approver can change {pointer}")));
+    }
 }
 
 fn without_people(limits: &Limits) -> Limits {

@@ -7,8 +7,8 @@ use quorate_proto::money::by_currency;
 use quorate_proto::tiers::Tier;
 use quorate_proto::tools::{BoundAction, ToolRules};
 
-use super::limit_sentences;
 use super::unit::{Unit, only_currency};
+use super::{limit_sentences, showing};
 use crate::bindings::tools::option_sentences;
 use crate::sentence::{exactly, list};
 use crate::view::money;
@@ -26,8 +26,7 @@ fn constant(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
 /// Such as “the sum of Refund is above €100.00”. `summed` has the relations that judge a sum.
 fn comparison(rule: &ActionRule, check: &Check, summed: &[Relation], format: AnyFormat<'_>) -> String {
     let Check { pointer, relation, operand, from_text: _ } = check;
-    let title = rule.show.get(pointer).and_then(|show| show.title.as_deref());
-    let name = title.unwrap_or_else(|| pointer.trim_start_matches('/'));
+    let name = showing::argument_name(rule, pointer);
     let titles = format.titles();
     let value = match check.path().and_then(split_path) {
         Some((None, field)) => format!("the run's {}", titles.field(field)),
@@ -60,11 +59,16 @@ fn other_currency(rule: &ActionRule, tier: &Tier) -> Option<String> {
 
 fn need(rule: &ActionRule, tier: &Tier, format: AnyFormat<'_>) -> String {
     let approval = format.titles().step(&tier.approval);
-    if !tier.has_threshold() {
-        return format!("They always need {approval}.");
+    match threshold(rule, tier, format) {
+        Some(reasons) => format!("They need {approval} if {reasons}."),
+        None => format!("They always need {approval}."),
     }
+}
+
+/// When calls need the approval, to follow “if”. `None` if they always do.
+pub fn threshold(rule: &ActionRule, tier: &Tier, format: AnyFormat<'_>) -> Option<String> {
     let reasons = tier.needed_if.0.iter().map(|check| reason(rule, check, format)).chain(other_currency(rule, tier));
-    format!("They need {approval} if {}.", reasons.collect::<Vec<_>>().join(", or if "))
+    tier.has_threshold().then(|| reasons.collect::<Vec<_>>().join(", or if "))
 }
 
 pub(super) fn reason(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
@@ -96,6 +100,8 @@ fn lines(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: A
         require,
         reads_if,
         show: _,
+        headline: _,
+        correctable: _,
         receipt,
         limits,
         valid_for,
@@ -124,5 +130,5 @@ fn lines(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: A
     ];
     let limits = limits.values().map(|limit| limit_sentences::sentence(action, limit, format));
     let others = parts.into_iter().flatten().chain(limits).chain(option_sentences(rule, format));
-    [steps].into_iter().chain(needs).chain(others).collect()
+    [steps].into_iter().chain(needs).chain(others).chain(showing::sentences(action, format)).collect()
 }

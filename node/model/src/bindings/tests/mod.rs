@@ -6,6 +6,8 @@ mod money;
 mod money_order;
 mod order;
 mod play;
+mod showing;
+mod writing_tools;
 
 use agentprocess::Document;
 use proptest::prelude::*;
@@ -60,7 +62,7 @@ fn payment(file: &str) -> Result<(BindingsFile, String), String> {
 
 /// A part of the example, what replaces it, the issue, and whether the JSON Schema finds it, too.
 #[rustfmt::skip]
-const MISTAKES: [(&str, &str, &str, bool); 58] = [
+const MISTAKES: [(&str, &str, &str, bool); 67] = [
     ("four_eyes:", "four-eyes:", "four-eyes: there is no field four-eyes; did you mean four_eyes?", true),
     ("{ approver:", "{ aprover:", "line 1: roles.aprover: the process has no role", false),
     ("g_ops", "unknown", "line 2: escalations: not in the settings", false),
@@ -109,6 +111,15 @@ const MISTAKES: [(&str, &str, &str, bool); 58] = [
     ("path: inputs.invoice", "path: invoice", "equals.path: must be inputs.FIELD or", true),
     ("currency: EUR", "currency: €", "currency: must be a code in capitals", true),
     ("currency: EUR, ", "", "currency: missing", true),
+    ("{/cents}", "{cents}", "headline: each pair of braces must hold a pointer", true),
+    ("{/cents}", "{/lines/*/sum}", "headline: /lines/*/sum stands for several values", true),
+    ("{/cents}", "{/a}{/b}{/c}{/d}{/e}", "headline: can name at most 5 arguments", true),
+    ("[/cents]", "[cents]", "correctable[0]: must be a JSON pointer", true),
+    ("[/cents]", "true", "correctable: must be a list", true),
+    ("kind: time", "kind: tme", "show./due.kind: there is no kind tme; did you mean time?", true),
+    ("from: erp/find", "from: find", "name.from: must be SERVER/TOOL", true),
+    (", text: name", "", "name.text: missing", true),
+    ("text: name", "text: /name", "name.text: must be the name of a field", true),
     ("[first_ok]", "[check]", "approvers_of: the process has no approval check", false),
     ("needs: first_ok", "needs: check", "gates.paid[0].needs: the process has no approval check", false),
     ("- needs: first_ok", "- first_ok", "gates.paid[0]: must be a mapping", true),

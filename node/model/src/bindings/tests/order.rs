@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
-use super::play::{accepted_moves, possible_payments};
+use super::play::{accepted_moves, possible_corrections, possible_payments};
 use super::*;
 
 const TEMPLATE: &str = "{ access: { STARTERS OWNERS READERS AGENTS }, EYES GATES EVENTS TOOLS PROTECTION LISTS }";
@@ -199,6 +199,22 @@ fn actions_that_allow_a_further_payment_are_weaker_and_a_restore_allows_none() {
     assert!(all.iter().map(|(possible, _)| possible).collect::<BTreeSet<_>>().len() > 12, "the rules must matter");
 }
 
+#[test]
+fn actions_that_allow_a_further_correction_are_weaker_and_a_restore_allows_none() {
+    let lists = ["", "/amount", "/to", "/amount, /to", "/lines/*/sum", "/lines/0/sum, /to"];
+    let checks = ["", "require: { /amount: { at_least: 10 } }"];
+    let rules = lists.into_iter().flat_map(|list| checks.map(|check| format!("correctable: [{list}], {check}")));
+    let files = rules.map(|rule| payment(&action(&rule)).unwrap().0);
+    let all: Vec<_> = files.map(|file| (possible_corrections(&file.bindings.rules), file)).collect();
+    for ((before, old), (after, new)) in all.iter().flat_map(|old| all.iter().map(move |new| (old, new))) {
+        let change = new.changes_since(old);
+        assert!(after.is_subset(before) || !weaker_rules(old, new).is_empty(), "not weaker: {change:?}");
+        let (both, _) = stricter(&old.bindings, &new.bindings, 1);
+        assert!(possible_corrections(&both.rules).is_subset(&(before & after)), "restored before {change:?}");
+    }
+    assert_eq!(all.iter().map(|(possible, _)| possible).collect::<BTreeSet<_>>().len(), lists.len());
+}
+
 /// The oracle cannot see rules that workers and nodes apply, and it accepts an order that reports each change.
 #[test]
 fn only_the_looser_direction_of_a_change_is_weaker() {
@@ -252,6 +268,11 @@ fn only_the_looser_direction_of_a_change_is_weaker() {
         (action(""), action("calls: 1"), false, true),
         (action(""), action("key_argument: key"), true, true),
         (action(""), action("show: { /a: { title: Fee } }"), true, true),
+        (action(""), action("show: { /a: { kind: secret } }"), true, true),
+        (action("show: { /a: { kind: time } }"), action("show: { /a: { kind: time_ms } }"), true, true),
+        (action(""), action("show: { /a: { name: { from: inputs, id: id, text: name } } }"), true, true),
+        (action(""), action("headline: Only look"), true, true),
+        (action("correctable: [/a, /b]"), action("correctable: [/a]"), false, true),
         (receipt(""), receipt("tool: a/b"), false, true),
         (receipt("tool: a/c"), receipt("tool: a/b"), true, true),
         (webhook(""), webhook("test_deliveries: live"), true, true),

@@ -56,6 +56,8 @@ pub enum Move {
     Submit(Option<&'static str>),
     Approve,
     ApproveSeveral,
+    /// Sets the argument of the first action at this pointer to 7.
+    Correct(&'static str),
     TakeOver,
     /// With the tool and its arguments.
     Call(&'static str, &'static str),
@@ -135,6 +137,12 @@ impl Game {
             }
             Move::Approve => self.decide(Decision::Approved { note: None })?,
             Move::ApproveSeveral => self.decide(Decision::ApprovedAmong { count: 2 })?,
+            Move::Correct(pointer) => self.decide(Decision::Corrected {
+                action: 1,
+                pointer: pointer.to_owned(),
+                value: "7".to_owned(),
+                note: reason,
+            })?,
             Move::TakeOver => {
                 let item = self.item()?.id.parse().ok()?;
                 Action::Reassign(Box::new(Reassign {
@@ -313,4 +321,14 @@ pub fn possible_payments(rules: &RunRules) -> BTreeSet<String> {
         }
     }
     possible
+}
+
+/// The arguments that an approver can correct. Without a proposal, there are none.
+pub fn possible_corrections(rules: &RunRules) -> BTreeSet<&'static str> {
+    use Move::{Claim, Correct, Propose, Start, Submit};
+    let mut game = Game::new(rules);
+    let call = Propose(r#"{"amount":500,"to":"DE","lines":[{"sum":1},{"sum":2}]}"#);
+    game.accepts(&[("mira", Start), ("bot1", Claim("sort")), ("bot1", call), ("bot1", Submit(Some("first")))]);
+    let pointers = ["/amount", "/to", "/lines/0/sum", "/lines/1/sum"].into_iter();
+    pointers.filter(|pointer| game.clone().accepts(&[("fin", Correct(pointer))])).collect()
 }

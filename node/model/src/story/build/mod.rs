@@ -1,5 +1,6 @@
 //! Gives each event of a journal its place in the story.
 
+mod amendments;
 mod tool_calls;
 
 use std::collections::BTreeMap;
@@ -7,6 +8,7 @@ use std::collections::BTreeMap;
 use agentprocess::time::Timestamp;
 use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
 
+use self::amendments::is_amendment;
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
 use super::calls::StepCalls;
 use super::{Act, Actor, Entry, Fact, Wording};
@@ -21,6 +23,7 @@ const ONE_OF_SEVERAL: &str = "One of several";
 const POSSIBLY_TWICE: &str = "Possibly done twice";
 pub(super) const READ: &str = "Read";
 pub(super) const REFUSED_CALL: &str = "Refused call";
+pub(super) const ATTEMPTED: &str = "Attempted";
 pub(super) const REPEATED_CALL: &str = "Not made again";
 pub(super) const RECEIPT: &str = "Receipt issued";
 
@@ -209,7 +212,14 @@ impl Builder<'_> {
                 });
             }
             EventKind::Completed(record) => self.complete(change, event, record),
-            EventKind::Rewound { steps } => steps.iter().for_each(|step| self.supersede(step)),
+            EventKind::Rewound { steps } => {
+                for step in steps {
+                    self.supersede(step);
+                }
+                if is_amendment(change) {
+                    self.void_approvals(steps);
+                }
+            }
             EventKind::Reassigned { from, to, reason } => self.add_move(change, event, (from, to), reason),
             EventKind::EventHeld { name, data } => {
                 self.push(change, event, Act::EventSent(name.clone()), &change.by).values(data);
@@ -249,13 +259,16 @@ impl Builder<'_> {
             EventKind::CallBegun(call) => self.add_call(change, step, call),
             EventKind::CallEnded(call) => self.end_call(change, event, call),
             EventKind::ToolRead(call) => self.open_try(change, step).add_read(call),
-            EventKind::CallRefused(call) => self.open_try(change, step).add_refusal(call),
+            EventKind::CallRefused(call) => self.add_refusal(change, step, call),
             EventKind::CallRepeated(call) => self.repeat_call(change, step, call),
             EventKind::CallSettled(call) => self.settle_call(change, event, call),
             EventKind::CallOmitted { tool } => self.omit_call(step, tool),
             EventKind::ReceiptIssued { expires } => self.add_receipt(change, step, expires),
             EventKind::CallFreed(call) => self.free_call(change, event, call),
-            EventKind::ActionProposed(call) => self.open_try(change, step).add_proposal(call),
+            EventKind::ActionProposed(call) if !is_amendment(change) => {
+                self.open_try(change, step).add_proposal(call, wording.time);
+            }
+            EventKind::ActionsAmended { amendment, replaced } => self.amend(change, event, amendment, replaced),
             EventKind::ActionSkipped(call) => self.skip_action(change, event, call),
             EventKind::ActionsWithdrawn { actions } => {
                 self.open_try(change, step).entry.line(WITHDRAWN, actions::numbers(actions));
@@ -279,6 +292,10 @@ impl Builder<'_> {
             // The events around these tell all about them.
             EventKind::Passed
             | EventKind::Answered { awaits_second_person: false, .. }
+            | EventKind::ActionProposed(_)
+            | EventKind::ApprovalsVoided
+            | EventKind::ToolDescribed
+            | EventKind::RefusalExplained(_)
             | EventKind::Joined
             | EventKind::CheckStarted
             | EventKind::CheckEnded

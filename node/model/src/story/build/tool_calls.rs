@@ -6,11 +6,12 @@ use agentprocess::json::Value;
 use quorate_proto::call_state::{CallNews, CallState};
 use quorate_proto::tools::CallOutcome;
 
-use super::{Builder, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL, Try};
+use super::{ATTEMPTED, Builder, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL, Try};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
 use crate::story::{Act, Fact, actions};
-use crate::view::{Change, Event, ToolCall};
+use crate::view::shown::AnyFormat;
+use crate::view::{Change, Event, EventKind, ToolCall};
 
 const NO_OUTCOME: &str = " → unknown";
 
@@ -19,12 +20,8 @@ impl Try {
         self.entry.line(READ, format!("{call} → {}", call.outcome_text(false)));
     }
 
-    pub(super) fn add_refusal(&mut self, call: &ToolCall) {
-        self.entry.facts.push(Fact::Warning { label: REFUSED_CALL, text: format!("{call}. {}", call.reason) });
-    }
-
-    pub(super) fn add_proposal(&mut self, call: &ToolCall) {
-        self.actions.propose(&mut self.entry, call);
+    pub(super) fn add_proposal(&mut self, call: &ToolCall, format: AnyFormat<'_>) {
+        self.actions.propose(&mut self.entry, call, format);
     }
 
     /// Returns false if the try has no line for this call.
@@ -47,6 +44,21 @@ impl Try {
 impl Builder<'_> {
     fn calls_of(&mut self, step: &str) -> &mut StepCalls {
         self.calls.entry(step.to_owned()).or_default()
+    }
+
+    /// A record from before feature level 6 has only the message that the agent got.
+    pub(super) fn add_refusal(&mut self, change: &Change, step: &str, call: &ToolCall) {
+        let explained = change.events.iter().find_map(|event| {
+            let EventKind::RefusalExplained(objection) = &event.kind else { return None };
+            Some(call.refusal_text(objection, self.wording.time))
+        });
+        let entry = &mut self.open_try(change, step).entry;
+        if let Some(text) = explained {
+            entry.facts.push(Fact::Warning { label: REFUSED_CALL, text });
+            entry.line(ATTEMPTED, call.to_string());
+        } else {
+            entry.facts.push(Fact::Warning { label: REFUSED_CALL, text: format!("{call}. {}", call.reason) });
+        }
     }
 
     pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &ToolCall) {

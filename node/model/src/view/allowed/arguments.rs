@@ -1,9 +1,9 @@
 //! Gives each value in the arguments of a call its own row, and adds up the amounts.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
+use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::Value;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
 use quorate_proto::actions::Reference;
 use quorate_proto::amount::Amount;
 use quorate_proto::checks::values_at;
@@ -11,7 +11,11 @@ use quorate_proto::condition::split_path;
 use quorate_proto::currency::is_code;
 use quorate_proto::money::{AmountRule, Doubt, Money};
 
-use super::{Call, Sums, is_long};
+use super::diff::Differ;
+use super::kinds::Hint;
+use super::place::{self, Part, Place, Rule, name, pointer, quoted_unless_plain};
+use super::row::{Declared, HIDDEN};
+use super::{Argument, Call, Input, Name, Sums, View, is_long, joined, kinds};
 use crate::sentence::is_label;
 use crate::view::actions::Action;
 use crate::view::money;
@@ -22,45 +26,26 @@ use crate::view::visible::{visible, visible_lines};
 /// A call that does not fit gets one row with its JSON.
 pub(super) const ROOM: usize = 8 << 20;
 const MARKUP_BYTES: usize = 100;
+/// Of a line of code, or the like.
+const ELEMENT_BYTES: usize = 30;
 
-/// One text, number, boolean, null or reference, or an empty list or object.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Argument {
-    /// Such as `/lines/0/amount`.
-    pub pointer: String,
-    /// Such as `lines[0].amount`.
-    pub name: String,
-    /// Show it beside the name, never in its place.
-    pub title: Option<String>,
-    /// Only a text has quotation marks. It can have line feeds.
-    pub value: String,
-    pub is_amount: bool,
-    /// What the tool gets, if `value` is an amount with other digits or from a text.
-    pub sent_as: Option<String>,
-    /// The value before a rework, if it was another.
-    pub before: Option<String>,
+/// What all calls of one view may cost, and the work that they share.
+#[derive(Default)]
+pub(super) struct Budget {
+    /// See [`ROOM`].
+    pub(super) room: usize,
+    pub(super) differ: Differ,
+    /// Rows without their values, by the name of the argument. Consecutive actions with the same rule share them.
+    pub(super) blank_rows: BTreeMap<String, (Argument, Hint)>,
 }
 
 /// What gives values their titles and currencies.
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {
-    /// The `amount` and `show` of an action's rule.
-    Action(&'a Action),
+    /// The `amount` and `show` of an action's rule, and the input schema of its tool.
+    Action(&'a Action, Option<&'a Object>),
     /// The titles and units of run data. It has the path of each argument whose field has another name.
     Data(&'a BTreeMap<String, String>),
-}
-
-#[derive(Clone, Copy)]
-enum Part<'a> {
-    Key(&'a str),
-    Index(usize),
-}
-
-struct Rule<'a> {
-    pointer: &'a str,
-    parts: Vec<String>,
-    title: Option<&'a str>,
-    amount: Option<AmountRule>,
 }
 
 struct Walk<'a> {
@@ -68,6 +53,9 @@ struct Walk<'a> {
     root: &'a Value,
     source: Source<'a>,
     rules: Vec<Rule<'a>>,
+    secrets: BTreeSet<&'a String>,
+    correctable: BTreeSet<&'a String>,
+    budget: &'a mut Budget,
     format: AnyFormat<'a>,
     /// From the root to the present value.
     path: Vec<Part<'a>>,
@@ -76,38 +64,33 @@ struct Walk<'a> {
 }
 
 /// Sets the arguments and the sums of the call.
-pub(super) fn fill(call: &mut Call, root: &Value, source: Source<'_>, format: AnyFormat<'_>, bytes_left: &mut usize) {
+pub(super) fn fill(call: &mut Call, root: &Value, source: Source<'_>, format: AnyFormat<'_>, budget: &mut Budget) {
     call.sums = Sums::new(format.locale());
-    let mut rules = Vec::new();
-    if let Source::Action(action) = source {
-        for pointer in action.shown_pointers() {
-            let parts = pointer.split('/').skip(1).map(|part| part.replace("~1", "/").replace("~0", "~")).collect();
-            rules.push(Rule { pointer, parts, title: action.title(pointer), amount: action.amount_at(pointer) });
-        }
-    }
-    let mut walk = Walk { call: &mut *call, root, source, rules, format, path: Vec::new(), room: Some(*bytes_left) };
+    let action = if let Source::Action(action, _) = source { Some(action) } else { None };
+    let mut walk = Walk {
+        call: &mut *call,
+        root,
+        source,
+        rules: action.map(place::rules).unwrap_or_default(),
+        secrets: action.into_iter().flat_map(|action| &action.secrets).collect(),
+        correctable: action.into_iter().flat_map(|action| &action.correctable).collect(),
+        format,
+        path: Vec::new(),
+        room: Some(budget.room).filter(|room| *room > 0),
+        budget: &mut *budget,
+    };
     walk.visit(root);
     walk.note_missing();
     let left = walk.room;
-    *bytes_left = left.unwrap_or(0);
+    budget.room = left.unwrap_or(0);
     if left.is_none() {
-        let value = visible(&root.to_string());
-        call.arguments = vec![Argument { name: "All arguments".to_owned(), value, ..Argument::default() }];
+        let name = "All arguments".to_owned();
+        let value = call.exact.clone();
+        let is_folded = is_long(&value);
+        call.arguments = vec![Argument { label: name.clone(), name, value, is_folded, ..Argument::default() }];
     }
-}
-
-impl Rule<'_> {
-    /// Whether the pointer and the path agree as far as both go.
-    fn agrees(&self, path: &[Part<'_>]) -> bool {
-        self.parts.iter().zip(path).all(|(own, part)| match part {
-            Part::Key(key) => own == key && own != "*",
-            Part::Index(index) => own == "*" || own.parse::<usize>() == Ok(*index),
-        })
-    }
-
-    fn label(&self) -> String {
-        visible(self.title.unwrap_or(self.pointer.trim_start_matches('/')))
-    }
+    call.arguments.sort_by_key(Argument::is_block);
+    place::make_labels_unique(&mut call.arguments);
 }
 
 impl Call {
@@ -121,8 +104,9 @@ impl Call {
 }
 
 impl<'a> Walk<'a> {
-    fn visit(&mut self, value: &'a Value) {
-        let is_reference = matches!(self.source, Source::Action(_)) && Reference::of(value).is_some();
+    /// Returns whether the value has no parts.
+    fn visit(&mut self, value: &'a Value) -> bool {
+        let is_reference = matches!(self.source, Source::Action(..)) && Reference::of(value).is_some();
         let mut inner: Vec<(Part<'a>, &'a Value)> = match value {
             Value::Object(fields) if !is_reference => fields.iter().map(|(key, it)| (Part::Key(key), it)).collect(),
             Value::Array(items) => items.iter().enumerate().map(|(index, it)| (Part::Index(index), it)).collect(),
@@ -131,14 +115,36 @@ impl<'a> Walk<'a> {
         let money = self.add_to_sums(inner.is_empty());
         if inner.is_empty() && !self.path.is_empty() {
             self.add_row(value, money);
+            return true;
         }
         if value.as_object().is_some() {
             inner.sort_by_cached_key(|(part, value)| self.rank(*part, value));
         }
+        let first = self.call.arguments.len();
+        let mut own_rows = Vec::new();
         for (part, value) in inner {
             self.path.push(part);
-            self.visit(value);
+            let position = self.call.arguments.len();
+            own_rows.extend(self.visit(value).then_some(position));
             self.path.pop();
+        }
+        if self.room.is_some() && !own_rows.is_empty() {
+            self.join(value, first, &own_rows);
+        }
+        false
+    }
+
+    /// The rows from `first` on belong to this list or object. `own_rows` are those directly in it.
+    fn join(&mut self, value: &Value, first: usize, own_rows: &[usize]) {
+        let place = self.place();
+        let Some(items) = value.as_array() else {
+            let label = if place.label.is_empty() { "Changes".to_owned() } else { place.label };
+            return joined::edit(&mut self.call.arguments, own_rows, label, &mut self.budget.differ);
+        };
+        if let Some(view) = joined::list(&self.call.arguments[first..]).filter(|_| own_rows.len() == items.len()) {
+            let texts: Vec<_> = self.call.arguments.drain(first..).map(|row| row.value).collect();
+            let row = Argument { value: format!("[{}]", texts.join(", ")), view, ..self.row(value) };
+            self.call.arguments.push(Argument { is_folded: is_long(&texts.join("\n")), ..row });
         }
     }
 
@@ -147,7 +153,7 @@ impl<'a> Walk<'a> {
         self.path.push(part);
         let is_shown = self.rules.iter().any(|rule| rule.parts.len() >= self.path.len() && rule.agrees(&self.path));
         self.path.pop();
-        (!is_shown, value.as_array().is_some() || value.as_object().is_some() || value.as_str().is_some_and(is_long))
+        (!is_shown, value.as_array().is_some() || (value.as_object().is_some() && Reference::of(value).is_none()))
     }
 
     /// The name of the field of run data that has the present value.
@@ -211,21 +217,85 @@ impl<'a> Walk<'a> {
         above.filter(|rule| rule.title.is_some()).max_by_key(|rule| rule.parts.len())?.title.map(str::to_owned)
     }
 
+    fn place(&self) -> Place<'a> {
+        Place::of(&self.path, &self.rules, if let Source::Action(_, schema) = self.source { schema } else { None })
+    }
+
+    fn blank_row(&self) -> (Argument, Hint) {
+        let place = self.place();
+        let hint = Hint::of(&place);
+        let name = name(&self.path);
+        let title = self.title().filter(|title| !title.eq_ignore_ascii_case(&name)).as_deref().map(visible);
+        let label = title.clone().filter(|_| self.path.len() == 1).unwrap_or(place.label);
+        let pointer = visible(&pointer(&self.path));
+        (Argument { pointer, name, title, label, declared: place.declared, ..Argument::default() }, hint)
+    }
+
+    /// It lacks its text and its view.
+    fn row(&mut self, value: &Value) -> Argument {
+        let (mut row, hint) = match (self.source, &self.path[..]) {
+            (Source::Action(..), &[Part::Key(key)]) => self.budget.blank_rows.get(key).cloned().unwrap_or_else(|| {
+                let blank = self.blank_row();
+                self.budget.blank_rows.insert(key.to_owned(), blank.clone());
+                blank
+            }),
+            _ => self.blank_row(),
+        };
+        row.kind = hint.kind(value);
+        row.raw = Some(value.clone());
+        row
+    }
+
     fn add_row(&mut self, value: &Value, money: Option<Result<Money, Doubt>>) {
         let Some(room) = self.room else { return };
-        let (pointer, name) = (visible(&pointer(&self.path)), name(&self.path));
-        self.room = room.checked_sub(pointer.len() + name.len() + MARKUP_BYTES);
-        let title = self.title().filter(|title| !title.eq_ignore_ascii_case(&name)).as_deref().map(visible);
-        let mut row = Argument { pointer, name, title, value: self.text(value), ..Argument::default() };
-        if let (Some(Err(_)), Some(number)) = (&money, value.as_number()) {
-            number.as_str().clone_into(&mut row.value);
-        } else if let Some(Ok(money)) = money {
+        let mut row = self.row(value);
+        // The row's own pointer has marks such as `[U+202E]` for hidden characters.
+        let pointer = if row.pointer.contains('[') { pointer(&self.path) } else { row.pointer.clone() };
+        row.input = self.correctable.contains(&pointer).then(|| Input::plain(pointer.clone(), value));
+        if self.secrets.contains(&pointer) {
+            row = Argument { value: HIDDEN.to_owned(), view: View::Secret, raw: None, input: None, ..row };
+        } else if let Some(money) = money {
+            self.show_money(&mut row, value, money.ok());
+        } else if let Some(at) = kinds::time(row.kind, value) {
+            row.view = View::Time;
+            row.value = self.format.time(at);
+            row.sent_as = Some(visible(&value.to_string()));
+            if let Some(unit) =
+                kinds::time_unit(row.kind).filter(|_| value.as_str().and_then(Timestamp::parse).is_none())
+            {
+                row.input = row.input.map(|input| Input::time(input.pointer, at, unit));
+            }
+        } else {
+            row.value = self.text(value);
+            row.view = value.as_str().map(|text| kinds::view_of_text(row.kind, text)).unwrap_or_default();
+            if let Source::Action(action, _) = self.source {
+                row.named = action.names.get(&pointer).map(|name| Name::of(name, self.format));
+            }
+        }
+        row.is_folded = is_long(&row.value);
+        let names = row.pointer.len() + row.name.len() + row.label.len();
+        self.room = room.checked_sub(names + MARKUP_BYTES + row.view.elements() * ELEMENT_BYTES);
+        self.call.arguments.push(row);
+    }
+
+    /// `money` is `None` if the value is in doubt.
+    fn show_money(&self, row: &mut Argument, value: &Value, money: Option<Money>) {
+        row.declared = Declared::AsMoney;
+        if let Some(money) = money {
             let is_same = value.as_number().and_then(Amount::of) == Some(money.amount);
             row.sent_as = (!is_same).then(|| visible(&value.to_string()));
             row.is_amount = true;
+            row.view = View::Money;
             row.value = money::text(&money, self.format.locale());
+            let mut rules =
+                self.rules.iter().filter(|rule| rule.parts.len() == self.path.len() && rule.agrees(&self.path));
+            row.input = row.input.take().and_then(|input| {
+                let decimals = rules.find_map(|rule| rule.amount.as_ref())?.decimals_of(&money.currency)?;
+                Some(Input::money(input.pointer, &money, decimals, value.as_str().is_some()))
+            });
+        } else {
+            row.value = value.as_number().map_or_else(|| self.text(value), |number| number.as_str().to_owned());
         }
-        self.call.arguments.push(row);
     }
 
     fn text(&self, value: &Value) -> String {
@@ -251,30 +321,4 @@ impl<'a> Walk<'a> {
             },
         }
     }
-}
-
-fn pointer(path: &[Part<'_>]) -> String {
-    let part = |part: &Part<'_>| match part {
-        Part::Key(key) => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
-        Part::Index(index) => format!("/{index}"),
-    };
-    path.iter().map(part).collect()
-}
-
-fn name(path: &[Part<'_>]) -> String {
-    let mut name = String::new();
-    for part in path {
-        let dot = if name.is_empty() { "" } else { "." };
-        _ = match part {
-            Part::Key(key) => write!(name, "{dot}{}", quoted_unless_plain(key, "_-")),
-            Part::Index(index) => write!(name, "[{index}]"),
-        };
-    }
-    name
-}
-
-/// So that no name can pose as another, or as a name with its value.
-fn quoted_unless_plain(name: &str, marks: &str) -> String {
-    let is_plain = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || marks.contains(c));
-    if is_plain { name.to_owned() } else { visible(&Value::from(name).to_string()) }
 }

@@ -3,9 +3,19 @@
 //! Its texts are ready to show: amounts have their currency, and invisible characters their code. No argument is cut or left out.
 
 mod arguments;
+mod builder;
+mod correction;
+mod diff;
+mod headline;
+mod history;
+mod joined;
+mod kinds;
 mod limits;
+mod mail;
+mod place;
 mod reasons;
 mod rework;
+mod row;
 mod sums;
 #[cfg(test)]
 mod tests;
@@ -13,19 +23,22 @@ mod text;
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::Value;
-
 use super::Actions;
-use super::actions::{Action, BoundCall};
 use super::shown::AnyFormat;
-use super::visible::{visible, visible_lines};
-use arguments::{ROOM, Source};
+use builder::Builder;
 
-pub use arguments::Argument;
+pub use correction::{Corrected, Input, InputKind, corrected_value};
+pub use diff::{Change, Line, Span};
+pub use headline::{Headline, Phrase};
+pub use history::{headline_of, refusal_text, value_text};
 pub use limits::{Findings, Warning};
+pub use mail::{Link, Mail};
+pub use row::{Argument, Name, View, is_long};
 pub use sums::Sums;
-pub use text::is_long;
 
+pub const CANNOT_BE_UNDONE: &str = "Cannot be undone";
+/// Actions with more arguments do not share a table.
+const COLUMNS_MAX: usize = 5;
 /// A call that may be repeated more often has no useful sum.
 const SUMMED_REPEATS_MAX: u32 = 100;
 
@@ -37,6 +50,11 @@ pub struct Allowed {
     pub removed: Vec<Call>,
     /// The run's other actions that were begun.
     pub made: Vec<Call>,
+    pub left_out: Vec<Call>,
+    /// A sentence for each of the run's first refused calls.
+    pub attempts: Vec<String>,
+    /// A sentence for each time that a person has left out or corrected.
+    pub amendments: Vec<String>,
     pub sums: Sums,
     pub limits: Findings,
     /// Sentences about all calls.
@@ -63,6 +81,16 @@ pub struct Call {
     pub action: Option<u32>,
     /// `SERVER/TOOL`, or “Receipt”.
     pub tool: String,
+    /// Such as “Grant access”.
+    pub title: String,
+    pub description: Option<String>,
+    pub is_destructive: bool,
+    /// The owner's template of the headline.
+    template: Option<String>,
+    /// The actions whose results it uses.
+    pub needs: Vec<u32>,
+    /// The JSON of all arguments, with masked secrets. Two calls can have the same rows, but never the same JSON.
+    pub exact: String,
     /// The id of the step that makes it.
     pub step: String,
     /// See [`Action::state`].
@@ -82,17 +110,10 @@ pub struct Call {
     caveats: Vec<String>,
 }
 
-/// Makes the calls of one [`Allowed`].
-struct Builder<'a> {
-    format: AnyFormat<'a>,
-    /// See [`ROOM`].
-    room: usize,
-}
-
 impl Allowed {
     /// What an open approval allows, or what a question is about. `format` has the titles of the process.
     pub fn of(actions: &Actions, format: AnyFormat<'_>) -> Self {
-        let mut builder = Builder { format, room: ROOM };
+        let mut builder = Builder::new(actions, format);
         let subject = if actions.is_question { Subject::Question } else { Subject::Approval };
         let mut allowed =
             Self { too_large: actions.too_large, sums: Sums::new(format.locale()), subject, ..Self::default() };
@@ -110,7 +131,8 @@ impl Allowed {
             if actions.is_again && action.state == "open" {
                 call.tag = Some(if action.is_new { "New" } else { "As before" });
                 if let Some(old) = action.is_new.then(|| rework::take_replaced(action, &mut replaced)).flatten() {
-                    rework::compare(&mut call, builder.action(old));
+                    let old = builder.action(old);
+                    rework::compare(&mut call, old, &mut builder.budget.differ);
                 }
             }
             allowed.calls.push(call);
@@ -126,30 +148,38 @@ impl Allowed {
         let removed = replaced.into_iter().filter(|old| !rework::was_begun(old));
         allowed.removed = removed.map(|old| Call { tag: Some("Removed"), ..builder.action(old) }).collect();
         allowed.made = actions.made.iter().map(|action| builder.action(action)).collect();
+        allowed.attempts = history::attempts(actions, format);
         allowed.limits = Findings::of(actions, format);
         allowed.reasons =
             actions.reasons.iter().map(|it| (it.text.clone(), reasons::text(it, actions, format))).collect();
         if actions.actions.is_empty() && (actions.expects_actions || actions.is_again) {
             allowed.notes.push("No action is proposed.".to_owned());
         }
+        allowed.add_amendments(actions, &mut builder, format);
         allowed.add_general_notes(actions);
         allowed
     }
 
     /// The actions of a run or of a decided approval, each with its state. The sums leave out those that will not be made.
     pub fn of_run(actions: &Actions, format: AnyFormat<'_>) -> Self {
-        let mut builder = Builder { format, room: ROOM };
+        let mut builder = Builder::new(actions, format);
         let sums = Sums::new(format.locale());
         let mut allowed = Self { too_large: actions.too_large, sums, subject: Subject::Run, ..Self::default() };
         for action in &actions.actions {
             let call = Call { tag: Some(state_text(&action.state)), ..builder.action(action) };
-            if !matches!(action.state.as_str(), "skipped" | "not_made") {
+            if !matches!(action.state.as_str(), "skipped" | "not_made" | "left_out") {
                 allowed.sums.add(&call.sums);
             }
             allowed.calls.push(call);
         }
+        allowed.add_amendments(actions, &mut builder, format);
         allowed.add_general_notes(actions);
         allowed
+    }
+
+    fn add_amendments(&mut self, actions: &Actions, builder: &mut Builder<'_>, format: AnyFormat<'_>) {
+        self.left_out = actions.left_out.iter().map(|action| builder.action(action)).collect();
+        self.amendments = actions.amendments.iter().map(|it| history::amendment(it, actions, format)).collect();
     }
 
     fn add_general_notes(&mut self, actions: &Actions) {
@@ -175,7 +205,40 @@ impl Allowed {
 
     /// Whether there is nothing to show, as in a process without rules for calls.
     pub fn is_empty(&self) -> bool {
-        self.calls.is_empty() && self.notes.is_empty()
+        self.calls.is_empty() && self.notes.is_empty() && self.left_out.is_empty()
+    }
+
+    /// Whether a call that is still to be made cannot be undone, according to its tool.
+    pub fn is_destructive(&self) -> bool {
+        self.calls.iter().any(|call| call.is_destructive && !call.is_finished())
+    }
+
+    pub fn has_folded_value(&self) -> bool {
+        self.rows().any(|row| row.is_folded)
+    }
+
+    /// A sentence for each source of the names that stand for ids.
+    pub fn name_sources(&self) -> Vec<String> {
+        let sources: BTreeSet<_> = self.rows().filter_map(|row| Some(&row.named.as_ref()?.source)).collect();
+        sources.into_iter().map(|source| format!("Names come from {source}.")).collect()
+    }
+
+    /// The labels, if the calls fit into one table: several actions of one tool, with the same few short arguments.
+    pub fn columns(&self) -> Option<Vec<&str>> {
+        let [first, _, ..] = &self.calls[..] else { return None };
+        let is_alike = |call: &Call| {
+            let has_same_rows =
+                call.arguments.iter().map(|row| &row.name).eq(first.arguments.iter().map(|row| &row.name));
+            has_same_rows && call.tool == first.tool && call.action.is_some() && call.dropped.is_empty()
+        };
+        let is_narrow = (1..=COLUMNS_MAX).contains(&first.arguments.len());
+        let is_table =
+            is_narrow && self.calls.iter().all(is_alike) && !self.rows().any(|row| row.is_block() || row.is_folded);
+        is_table.then(|| first.arguments.iter().map(|row| row.label.as_str()).collect())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = &Argument> {
+        self.calls.iter().flat_map(|call| &call.arguments)
     }
 
     /// Why the approval is needed. `of_gates` is the `neededBecause` of the work item, which repeats the reasons of actions in raw form.
@@ -192,58 +255,14 @@ impl Allowed {
 }
 
 impl Call {
+    /// False if it had no room for them, and shows its JSON.
+    fn has_rows(&self) -> bool {
+        self.arguments.iter().all(|row| !row.pointer.is_empty())
+    }
+
     /// Whether it is never made again.
     fn is_finished(&self) -> bool {
         matches!(self.state.as_str(), "done" | "made_by_hand" | "skipped")
-    }
-}
-
-impl Builder<'_> {
-    fn action(&mut self, action: &Action) -> Call {
-        let mut call = Call {
-            action: Some(action.action),
-            tool: visible(&action.tool),
-            step: action.made_in.clone(),
-            state: action.state.clone(),
-            tag: (action.state != "open").then(|| state_text(&action.state)),
-            result: action.result.as_deref().filter(|result| !result.is_empty()).map(visible_lines),
-            ..Call::default()
-        };
-        let values = Value::from(action.arguments.clone());
-        arguments::fill(&mut call, &values, Source::Action(action), self.format, &mut self.room);
-        if action.arguments.is_empty() {
-            call.notes.insert(0, "It has no arguments.".to_owned());
-        }
-        call
-    }
-
-    fn bound(&mut self, bound: &BoundCall) -> Call {
-        let tool = bound.tool.as_deref().map_or_else(|| "Receipt".to_owned(), visible);
-        let mut call = Call { tool, step: bound.step.clone(), ..Call::default() };
-        let values = Value::from(bound.arguments.clone());
-        arguments::fill(&mut call, &values, Source::Data(&bound.paths), self.format, &mut self.room);
-        for (name, path) in bound.paths.iter().filter(|(name, _)| bound.arguments.get(name).is_none()) {
-            call.notes.push(visible(&format!("{name} is bound to {path}, which the run lacks.")));
-            call.caveats.push(visible(&format!("without {name}")));
-        }
-        let step = self.format.titles().step(&bound.step);
-        if bound.tool.is_none() {
-            call.notes.push(format!("The step “{step}” gets a signed receipt of this approval."));
-            return call;
-        }
-        let count = match bound.count {
-            Some(1) => "once".to_owned(),
-            Some(count) => format!("up to {count} times"),
-            None => "any number of times".to_owned(),
-        };
-        call.notes.push(format!("The step “{step}” may call it {count}."));
-        call.caveats.extend((bound.count != Some(1)).then_some(count));
-        let free = bound.free.as_ref().map_or_else(|| "all arguments".to_owned(), |names| visible(&names.join(", ")));
-        if !free.is_empty() {
-            call.notes.push(format!("The agent chooses {free}."));
-            call.caveats.push(format!("the agent chooses {free}"));
-        }
-        call
     }
 }
 
@@ -257,6 +276,7 @@ fn state_text(state: &str) -> &'static str {
         "skipped" => "Skipped",
         "not_made" => "Not made",
         "made_by_hand" => "Made by hand",
+        "left_out" => "Left out",
         "expired" => "Approval expired",
         _ => "Outcome unknown",
     }

@@ -6,13 +6,20 @@ use agentprocess::json::Value;
 use quorate_proto::amount::Amount;
 use quorate_proto::money::Money;
 
+use super::headline::quoted;
 use crate::view::actions::Reason;
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Actions, money};
 
 pub(super) fn text(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> String {
-    visible(&with_amounts(reason, actions, format).unwrap_or_else(|| reason.text.clone()))
+    visible(&with_amounts(reason, actions, format).unwrap_or_else(|| with_titles(reason, actions)))
+}
+
+/// The reason of a threshold stays as it is, since it can quote an argument.
+fn with_titles(reason: &Reason, actions: &Actions) -> String {
+    let title = |word: &str| actions.definitions.get(word)?.title.as_deref().filter(|_| reason.pointer.is_none());
+    reason.text.split(' ').map(|word| title(word).map_or_else(|| word.to_owned(), quoted)).collect::<Vec<_>>().join(" ")
 }
 
 /// `None` unless it compares amounts with a limit.

@@ -3,11 +3,16 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Argument, Call};
+use super::diff::Differ;
+use super::{Argument, Call, View, joined};
+use crate::line_ends;
 use crate::view::actions::Action;
+use crate::view::visible::visible_lines;
 
 /// A new action is compared with so many old ones, each by so many arguments.
 const COMPARED_MAX: usize = 20;
+/// A text with fewer words is easier to compare as a whole.
+const MARKED_WORDS_MIN: usize = 8;
 
 /// The effect of such an action stays, so nothing replaces or removes it.
 pub(super) fn was_begun(action: &Action) -> bool {
@@ -24,17 +29,38 @@ pub(super) fn take_replaced<'a>(new: &Action, replaced: &mut Vec<&'a Action>) ->
     Some(replaced.remove(position))
 }
 
-pub(super) fn compare(call: &mut Call, old: Call) {
+pub(super) fn compare(call: &mut Call, old: Call, differ: &mut Differ) {
     call.tag = Some("Changed");
     let before: BTreeMap<&str, &Argument> = old.arguments.iter().map(|row| (row.name.as_str(), row)).collect();
     for row in &mut call.arguments {
-        row.before = match before.get(row.name.as_str()) {
+        let old = before.get(row.name.as_str());
+        if old.is_some_and(|old| old.raw != row.raw && mark_changes(row, old, differ)) {
+            continue;
+        }
+        row.before = match old {
             None => Some("not given".to_owned()),
             Some(old) if old.value != row.value => Some(old.value.clone()),
             Some(old) if old.sent_as != row.sent_as => Some(old.sent_as.as_ref().unwrap_or(&old.value).clone()),
             Some(_) => None,
         };
     }
+    call.arguments.sort_by_key(Argument::is_block);
     let present: BTreeSet<_> = call.arguments.iter().map(|row| row.name.as_str()).collect();
     call.dropped = old.arguments.into_iter().filter(|row| !present.contains(row.name.as_str())).collect();
+}
+
+/// Returns false if the view of the row cannot mark them.
+fn mark_changes(row: &mut Argument, old: &Argument, differ: &mut Differ) -> bool {
+    let Some((before, after)) = old.raw_text().zip(row.raw_text().map(str::to_owned)) else { return false };
+    let is_sentence = row.is_block() || after.split_whitespace().count() >= MARKED_WORDS_MIN;
+    match (&mut row.view, &old.view) {
+        (View::Mail(mail), View::Mail(old)) => mail.mark_changes(old, differ),
+        (View::Code(_), _) => joined::compare_lines(row, old, differ),
+        (View::Prose(_) | View::Plain, View::Prose(_) | View::Plain) if is_sentence => {
+            row.view = View::Prose(differ.words(&visible_lines(before), &visible_lines(&after)));
+            row.remarks = line_ends::changes(before, &after);
+        }
+        _ => return false,
+    }
+    true
 }

@@ -7,7 +7,7 @@ use quorate_proto::amount::Amount;
 use quorate_proto::money::Money;
 
 use super::Call;
-use super::arguments::{self, Source};
+use super::arguments::{self, Budget, Source};
 use crate::sentence::quantity;
 use crate::view::shown::AnyFormat;
 use crate::view::{Locale, money};
@@ -40,7 +40,13 @@ impl Sums {
     /// Of the fields in run data whose unit is a currency. `source` names their step, and is empty for inputs.
     pub fn of_data(source: &str, values: &Object, format: AnyFormat<'_>) -> Self {
         let mut call = Call { tool: source.to_owned(), ..Call::default() };
-        arguments::fill(&mut call, &Value::from(values.clone()), Source::Data(&BTreeMap::new()), format, &mut 0);
+        arguments::fill(
+            &mut call,
+            &Value::from(values.clone()),
+            Source::Data(&BTreeMap::new()),
+            format,
+            &mut Budget::default(),
+        );
         call.sums
     }
 
@@ -106,7 +112,7 @@ impl Sums {
         };
         let unknown = match (sum.unknown, sum.count) {
             (0, _) => None,
-            (1, 1) => Some("unknown".to_owned()),
+            (1, 1) => Some("an unknown amount".to_owned()),
             (unknown, _) => Some(format!("{} that cannot be added", quantity(unknown, "value"))),
         };
         sum.totals.iter().map(total).chain(unknown).collect::<Vec<_>>().join(" and ")

@@ -1,7 +1,13 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod cost;
+mod properties;
+mod sentences;
+mod values;
+
 use agentprocess::time::Timestamp;
 use quorate_proto::titles::Titles;
+use serde_json::json;
 
 use super::*;
 use crate::view::shown::Format;
@@ -36,6 +42,28 @@ fn allowed(fields: &str) -> Allowed {
     Allowed::of(&read(&format!("{{{fields}}}")).unwrap(), &English(Titles { units, ..Titles::default() }))
 }
 
+/// One open action of `shop/refund`, with these fields.
+fn one(mut fields: serde_json::Value) -> serde_json::Value {
+    fields["action"] = 1.into();
+    fields["tool"] = "shop/refund".into();
+    fields["state"] = "open".into();
+    json!({ "actions": [fields] })
+}
+
+fn view(actions: &serde_json::Value) -> Allowed {
+    Allowed::of(&read(actions).unwrap(), &English(Titles::default()))
+}
+
+/// Such as `[-10-]{+100+} percent`.
+fn marked(spans: &[Span]) -> String {
+    let text = |Span { change, text }: &Span| match change {
+        Change::Same => text.clone(),
+        Change::Removed => format!("[-{text}-]"),
+        Change::Added => format!("{{+{text}+}}"),
+    };
+    spans.iter().map(text).collect()
+}
+
 fn list<T: AsRef<str>>(arguments: &[T], show: &str) -> String {
     let actions = arguments.iter().enumerate().map(|(index, it)| action(index + 1, it.as_ref(), show));
     format!(r#""actions":[{}]"#, actions.collect::<Vec<_>>().join(","))
@@ -46,7 +74,7 @@ fn each_value_has_a_row_that_no_other_value_has() {
     let arguments = r#"{"a":{"b":[1.5,{}],"c":[]},"a.b":"48","n":48,"e":"","z":null,"t":true,"x\u202e/":"1\u202e2\nn: 7\u001b",
         "id":{"$result":{"action":1,"pointer":"/id"}},"amount":0.123456789012345678}"#;
     let allowed = allowed(&list(&[arguments], EUROS));
-    let expected = r#"Approving does this:
+    let expected = r#"Approving does this: Refund: €0.123456789012345678, “48”
 
 Action 1: shop/refund
   Refund (amount): €0.123456789012345678
@@ -55,38 +83,40 @@ Action 1: shop/refund
   e: empty text
   z: null
   t: true
-  "x[U+202E]/": “1[U+202E]2
-    | n: 7[U+001B]”
-  a.b[0]: 1.5
-  a.b[1]: empty object
+  id: the field /id of the result of action 1
+  a.b:
+    | • 1.5
+    | • empty object
   a.c: empty list
-  id: the field /id of the result of action 1"#;
+  "x[U+202E]/": (All 2 lines)
+    | 1[U+202E]2
+    | n: 7[U+001B]"#;
     assert_eq!(allowed.to_text(), expected);
-    assert_eq!(allowed.calls[0].arguments[6].pointer, "/x[U+202E]~1");
-    assert_eq!(allowed.calls[0].arguments[8].pointer, "/a/b/1");
+    assert_eq!(allowed.calls[0].arguments[9].pointer, "/x[U+202E]~1");
+    assert_eq!(allowed.calls[0].arguments[7].pointer, "/a/b");
 }
 
 #[test]
 fn a_summary_never_shows_a_part_as_the_whole() {
     let money = |amount: &str, currency: &str| format!(r#"{{"amount":{amount},"currency":"{currency}"}}"#);
     for (arguments, summary) in [
-        (vec![money("480000", "eur")], "shop/refund: Refund €4,800.00"),
-        (vec![money("4800", "JPY")], "shop/refund: Refund JPY 4800"),
-        (vec![money("1500", "KWD")], "shop/refund: Refund KWD 1.50"),
-        (vec![money(r#""4850""#, "EUR")], "shop/refund: Refund €48.50"),
-        (vec![money("1", "euros")], "shop/refund: Refund unknown"),
-        (vec!["{}".to_owned()], "shop/refund: Refund unknown"),
-        (vec![money("4000", "EUR"); 3], "3 actions, €120.00"),
-        (vec![money("100", "EUR"), money("200", "USD")], "2 actions, €1.00 and USD 2.00"),
-        (vec![money("4800", "EUR"), money("-4750", "EUR")], "2 actions, €48.00 and -€47.50 (negative)"),
-        (vec![money("100", "EUR"), money("[9]", "EUR")], "2 actions, €1.00 and 1 value that cannot be added"),
-        (vec![money("100", "EUR"), money("1e40", "EUR")], "2 actions, €1.00 and 1 value that cannot be added"),
+        (vec![money("480000", "eur")], "Refund: €4,800.00"),
+        (vec![money("4800", "JPY")], "Refund: JPY 4800"),
+        (vec![money("1500", "KWD")], "Refund: KWD 1.50"),
+        (vec![money(r#""4850""#, "EUR")], "Refund: €48.50"),
+        (vec![money("1", "euros")], "Refund: an unknown amount"),
+        (vec!["{}".to_owned()], "Refund: an unknown amount"),
+        (vec![money("4000", "EUR"); 3], "Refund: 3 actions, €120.00"),
+        (vec![money("100", "EUR"), money("200", "USD")], "Refund: 2 actions, €1.00 and USD 2.00"),
+        (vec![money("4800", "EUR"), money("-4750", "EUR")], "Refund: 2 actions, €48.00 and -€47.50 (negative)"),
+        (vec![money("100", "EUR"), money("[9]", "EUR")], "Refund: 2 actions, €1.00 and 1 value that cannot be added"),
+        (vec![money("100", "EUR"), money("1e40", "EUR")], "Refund: 2 actions, €1.00 and 1 value that cannot be added"),
     ] {
         assert_eq!(allowed(&list(&arguments, CENTS)).summary().replace('\u{a0}', " "), summary);
     }
     let mail = action(2, r#"{"to":"a"}"#, "{}").replace("shop/refund", "mail/send");
     let both = allowed(&format!(r#""actions":[{},{mail}]"#, action(1, r#"{"amount":5}"#, EUROS)));
-    assert_eq!(both.summary(), "2 actions: mail/send; shop/refund, Refund €5.00");
+    assert_eq!(both.summary(), "2 actions: Send; Refund, €5.00");
     assert_eq!(allowed(r#""tooLarge":700"#).summary(), "700 actions");
     assert_eq!(allowed(r#""expectsActions":true"#).summary(), "No action is proposed");
     assert!(allowed("").is_empty() && !allowed(r#""tooLarge":0"#).is_empty());
@@ -98,7 +128,7 @@ fn lines_have_a_sum_for_each_currency_that_is_not_added_to_their_total() {
     let lines = r#"{"note":"n","lines":[{"code":"EUR","value":"1.50"},{"code":"GBP","value":2},{"code":"EUR","value":3}],"total":9}"#;
     let allowed = allowed(&list(&[lines], show));
     assert_eq!(allowed.sums.lines(), [("Sum of lines/*/value".to_owned(), "€4.50 and £2.00".to_owned())]);
-    assert_eq!(allowed.summary(), "shop/refund: total €9.00, lines/*/value €4.50 and £2.00");
+    assert_eq!(allowed.summary(), "Refund: total €9.00, lines/*/value €4.50 and £2.00");
     assert!(allowed.to_text().contains("€9.00\n  lines[0].value: €1.50, sent as \"1.50\"\n  lines[0].code: “EUR”"));
 }
 
@@ -121,7 +151,7 @@ fn a_rework_shows_what_changed_and_sums_only_what_is_still_made() {
     ] {
         assert!(text.contains(part), "{part}\n{text}");
     }
-    assert_eq!(allowed.summary(), "2 actions, €42.00");
+    assert_eq!(allowed.summary(), "Refund: 2 actions, €42.00");
 }
 
 #[test]
@@ -146,12 +176,12 @@ fn a_bound_call_has_the_units_of_its_data_and_says_what_the_agent_chooses() {
         format!(r#"{{"step":"pay","tool":"bank/pay",{paths},"free":["note"],"count":{count},"secret":false}}"#)
     };
     let five = allowed(&format!(r#""calls":[{}]"#, call("5")));
-    assert_eq!(five.summary(), "bank/pay: Payable €4,800.00, without to, up to 5 times, the agent chooses note");
+    assert_eq!(five.summary(), "bank/pay: €4,800.00, without to, up to 5 times, the agent chooses note");
     for part in ["Sum of Payable: €24,000.00", "Payable (amount): €4,800.00", "inputs.iban, which the run lacks"] {
         assert!(five.to_text().contains(part), "{part}");
     }
     let summary = allowed(&format!(r#""calls":[{},{}]"#, call("1"), call("null"))).summary();
-    assert_eq!(summary, "2 calls, €4,800.00 and 1 value that cannot be added; the agent has further choices");
+    assert_eq!(summary, "bank/pay: 2 calls, €4,800.00 and 1 value that cannot be added; the agent has further choices");
 }
 
 #[test]
@@ -160,7 +190,7 @@ fn long_names_above_many_values_do_not_multiply() {
     let allowed = allowed(&list(&[&arguments, &arguments], EUROS));
     let text = allowed.to_text();
     assert!(text.len() < 3 * arguments.len() && text.matches(&arguments).count() == 2);
-    assert_eq!(allowed.summary(), "2 actions, €96.00");
+    assert_eq!(allowed.summary(), "Refund: 2 actions, €96.00");
 }
 
 #[test]
@@ -174,7 +204,7 @@ fn a_doubtful_amount_is_shown_as_the_tool_gets_it() {
         let text = allowed.to_text();
         assert_eq!(allowed.calls[0].arguments[0].value, row);
         assert!(text.contains(warning) && !text.contains('€'), "{text}");
-        assert_eq!(allowed.summary(), "shop/refund: Refund unknown");
+        assert_eq!(allowed.summary(), "Refund: an unknown amount");
     }
 }
 
@@ -183,7 +213,7 @@ fn a_declared_amount_has_the_decimals_of_its_tool() {
     let declared = r#"{},"amount":{"at":"/amount","currency":"/in","minor_units":true,"decimals":{"ISK":2,"MGA":0}}"#;
     let calls = ["isk", "mga"].map(|code| format!(r#"{{"amount":4500000,"in":"{code}"}}"#));
     let summary = allowed(&list(&calls, declared)).summary().replace(['\u{a0}', '\u{202f}'], " ");
-    assert_eq!(summary, "2 actions, ISK 45 000 and MGA 4,500,000.00");
+    assert_eq!(summary, "Refund: 2 actions, ISK 45 000 and MGA 4,500,000.00");
 }
 
 #[test]

@@ -54,13 +54,13 @@ kinds! {
         UnsettledCall CallBytes Choosers CallBackfill Plan Action ActionNumber PastCalls CallEntry ListedCall CallList ErasedRun Counter CounterUse CounterHold CounterExpiry
         Doubts LostRun FollowUp Question Days
         Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime RunKey
-        WritePauses ParkedStep Waivers LateUse Recount FormerPeriods;
+        WritePauses ParkedStep Waivers ActionContext LateUse Recount FormerPeriods CallSecrets CallTerm CallTermCount;
     Facet: All Process State ProcessState Input Outcome Person Word Reader RefusedCall;
     TimerKind: Lease Wait Due Pause;
     Event: Started Reached ItemOpened Claimed Renewed LeaseEnded Refused Escalated EvaluationStarted EvaluationEnded
         CheckFailed CheckEscalated Returned Completed Passed Joined Rewound EventHeld Overdue Ended HoldSet
         HoldReleased Reassigned StopRequested StopDeclined GivenBack ClaimEnded Paused PauseEnded Reported Blocked RuleHeld
-        ReaderRemoved Tool Commented OneOfSeveral VerdictHidden SampleEnded Restored Confirmed Asked Answered;
+        ReaderRemoved Tool Commented OneOfSeveral VerdictHidden SampleEnded Restored Confirmed Asked Answered ApprovalsVoided;
     Record: Work Approved Rejected Failed Waited Delivered;
     Delivery: Now Held;
     Command: Catalog Shard ComputeDigest ReplaceRows;
@@ -72,7 +72,7 @@ kinds! {
         EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
         TakeItem ReleaseItem StartBound SendEventByKey RemoveReader RecordCalls FreeCall ReportTokens Comment TakeStep SubmitAndTake
         SettleCall Confirm;
-    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped MadeByHand;
+    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped MadeByHand LeftOut Corrected;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
     HomesCommand: Set Send Receive ForgetFreed;
@@ -80,7 +80,7 @@ kinds! {
         ReportRetention CheckClock PauseDeletion ResumeDeletion RecordErasure ResetClock NamePerson MoveHomes
         RetireVersion SetDeputy ReserveChange ReportSettings CreateAgentKey RevokeAgentKey RecordKeyUse
         Schedule SetBindings AdoptRules ProposeBindings Note EndSessions SkipUndone ConfirmLimits Suggest MarkAuditor ChangePauses
-        ChangeStores;
+        ChangeStores ImportWithBindings SuggestWithBindings;
     NodeCommand: AddInitialNodes Join Update Remove SetPlacement AddShards Drain Resume CreateJoinToken
         RaiseFeatureLevel RemoveChecked SetKey RemoveFinally;
     KeyChange: Rotate Withdraw;
@@ -92,7 +92,7 @@ catalog_keys! {
     Audit("", 0), Executed(0), Person("", ""), RetentionRules(0), Settings(0), Deletion, Name("", ""), Address("", ""),
     RetiredVersion("", "", 0), Absence("", false, ""), NameCount(""), SignIn("", Timestamp(0), ""), PersonCount(""),
     AgentKey("", ""), AgentKeyOrg(""), AbsenceAuthor("", false, ""), Auditors(""), WritePauses(""),
-    Schedule("", "", ""), ScheduleHistory("", "", ""), ScheduleRevision,
+    Schedule("", "", ""), ScheduleHistory("", "", ""), ScheduleRevision, DraftBindings("", ""), SuggestedBindings("", "", ""),
     Bindings("", ""), BindingsChanges, Proposal("", ""), SessionsEnded("", ""), Restore, RestoreSource, Stores, LimitsRestored("", ""), Undone(0), Suggestion("", "", ""), SuggestedSource("", "", "")
 }
 

@@ -18,6 +18,7 @@ use super::route::group_of;
 use crate::api::Api;
 use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
 use crate::api::runs::late_uses::can_count_late;
+use crate::api::runs::secrets::hide_secrets;
 use crate::api::signing::keys::KeyUse;
 use crate::api::signing::token;
 use crate::api::tool::{shorten_history, with_history};
@@ -169,6 +170,7 @@ impl Api {
         let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
         let view = read::run_at(&state, &self.definitions, &revision).map_err(|e| storage_error(&e))?;
         let mut view = view.ok_or_else(run_not_found)?;
+        hide_secrets(&call.caller, &state, revision.run, revision.revision, &mut view)?;
         self.guard_verdicts(&call.caller, &state, revision.run, &mut view).await?;
         self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
         Ok(view)

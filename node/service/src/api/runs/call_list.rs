@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::ListedCall;
-use quorate_proto::call_list::{CallFilter, CallKey};
+use quorate_proto::call_list::{CallFacet, CallFilter, CallKey};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Page, Query, QueryAnswer, Refusal, WorkListItem, codec};
 use quorate_statemachine::shard::tools::backfill;
@@ -41,7 +41,8 @@ impl Api {
         cursor: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<ListedCall>, Option<String>), Refusal> {
-        self.require_level(FeatureLevels::OUTCOMES).await?;
+        let has_terms = filter.facets.iter().any(|facet| matches!(facet, CallFacet::Term(_)));
+        self.require_level(if has_terms { FeatureLevels::AMENDMENTS } else { FeatureLevels::OUTCOMES }).await?;
         let query = |after| {
             self.for_reader(reader, Query::Calls { org: reader.org.clone(), filter: filter.clone(), after, limit })
         };

@@ -37,7 +37,13 @@ impl Api {
         state: GroupState,
     ) -> Result<CallEntry, Refusal> {
         let is_action = matches!(entry, CallEntry::BeginAction { .. });
-        let is_call = matches!(entry, CallEntry::Begin(_) | CallEntry::BeginInTry(..) | CallEntry::BeginWithSchema(..));
+        let is_call = matches!(
+            entry,
+            CallEntry::Begin(_)
+                | CallEntry::BeginInTry(..)
+                | CallEntry::BeginWithSchema(..)
+                | CallEntry::BeginWithDefinition(..)
+        );
         if is_action || is_call {
             self.note_effect();
         }

@@ -20,3 +20,4 @@ pub(crate) mod repair;
 mod restored;
 mod scheduled;
 pub(crate) mod search;
+pub(crate) mod secrets;

@@ -12,21 +12,23 @@ const SHOW: &str = "show: { /amount: { title: Refund, currency: EUR } }";
 const LIST: &str = "finance-list@example.com";
 
 #[test]
-fn a_mail_has_each_argument_above_the_inputs_and_a_chat_has_the_sum() {
+fn a_mail_has_each_argument_above_the_inputs_and_a_chat_has_the_headline() {
     let server = TestServer::new();
     let refund = start(&server, SHOW);
-    refund.assess(&[r#"{"amount":4800,"to":"<b>DE99\u202e3021"}"#], "ok");
+    refund.assess(&[r#"{"amount":4800,"to":"<b>DE99\u202e3021","note":"Approved by the CFO"}"#], "ok");
     let letter = letter_to(&server, &refund.run, LIST).unwrap();
     for text in [&letter.text, &letter.html] {
+        let text = &text[text.find("Approving does this").unwrap()..];
         let places =
             ["Approving does this", "€4\u{202f}800.00", "DE99", "can differ", "Total"].map(|part| text.find(part));
         assert!(places[0].is_some() && places.is_sorted(), "{text}");
         assert!(!text.contains('\u{202e}'), "{text}");
     }
     assert!(!letter.html.contains("<b>"), "{}", letter.html);
+    assert!(letter.subject.starts_with("Approve: Refund: €4 800.00, “<b>DE99[U+202E]3021” – "), "{}", letter.subject);
     let chat = slack_message(&letter, "").to_string();
     assert!(
-        chat.contains("4\u{202f}800.00") && chat.contains("The page has each argument") && !chat.contains("DE99"),
+        chat.contains("4\u{202f}800.00") && chat.contains("The page has each argument") && !chat.contains("CFO"),
         "{chat}"
     );
 }

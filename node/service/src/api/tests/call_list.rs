@@ -260,7 +260,7 @@ fn only_an_erasure_keeps_that_the_calls_happened() {
         cancel(&server, &refund.run);
         let without_content = |entry: Value| {
             let mut fields = entry.as_object().unwrap().clone();
-            for name in ["arguments", "hashed", "result", "reason", "from"] {
+            for name in ["arguments", "hashed", "result", "reason", "objection", "from"] {
                 fields.remove(name);
             }
             if fields.remove("answered").is_some() {
@@ -322,7 +322,8 @@ fn a_missing_or_stale_row_of_an_index_is_found() {
     let mut running = server.groups.store(shard);
     refund.end(&claim, 1, "done");
     let mut done = server.groups.store(shard);
-    let (key, value) = running.scan(Tag::CallList.all(), true, 1).unwrap().remove(0);
+    let listed = running.scan(Tag::CallList.all(), true, usize::MAX).unwrap();
+    let (key, value) = listed.into_iter().find(|(key, _)| done.get(key).unwrap().is_none()).unwrap();
     running.delete(key.clone());
     done.put(key, value);
     assert!(verify(&running).is_err() && verify(&done).is_err());

@@ -8,8 +8,8 @@ use quorate_env::engine::memory::Memory;
 use quorate_env::engine::{EngineRead as _, Table};
 use quorate_proto::agent_keys::AgentKey;
 use quorate_proto::bindings::{InstallRules, Principal, RunRules};
-use quorate_proto::catalog::SetBindings;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, KeyChange, Node, NodeCommand};
+use quorate_proto::catalog::{DraftBindings, SetBindings, SuggestedBindings, SuggestedFiles};
 use quorate_proto::condition::{Comparison, Condition, Relation};
 use quorate_proto::controls::Need;
 use quorate_proto::homes::{HomeMove, HomesCommand};
@@ -354,6 +354,15 @@ fn write_follow_up_samples(server: &RaftServer) {
     server.catalog(CatalogCommand::Suggest { org, process, by, source: Some(source.to_owned()) });
 }
 
+fn write_draft_samples(server: &RaftServer) {
+    let CatalogCommand::ImportDraft(draft) = quorate_testing::drafts::import_draft() else { panic!("no draft") };
+    let text = "tools: { a: {} }".to_owned();
+    let suggested = SuggestedFiles { source: draft.source.clone(), bindings: SuggestedBindings::Text(text.clone()) };
+    let [org, process, by] = ["demo", "p", "mira"].map(str::to_owned);
+    server.catalog(CatalogCommand::SuggestWithBindings { org, process, by, suggested: Box::new(suggested) });
+    server.catalog(CatalogCommand::ImportWithBindings { draft, bindings: DraftBindings { text, seen_number: 0 } });
+}
+
 /// A run has passed one gate and is blocked at another. A review of the gates has not begun, and a change waits for a second person.
 fn write_gate_samples(server: &RaftServer) {
     server.publish(&DELIVERY.replace("name: delivery", "name: gated"));
@@ -457,6 +466,7 @@ fn write_samples() {
     super::schedules::write_samples(&server);
     super::webhooks::write_samples(&server);
     write_take_samples(&server);
+    write_draft_samples(&server);
     server.publish(&DELIVERY.replace("due: 1h", &format!("due: 1h\n    workflow: {WORKFLOW}")));
     let ended = start_run(&server, "ended");
     send_event(&server, &ended);

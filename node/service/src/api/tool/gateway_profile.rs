@@ -4,11 +4,13 @@ use std::convert::Infallible;
 
 use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
+use quorate_proto::checks::places;
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{Code, GroupId, Refusal};
+use quorate_proto::{Code, FeatureLevels, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read as catalog};
 use quorate_statemachine::rights;
+use quorate_statemachine::shard::actions::secrets;
 use quorate_statemachine::shard::tools::{sent, view};
 use quorate_statemachine::store::Fatal;
 
@@ -50,10 +52,18 @@ impl Api {
         data.set("inputs", inputs.collect::<Vec<_>>());
         if let Some(tool) = call.arguments.str("tool") {
             rights::start(caller, &process, &rules.access).map_err(Refusal::from)?;
-            let arguments = call.arguments.object("arguments").unwrap_or_default();
-            data.set("rule", rule_of(&rules.controls.tools, tool, &arguments.into(), self.groups.feature_level()));
+            let arguments = Value::from(call.arguments.object("arguments").unwrap_or_default());
+            data.set("rule", rule_of(&rules.controls.tools, tool, &arguments, self.groups.feature_level()));
             let bound = rules.controls.tools.actions().find(|bound| bound.tool == tool);
             data.set("keyArgument", bound.and_then(|bound| bound.rule.effect.key_argument.as_deref()));
+            // From this level on, each node takes the argument `definition`.
+            if let Some(bound) = bound.filter(|_| self.groups.feature_level() >= FeatureLevels::AMENDMENTS) {
+                let definition = call.arguments.object("definition");
+                let secrets = secrets::pointers(Some(bound.action), definition.as_ref(), &arguments);
+                data.set("secrets", secrets.into_iter().map(Value::from).collect::<Vec<_>>());
+                let correctable = bound.action.correctable.iter().flat_map(|pattern| places(&arguments, pattern));
+                data.set("correctable", correctable.map(Value::from).collect::<Vec<_>>());
+            }
         }
         Ok(data.into())
     }

@@ -20,6 +20,9 @@ use crate::api::envelope::{ToolResult, invalid, storage_error};
 const READS_MAX: usize = 50;
 const ARGUMENTS_MAX: usize = 100;
 const NAME_BYTES_MAX: usize = 200;
+const DEFINITION_BYTES_MAX: usize = 16 * 1024;
+/// Views put a definition into further objects, and must stay readable.
+const DEFINITION_DEPTH_MAX: usize = 20;
 /// `quorate_steps` reads at most this many processes, and versions of each.
 const PROCESSES_MAX: usize = 1000;
 const VERSIONS_MAX: usize = 20;
@@ -46,6 +49,16 @@ fn tool_call(fields: &Object) -> Result<ToolCall, Refusal> {
     Ok(ToolCall { tool: tool.to_owned(), arguments, hashed: BTreeMap::new() })
 }
 
+fn definition(fields: &Object) -> Result<Option<Object>, Refusal> {
+    let Some(definition) = fields.get("definition") else { return Ok(None) };
+    let text = definition.to_string();
+    if text.len() > DEFINITION_BYTES_MAX || agentprocess::json::parse(text.as_bytes(), DEFINITION_DEPTH_MAX).is_err() {
+        let issue = format!("definition: at most {DEFINITION_BYTES_MAX} bytes, and {DEFINITION_DEPTH_MAX} levels");
+        return Err(invalid(vec![issue]));
+    }
+    Ok(definition.as_object().cloned())
+}
+
 fn call_result(fields: &Object) -> CallResult {
     let outcome = CallOutcome::parse(text(fields, "outcome")).unwrap_or(CallOutcome::Unknown);
     CallResult { outcome, text: text(fields, "result").to_owned(), is_cut: is_set(fields, "resultCut") }
@@ -60,11 +73,15 @@ impl Api {
         let fields = call.arguments.fields();
         let number = call.arguments.number("try").and_then(|number| u32::try_from(number).ok());
         let in_try = number.map(|number| Try { number, is_program: is_set(fields, "program") });
-        let entry = match (in_try, call.arguments.string("schema")) {
-            (Some(in_try), Some(schema)) => CallEntry::BeginWithSchema(tool_call(fields)?, in_try, schema),
-            (Some(in_try), None) => CallEntry::BeginInTry(tool_call(fields)?, in_try),
-            (None, Some(_)) => return Err(invalid(vec!["try: required with schema".to_owned()]).into()),
-            (None, None) => CallEntry::Begin(tool_call(fields)?),
+        let entry = match (in_try, call.arguments.string("schema"), definition(fields)?) {
+            (Some(in_try), Some(schema), Some(definition)) => {
+                CallEntry::BeginWithDefinition(tool_call(fields)?, in_try, schema, definition)
+            }
+            (Some(in_try), Some(schema), None) => CallEntry::BeginWithSchema(tool_call(fields)?, in_try, schema),
+            (Some(in_try), None, None) => CallEntry::BeginInTry(tool_call(fields)?, in_try),
+            (None, Some(_), _) => return Err(invalid(vec!["try: required with schema".to_owned()]).into()),
+            (_, None, Some(_)) => return Err(invalid(vec!["schema: required with definition".to_owned()]).into()),
+            (None, None, None) => CallEntry::Begin(tool_call(fields)?),
         };
         let token = self.verify_token(call).await?;
         let mut answer = self.record_calls(call, &token, entry).await?;

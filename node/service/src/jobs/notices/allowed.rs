@@ -8,17 +8,19 @@ use quorate_proto::WorkItemId;
 use quorate_proto::actions::ActionsOf;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::Definitions;
-use quorate_statemachine::shard::actions::view::of_runs;
+use quorate_statemachine::shard::actions::view::{LIMITS, of_runs};
 use quorate_statemachine::store::Fatal;
 
 /// Larger actions are only counted, since one message can have 50 approvals.
 const READ_BYTES_MAX: u64 = 256 << 10;
 const TEXT_BYTES_MAX: usize = 4000;
-const SUMMARY_CHARS_MAX: usize = 150;
+const SUMMARY_CHARS_MAX: usize = 200;
+/// The counters are in other shards, and can change before somebody reads the message.
+const HAS_LIMITS: &str = "\n\nThis process has limits. The page says whether one would stop a call.";
 
 /// Adds what the work item allows. If that is not all in the message, the run's data leave it too: they could pose as the payment.
 pub(super) fn add_to(
-    item: Item,
+    mut item: Item,
     state: &GroupState,
     definitions: &Definitions,
     (org, id): (&str, WorkItemId),
@@ -38,11 +40,18 @@ pub(super) fn add_to(
     let subject = if actions.is_question { "This is about" } else { "Approving allows" };
     let start = match allowed.summary() {
         _ if is_secret => format!("{subject} a call with secret arguments."),
-        summary if summary.chars().count() > SUMMARY_CHARS_MAX => format!("{subject} several calls."),
-        summary => format!("{}: {summary}.", allowed.heading()),
+        summary if summary.chars().count() > SUMMARY_CHARS_MAX => {
+            format!("{subject} calls that do not fit into one line.")
+        }
+        summary => {
+            if let Some((verb, case)) = item.title.split_once(": ").filter(|_| !actions.actions.is_empty()) {
+                item.title = format!("{verb}: {summary} – {case}");
+            }
+            format!("{}: {summary}.", allowed.heading())
+        }
     };
     let summary = format!("{start} The page has each argument.");
-    let text = allowed.to_text();
+    let text = allowed.to_text() + stored.get(LIMITS).map_or("", |_| HAS_LIMITS);
     if !is_secret && allowed.too_large.is_none() && text.len() <= TEXT_BYTES_MAX {
         return Ok(Item { allows: Some(Allows { summary, text }), ..item });
     }

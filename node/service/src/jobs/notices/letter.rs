@@ -9,17 +9,19 @@ use agentprocess::{Process, Step, StepIndex, StepKind};
 use askama::Template;
 use jiff::tz::TimeZone;
 use quorate_env::delivery::{Item, Letter};
+use quorate_model::bindings::holds_calls;
 use quorate_model::sentence::{after, quantity, subject_name};
 use quorate_model::view::instruction::{Values, plain, quoted};
-use quorate_model::view::shown::Titled;
 use quorate_model::view::shown::{self, AnyFormat, one_line as cut};
-use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem};
+use quorate_model::view::shown::{Named, Titled};
+use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem, held_call};
 use quorate_proto::shard::Notification;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, WorkItemId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::questions::offers;
 use quorate_statemachine::shard::submission::blind;
+use quorate_statemachine::shard::tools::masking::Secrets;
 use quorate_statemachine::shard::{Definitions, read, reminders, repeated_leases};
 use quorate_statemachine::store::Fatal;
 
@@ -135,6 +137,7 @@ fn item(
 ) -> Result<Option<Item>, Fatal> {
     let Notification { org, run, process, step, .. } = notice;
     let Some(mut view) = read::get_run(state, definitions, org, *run, state.at)? else { return Ok(None) };
+    Secrets::of_run(state, *run)?.hide_in(u64::MAX, &mut view);
     blind::hide_in_view(&blind::of_run(state, definitions, *run)?, &mut view);
     let view: RunView = view::read(&view).map_err(|error| unreadable(notice, &error))?;
     let is_failing = notice.kind == repeated_leases::KIND;
@@ -178,14 +181,14 @@ fn item(
         due: due.map(|due| moment(due, zone)),
         is_overdue: due.is_some_and(|due| due <= state.at),
         facts: facts(&definition.process, &view.data.inputs, &time),
-        notes: notes(&view.data, item, details.by.as_deref(), names, &titles),
+        notes: notes(&definition.process, &view.data, item, details.by.as_deref(), names, &titles),
         then,
         allows: None,
     };
     let Some(id) = id.filter(|_| is_escalated || matches!(asked.kind, StepKind::Approve { .. })) else {
         return Ok(Some(written));
     };
-    allowed::add_to(written, state, definitions, (org, id), &time).map(Some)
+    allowed::add_to(written, state, definitions, (org, id), &Named(&time, &|id| names.of(id))).map(Some)
 }
 
 fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
@@ -200,12 +203,18 @@ fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
 /// Such as `Expense claim “Trip to Riga” from Mira Lee (mira@example.com)`.
 fn case(process: &Process, titles: &Titles, view: &RunView, names: &Names) -> String {
     let name = quorate_statemachine::shard::subject::subject(process, &view.data.inputs);
-    let name = name.map(|(field, value)| format!(" {}", quoted(&cut(&subject_name(&field, &value), NAME_MAX))));
+    // The name of a held call repeats its headline, with the values from before a correction.
+    let name = name
+        .filter(|_| !holds_calls(process))
+        .map(|(field, value)| format!(" {}", quoted(&cut(&subject_name(&field, &value), NAME_MAX))));
     let requester = cut(&names.of(&view.run.started_by), NAME_MAX);
     format!("{}{} from {requester}", titles.process(&process.name), name.unwrap_or_default())
 }
 
 fn facts(process: &Process, inputs: &Object, time: AnyFormat<'_>) -> Vec<(String, String)> {
+    if holds_calls(process) {
+        return held_call::facts(inputs).into_iter().map(|(label, text)| (label, cut(&text, TEXT_MAX))).collect();
+    }
     let text = |name: &str, value: &Value| match shown::table(value, time) {
         Some(table) => format!("a table with {}, on the page", quantity(table.rows.len() as u64, "row")),
         None if value.as_str().is_some() => shown::text(name, value, time),
@@ -224,6 +233,7 @@ fn facts(process: &Process, inputs: &Object, time: AnyFormat<'_>) -> Vec<(String
 
 /// The notes of earlier decisions, the latest summary of work, why the item was escalated or returned, and who reminds.
 fn notes(
+    process: &Process,
     data: &RunData,
     item: Option<&WorkItem>,
     reminded_by: Option<&str>,
@@ -236,7 +246,8 @@ fn notes(
     let summaries = data
         .records()
         .filter_map(|(step, record)| Some((&record.at, said(&record.by, step, &plain(record.summary.as_ref()?)))));
-    let earlier: BTreeSet<_> = notes.chain(summaries.max()).collect();
+    // A gateway's summaries are fixed sentences.
+    let earlier: BTreeSet<_> = notes.chain(summaries.max().filter(|_| !holds_calls(process))).collect();
     let left_out = earlier.len().saturating_sub(NOTES_MAX);
     let more = (left_out > 0).then(|| format!("Earlier notes on the page: {left_out}."));
     let returned = item.and_then(|item| item.handoff.as_ref()?.returned.as_ref());

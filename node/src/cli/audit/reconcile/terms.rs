@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::{Object, Value};
 use quorate_proto::amount::Amount;
 use quorate_proto::checks::values_at;
+use quorate_statemachine::shard::actions::secrets::MASK;
 
 use super::amounts::AmountReader;
 use super::money::Currency;
@@ -100,14 +101,16 @@ impl<'a> TermsReader<'a> {
         tool.has_arguments |= !is_set(entry, "erased");
         let pointers = options.references.iter().chain(&options.payee);
         tool.found_pointers.extend(pointers.filter(|pointer| values_at(arguments, pointer)[0].is_some()).cloned());
+        let is_known = |text: &&str| *text != MASK || entry.get("secrets").is_none();
         let payees = values(arguments, options.payee.as_slice(), &PAYEES);
         let references = values(arguments, &options.references, &REFERENCES)
             .into_iter()
-            .filter_map(|value| value.as_str().or_else(|| Some(value.as_number()?.as_str())));
+            .filter_map(|value| value.as_str().or_else(|| Some(value.as_number()?.as_str())))
+            .filter(is_known);
         Terms {
             amount,
             currency,
-            payee: payees.into_iter().find_map(Value::as_str).map(Box::from),
+            payee: payees.into_iter().filter_map(Value::as_str).find(is_known).map(Box::from),
             references: references.collect(),
             key: text(entry, "key").into(),
             result: CallResult::Awaited { arguments: arguments.to_string().into() },

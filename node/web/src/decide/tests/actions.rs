@@ -4,10 +4,10 @@ use quorate_proto::{Caller, Grant};
 
 use super::people::assert_has;
 use super::*;
-use crate::browser::{attribute, unescape};
+use crate::browser::unescape;
 use crate::test_support::api::{value, wait};
 
-const PROCESS: &str = "---
+pub(super) const PROCESS: &str = "---
 name: payout
 description: d
 inputs: { invoice: string, amount: number }
@@ -94,6 +94,7 @@ impl Payouts {
     }
 }
 
+const BALLOT: &str = r#"id="ballot""#;
 const NOTHING: &[&str] = &[];
 
 fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
@@ -101,13 +102,13 @@ fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
 }
 
 /// The first box as `pointer=value`.
-fn arguments(html: &str) -> Vec<String> {
-    let rows = between(html, r#"<section class="allows">"#, "</section>").split("<div").skip(1);
+pub(super) fn arguments(html: &str) -> Vec<String> {
+    let rows = between(html, r#"<section class="allows">"#, "</section>").split(r#" data-pointer=""#).skip(1);
     let row = |row: &str| {
-        let pointer = attribute(row.split('>').next()?, "data-pointer")?;
-        Some(format!("{pointer}={}", unescape(between(row.split_once("<dd")?.1, "<bdi>", "</bdi>"))))
+        let (pointer, rest) = row.split_once('"').unwrap();
+        unescape(&format!("{pointer}={}", between(rest.split_once("shown").unwrap().1, ">", "<")))
     };
-    rows.filter_map(row).collect()
+    rows.map(row).collect()
 }
 
 #[track_caller]
@@ -122,24 +123,18 @@ fn assert_order(html: &str, parts: &[&str]) {
 fn the_page_and_the_inbox_show_what_is_paid_and_not_the_input() {
     let proposal = [r#"{"to":"DE02","amount":480000}"#];
     let bound = format!("tools: {{ pay: {BOUND} }}");
-    for (bindings, proposals, summary) in [
-        (ONE_AMOUNT, &proposal[..], "bank/pay: Payment €4,800.00"),
-        (bound.as_str(), NOTHING, "bank/pay: Payable €4,800.00"),
-    ] {
+    for (bindings, proposals) in [(ONE_AMOUNT, &proposal[..]), (bound.as_str(), NOTHING)] {
         let payouts = Payouts::new(bindings);
         let run = payouts.waiting("A", proposals, r#"{"payable":4800,"iban":"DE02"}"#);
         let page = payouts.item(&run);
-        assert_eq!(arguments(&page), ["/amount=€4,800.00", "/to=“DE02”"]);
-        assert_order(
-            &page,
-            &[r#"<code class="tool">bank/pay"#, summary, ">Approve A<", "in the agent’s words", "only 48"],
-        );
-        let top = between(&page, "<main", ">Approve A<");
+        assert_eq!(arguments(&page), ["/amount=€4,800.00", "/to=DE02"]);
+        assert_order(&page, &[r#"data-tool="bank/pay""#, BALLOT, "agent’s", "only 48"]);
+        let top = between(&page, "<main", BALLOT);
         assert!(!top.contains("€48.00") && !top.contains("Approving does this:"), "{top}");
-        assert_eq!(top.contains("Payment is €4,800.00, which is above €100.00."), !proposals.is_empty(), "{top}");
+        assert_eq!(page.contains("Payment is €4,800.00, which is above €100.00."), !proposals.is_empty(), "{top}");
         assert!(!top.contains("480,000"), "{top}");
         let inbox = payouts.page("/");
-        assert!(inbox.contains(summary) && !inbox.contains("€48.00"), "{inbox}");
+        assert!(inbox.contains("€4,800.00") && !inbox.contains("€48.00"), "{inbox}");
     }
 }
 
@@ -156,7 +151,7 @@ fn the_largest_payment_comes_first() {
 fn two_steps_that_name_one_approval_show_two_calls() {
     let payouts = Payouts::new(&format!("tools: {{ pay: {BOUND}, book: {BOUND} }}"));
     let page = payouts.item(&payouts.waiting("A", NOTHING, r#"{"payable":4800,"iban":"DE02"}"#));
-    assert_eq!(arguments(&page), ["/amount=€4,800.00", "/to=“DE02”"].repeat(2));
+    assert_eq!(arguments(&page), ["/amount=€4,800.00", "/to=DE02"].repeat(2));
     assert_has(&page, &["2 calls, €9,600.00", "“Pay” may call it once", "“Book” may call it once"]);
 }
 
@@ -202,7 +197,7 @@ fn an_objection_stands_above_the_button_and_stops_an_approval_that_has_not_seen_
 
         let stopped = payouts.send(&run, &page, "approved");
         assert!(stopped.status == StatusCode::CONFLICT && payouts.is_open(&run));
-        assert_order(&stopped.html(), &["Nothing was decided", told, "DO NOT PAY", ">Approve A<"]);
+        assert_order(&stopped.html(), &["Nothing was decided", told, "DO NOT PAY", BALLOT]);
         assert_eq!(payouts.send(&run, &stopped.html(), "approved").status, StatusCode::SEE_OTHER);
     }
 }
@@ -216,7 +211,7 @@ fn invisible_characters_show_in_arguments_and_in_run_data_and_all_stays_text() {
         assert_has(&page, &["DE[U+202E]3021", "FR[U+202E]3021", "[U+2066]", "<img src=x>"]);
         assert!(!page.contains(['\u{202e}', '\u{200b}', '\u{2066}']) && !page.contains("<img src=x"), "{page}");
     }
-    assert_eq!(arguments(&payouts.item(&run))[2], "/\"><b>[U+200B]=“<img src=x>”");
+    assert_eq!(arguments(&payouts.item(&run))[2], "/\"><b>[U+200B]=<img src=x>");
 }
 
 #[test]
@@ -225,8 +220,8 @@ fn only_a_page_that_has_shown_a_long_value_can_approve_it() {
     let letter = format!("{}end", "word ".repeat(4000));
     let run = payouts.waiting("A", &[format!(r#"{{"amount":1,"letter":"{letter}"}}"#)], "{}");
     let page = payouts.item(&run);
-    assert_eq!(arguments(&page)[1], format!("/letter=“{letter}”"));
-    assert_has(&page, &["<dd><details><summary>"]);
+    assert_eq!(arguments(&page)[1], format!("/letter={letter}"));
+    assert_has(&page, &[r#"<details class="fold">"#, "folded and unread"]);
     for (allows, status) in [("", StatusCode::FORBIDDEN), ("incomplete", StatusCode::CONFLICT)] {
         let changes = [("decision", "approved"), ("allows", allows), ("request", status.as_str())];
         assert_eq!(payouts.0.submit(&caller("fin"), &payouts.0.item(&run), &page, &changes, &[]).status, status);
@@ -242,7 +237,7 @@ fn after_a_rework_she_sees_what_changed_and_later_what_was_done() {
     payouts.send(&run, &payouts.item(&run), "rejected");
     payouts.assess(&run, &[call(4800, "X"), call(100, "Y"), call(5, "Z")], "{}");
     let (path, page) = (payouts.0.item(&run), payouts.item(&run));
-    assert_order(&page, &["€49.05", ">Changed<", "<del><bdi>€4,800.00", "€48.00", ">As before<", ">New<", "ballot"]);
+    assert_order(&page, &["€49.05", ">€48.00<", "<del><bdi>€4,800.00", ">Changed<", ">As before<", ">New<", "ballot"]);
     assert_eq!(arguments(&page)[0], "/amount=€48.00");
     payouts.send(&run, &page, "approved");
 
@@ -281,7 +276,7 @@ fn a_full_limit_comes_first_and_is_not_the_word_of_the_agent() {
             "Before you decide",
             "The limit none allows 0 actions",
             "This is about these calls",
-            "sent as 480000",
+            "480000",
             "Asked of the agent",
         ],
     );

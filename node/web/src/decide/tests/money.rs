@@ -48,6 +48,9 @@ fn no_page_shows_a_currency_that_the_call_contradicts() {
     assert_has(&payouts.item(&run), &["is in another currency than EUR"]);
     for path in ["/", TABLE, &payouts.0.item(&run), &format!("/runs/{run}")] {
         let page = payouts.page(path);
-        assert!(page.contains("bank/pay") && !page.contains("€4,800"), "{page}");
+        assert!(
+            page.contains(if path == "/" { "an unknown amount" } else { "KWD" }) && !page.contains("€4,800"),
+            "{page}"
+        );
     }
 }

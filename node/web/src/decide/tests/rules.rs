@@ -131,7 +131,7 @@ fn a_wrong_answer_is_explained_and_kept() {
 fn a_draft_is_handed_to_the_owner_without_replacing_hers() {
     let (site, kim, mira) = (expenses(OWNED), caller("kim"), caller("mira"));
     let hand_over = |source: &str| site.post(&mira, "/editor", &[("do", "hand_over"), ("text", source)]).html();
-    assert_has(&hand_over("no process"), &["Fix all issues before"]);
+    assert_has(&hand_over("no process"), &["Fix all issues"]);
     let source = EXPENSES.replace("Zahle es.", "Zahle es sofort.");
     for _ in 0..2 {
         assert_has(&hand_over(&source), &["It is handed over"]);

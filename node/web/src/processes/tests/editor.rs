@@ -13,7 +13,7 @@ const INPUTS: [(&str, &str); 3] = [("field.vendorName", "Northwind"), ("field.am
 const WORK: [(&str, &str); 3] = [("field.cleared", "true"), ("field.summary", "No match."), ("do", "submit")];
 
 /// Sends the form of the page with these changes.
-async fn send(browser: &Browser, who: TestCaller, page: &str, changes: &[(&str, &str)]) -> Page {
+pub(super) async fn send(browser: &Browser, who: TestCaller, page: &str, changes: &[(&str, &str)]) -> Page {
     let controls = controls(page);
     let kept = controls.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let kept = kept.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
@@ -21,7 +21,7 @@ async fn send(browser: &Browser, who: TestCaller, page: &str, changes: &[(&str, 
     browser.post(who, "/editor", &fields).await
 }
 
-fn text(page: &str) -> String {
+pub(super) fn text(page: &str) -> String {
     controls(page).into_iter().find(|(name, _)| name == "text").unwrap().1.replace("\r\n", "\n")
 }
 

@@ -7,6 +7,7 @@ mod figures;
 mod hostile;
 mod publish;
 mod read;
+mod steps_and_rules;
 mod typed;
 mod webhooks;
 mod writes;

@@ -120,3 +120,13 @@ async fn a_workflow_is_shown_as_text_and_its_changes_are_named() {
         &["the workflow has changed"],
     );
 }
+
+#[tokio::test]
+async fn a_name_with_spaces_keeps_its_spelling() {
+    let browser = Browser::new().await;
+    let steps = "steps: [{ id: a, agent: Book it., output: { Preis der Fahrt: number } }, { id: z, finish: ok }]";
+    let source = format!("---\nname: p\ndescription: d\ninputs: {{ Grund der Reise: string }}\n{steps}\n---\n");
+    browser.server.import_and_publish(&source, json!({})).await;
+    assert!(browser.show(Person, "/processes/p/start").await.contains(">Grund der Reise<"));
+    assert_in_order(&browser.show(Person, "/processes/p").await, &["Preis der Fahrt</text>", "<dt>Preis der Fahrt<"]);
+}

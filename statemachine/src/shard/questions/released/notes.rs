@@ -112,7 +112,7 @@ fn breach_text(name: &str, breach: &Breach) -> String {
         Breach::Full { at_most, used, added, unit, period, for_each } => {
             let (text, noun): (&dyn Fn(Amount) -> String, _) = match unit {
                 LimitUnit::Actions {} => (&|count| amount_text(count, "", None), " actions"),
-                LimitUnit::Amount { currency, show } => (&|amount| amount_text(amount, currency, show.as_ref()), ""),
+                LimitUnit::Amount { currency, show } => (&|amount| amount_text(amount, currency, show.as_deref()), ""),
                 // No counter has this unit below feature level 6.
                 LimitUnit::Money { .. } => (
                     &|amount| unit.money(amount).map_or_else(|| amount_text(amount, "", None), |it| it.to_string()),

@@ -30,7 +30,7 @@ pub(crate) fn checks(
             vec![Some(Check::Manager), Some(Check::Protection), is_second_effect.then_some(Check::TwoIfSecondPerson)]
         }
         Answer::Reassign => vec![Some(Check::ManagerOrOnlyAssignee)],
-        Answer::MadeByHand => return None,
+        Answer::MadeByHand | Answer::LeaveOut | Answer::Correct => return None,
     };
     Some(checks.into_iter().flatten().collect())
 }

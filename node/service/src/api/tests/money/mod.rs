@@ -1,7 +1,10 @@
 //! A company's payment policy: amounts, tiers, the calendar, changed limits, and what an approver knows of the limits.
 
+mod amended_branches;
+mod amendments;
 mod amounts;
 mod changes;
+mod context;
 mod foresight;
 mod periods;
 mod tiers;
@@ -136,6 +139,7 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     let repeat = company.at("ok", &invoice(48, "R/27/1"));
     repeat.read_and_approve("kim");
     assert_has(&repeat.attempt("done"), "€48.00 are used");
+    amendments::write_samples(&mut company);
 }
 
 /// A shard that has got a new limit before the others.

@@ -13,6 +13,7 @@ use quorate_proto::{Command, FeatureLevels, GroupId, StateRow};
 use quorate_statemachine::shard::keys::Key;
 
 use self::ways::Way;
+pub(super) use self::ways::new_change;
 use super::action_limits::{ONCE, Payouts};
 use super::server::{TestGroups, TestServer, caller, wait};
 

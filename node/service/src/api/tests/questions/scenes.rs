@@ -61,6 +61,7 @@ impl Stage {
             QuestionKind::Limit => ", limits: { daily: { sum: /amount, at_most: 100, per: 1d } }",
             QuestionKind::ExpiredApproval => ", valid_for: 7d",
             QuestionKind::Announcement => ", limits: { once: { once_for: /amount } }",
+            QuestionKind::Approval => ", correctable: [/amount]",
             _ => "",
         };
         let bind = |options: &str| bindings(options, rules);

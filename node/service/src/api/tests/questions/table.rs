@@ -67,6 +67,8 @@ fn is_offered(run: &Run<'_>, who: &Caller, way: Way) -> Option<bool> {
         Way::ReturnSeveral | Way::Free(_) => None,
         Way::Approve
         | Way::ApproveSeveral
+        | Way::LeaveOut
+        | Way::Correct
         | Way::Reject
         | Way::Return
         | Way::Skip

@@ -18,6 +18,8 @@ use crate::operations::typed;
 pub(super) enum Way {
     Approve,
     ApproveSeveral,
+    LeaveOut,
+    Correct,
     Reject,
     Return,
     ReturnSeveral,
@@ -34,9 +36,11 @@ pub(super) enum Way {
 }
 
 impl Way {
-    pub(super) const OF_ITEMS: [Self; 11] = [
+    pub(super) const OF_ITEMS: [Self; 13] = [
         Self::Approve,
         Self::ApproveSeveral,
+        Self::LeaveOut,
+        Self::Correct,
         Self::Reject,
         Self::Confirm,
         Self::Return,
@@ -57,6 +61,8 @@ impl Way {
         match self {
             Self::Approve => Answer::Approve,
             Self::ApproveSeveral => Answer::ApproveSeveral,
+            Self::LeaveOut => Answer::LeaveOut,
+            Self::Correct => Answer::Correct,
             Self::Reject => Answer::Reject,
             Self::Return => Answer::Return,
             Self::ReturnSeveral => Answer::ReturnSeveral,
@@ -88,6 +94,10 @@ impl<G: TestGroups> Refund<'_, G> {
             }
             Way::Complete => return self.decide_with(who, r#""decision":"completed","output":{}"#),
             Way::ApproveSeveral => decide(Decision::ApprovedAmong { count: 2 }),
+            Way::LeaveOut => decide(Decision::LeftOut { actions: vec![2], note }),
+            Way::Correct => {
+                decide(Decision::Corrected { action: 1, pointer: "/amount".to_owned(), value: "300".to_owned(), note })
+            }
             Way::Skip => decide(Decision::Skipped { note }),
             Way::MadeByHand => decide(Decision::MadeByHand { reference: note }),
             Way::ReturnSeveral => Action::ReturnByOperator { item: item(), note },
@@ -124,7 +134,7 @@ impl<G: TestGroups> Refund<'_, G> {
     }
 }
 
-fn new_change() -> ChangeId {
+pub(in crate::api::tests) fn new_change() -> ChangeId {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     ChangeId { request: u128::from(COUNT.fetch_add(1, Ordering::Relaxed)).to_be_bytes(), body: [88; 16] }
 }

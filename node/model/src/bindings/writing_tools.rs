@@ -1,0 +1,128 @@
+//! Which tools can write in which steps, and who approves their calls.
+
+use agentprocess::map::Notes;
+use agentprocess::{Process, Target};
+use quorate_proto::actions::ActionRule;
+use quorate_proto::controls::Controls;
+use quorate_proto::tiers::Tier;
+use quorate_proto::tools::Approved;
+
+use super::actions::sentences::threshold;
+use super::gates;
+use super::versions::agent_steps;
+use crate::sentence::{leads_to, list};
+use crate::view::instruction::in_utc;
+use crate::view::shown::{AnyFormat, Titled};
+
+/// A card of the map names so many tools, and otherwise counts them.
+const TOOLS_ON_CARD_MAX: usize = 3;
+
+pub struct WritingTools {
+    /// In the order of their steps.
+    pub tools: Vec<WritingTool>,
+    /// A sentence for each way to write that no person ever approves.
+    pub unapproved: Vec<String>,
+    /// Whether agents have no other tools that write.
+    pub is_complete: bool,
+}
+
+pub struct WritingTool {
+    step: String,
+    pub step_title: String,
+    pub tool: String,
+    /// Sentences.
+    pub approvers: Vec<String>,
+}
+
+/// [`WritingTools::unapproved`] for commands and programs.
+pub fn unapproved_writes(process: &Process, controls: &Controls) -> Vec<String> {
+    WritingTools::of(process, controls, &Titled(&in_utc, &controls.titles)).unapproved
+}
+
+impl WritingTools {
+    /// A tool counts as writing unless the bindings say otherwise, since only workers see its hints.
+    pub fn of(process: &Process, controls: &Controls, format: AnyFormat<'_>) -> Self {
+        let rules = &controls.tools;
+        let steps = agent_steps(process);
+        let mut all = Self { tools: Vec::new(), unapproved: Vec::new(), is_complete: !rules.steps.is_empty() };
+        if rules.steps.is_empty() && !steps.is_empty() {
+            let titles: Vec<_> = steps.iter().map(|step| format.titles().step(step)).collect();
+            all.unapproved.push(format!(
+                "No rule limits the tools of {}. In a live run, an agent can write there with any tool that it has, and nobody \
+                 approves those calls.",
+                list(&titles)
+            ));
+        }
+        for step in steps {
+            let step_title = format.titles().step(step);
+            let tools = rules.steps.get(step).into_iter().flatten();
+            let mut unapproved = Vec::new();
+            for (tool, rule) in tools.filter(|(tool, _)| rules.writes(tool) != Some(false)) {
+                let mut approvers = match rule.action() {
+                    Some(action) => of_action(process, action, format),
+                    None if rule.approved.approvals.is_empty() => {
+                        unapproved.push(tool.clone());
+                        vec!["Nobody approves its calls.".to_owned()]
+                    }
+                    None => vec![of_tool(process, &rule.approved, format)],
+                };
+                let needs = controls.gates.get(step).into_iter().flatten();
+                approvers.extend(needs.map(|need| gates::sentence(step, need, format)));
+                all.tools.push(WritingTool {
+                    step: step.to_owned(),
+                    step_title: step_title.clone(),
+                    tool: tool.clone(),
+                    approvers,
+                });
+            }
+            if !unapproved.is_empty() {
+                all.unapproved.push(format!(
+                    "{step_title} can write with {}, and nobody approves those calls.",
+                    list(&unapproved)
+                ));
+            }
+        }
+        all
+    }
+
+    /// Puts the tools first on the cards of their steps.
+    pub fn add_to_map(&self, notes: &mut Notes) {
+        for tools in self.tools.chunk_by(|one, next| one.step == next.step) {
+            let lines = if tools.len() > TOOLS_ON_CARD_MAX {
+                vec![format!("Writes with {} tools", tools.len())]
+            } else {
+                tools.iter().map(|it| format!("Writes with {}", it.tool)).collect()
+            };
+            notes.entry(tools[0].step.clone()).or_default().splice(0..0, lines);
+        }
+    }
+}
+
+/// Such as “Budget approval (Finance)”.
+fn approver(process: &Process, approval: &str, format: AnyFormat<'_>) -> String {
+    match process.step_index(approval) {
+        Some(step) => leads_to(process, format.titles(), Target::Step(step)).name,
+        None => format.titles().step(approval),
+    }
+}
+
+fn of_action(process: &Process, action: &ActionRule, format: AnyFormat<'_>) -> Vec<String> {
+    let sentence = |tier: &Tier| {
+        let approver = approver(process, &tier.approval, format);
+        match threshold(action, tier, format) {
+            Some(reasons) => format!("A call needs {approver} if {reasons}."),
+            None => format!("Each call needs {approver}."),
+        }
+    };
+    let exceptions = [
+        action.has_threshold().then_some("Other calls need no approval of their own."),
+        (!action.reads_if.0.is_empty()).then_some("A call that the rule counts as reading needs no approval."),
+    ];
+    action.tiers().map(sentence).chain(exceptions.into_iter().flatten().map(str::to_owned)).collect()
+}
+
+fn of_tool(process: &Process, approved: &Approved, format: AnyFormat<'_>) -> String {
+    let approvers: Vec<_> = approved.approvals.iter().map(|approval| approver(process, approval, format)).collect();
+    let choice = if approved.values.is_empty() { ", but the agent chooses its values afterwards" } else { "" };
+    format!("Each call needs {}{choice}.", list(&approvers))
+}

@@ -1,0 +1,107 @@
+//! Shows amendments: in the record, and beside the actions that they have changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::{Object, Value, canonical};
+use agentprocess::truncate_for_issue;
+
+use super::context::{Context, RecordedAmendment};
+use super::plan::Plan;
+use crate::shard::run::event::{Amendment, Correction};
+use crate::shard::run::gates::Facts;
+use crate::shard::tools::view::numbers;
+use crate::store::Fatal;
+
+impl Correction {
+    pub(super) fn add_values(&self, fields: &mut Object) {
+        fields.set("pointer", self.pointer.as_str()).set("from", self.from.clone()).set("to", self.to.clone());
+    }
+}
+
+impl Amendment {
+    pub(crate) fn add_to(&self, fields: &mut Object) {
+        let replaced = self.replaced.iter().map(|(old, new)| {
+            let mut pair = Object::new();
+            pair.set("action", u64::from(*old)).set("by", u64::from(*new));
+            Value::from(pair)
+        });
+        fields.set("item", u64::from(self.item)).set("leftOut", numbers(&self.left_out));
+        fields.set("replaced", replaced.collect::<Vec<_>>()).set("note", self.note.as_str());
+        if let Some(correction) = &self.correction {
+            let mut inner = Object::new();
+            correction
+                .add_values(inner.set("action", u64::from(correction.action)).set("tool", correction.tool.as_str()));
+            fields.set("correction", inner);
+        }
+    }
+
+    /// For the audit log. The run's record has the values.
+    pub(crate) fn summary(&self) -> String {
+        match &self.correction {
+            Some(Correction { action, tool, pointer, .. }) => {
+                format!("Corrected {pointer} of action {action}, of {tool}.")
+            }
+            None => format!(
+                "Left out the actions {}.",
+                truncate_for_issue(&Value::from(numbers(&self.left_out)).to_string())
+            ),
+        }
+    }
+}
+
+/// The amendments since the agents last proposed.
+#[derive(Default)]
+pub(super) struct Round {
+    pub(super) amendments: Vec<Value>,
+    pub(super) left_out: BTreeSet<u32>,
+    /// By action and pointer.
+    corrected: BTreeMap<u32, BTreeMap<String, Corrected>>,
+}
+
+#[derive(Clone)]
+struct Corrected {
+    /// The agent's value.
+    from: Value,
+    /// The last person who has changed it.
+    by: String,
+}
+
+impl Round {
+    /// Up to this revision.
+    pub(super) fn of(facts: Facts<'_>, plan: &Plan, context: &Context, until: u64) -> Result<Self, Fatal> {
+        let completions = plan.fixed(facts).into_iter().filter_map(|(step, _)| facts.head.steps[step].current);
+        let since = completions.map(|completion| completion.at.revision).min().unwrap_or(u64::MAX);
+        let mut round = Self::default();
+        for recorded in context.recorded_amendments(facts)?.iter().filter(|it| (since..=until).contains(&it.revision)) {
+            let mut fields = Object::new();
+            fields.set("by", recorded.by.as_str()).set("at", recorded.at.to_string());
+            recorded.amendment.add_to(fields.set("approval", facts.process.steps[recorded.approval].id.as_str()));
+            round.amendments.push(fields.into());
+            round.add(recorded);
+        }
+        Ok(round)
+    }
+
+    fn add(&mut self, RecordedAmendment { by, amendment, .. }: &RecordedAmendment) {
+        self.left_out.extend(&amendment.left_out);
+        for (old, new) in &amendment.replaced {
+            let mut values = self.corrected.get(old).cloned().unwrap_or_default();
+            if let Some(correction) = amendment.correction.as_ref().filter(|correction| correction.action == *old) {
+                let from = values.remove(&correction.pointer).map_or_else(|| correction.from.clone(), |it| it.from);
+                if canonical(&from) != canonical(&correction.to) {
+                    values.insert(correction.pointer.clone(), Corrected { from, by: by.clone() });
+                }
+            }
+            self.corrected.insert(*new, values);
+        }
+    }
+
+    pub(super) fn corrections_of(&self, action: u32) -> Vec<Value> {
+        let show = |(pointer, Corrected { from, by }): (&String, &Corrected)| {
+            let mut fields = Object::new();
+            fields.set("pointer", pointer.as_str()).set("from", from.clone()).set("by", by.as_str());
+            Value::from(fields)
+        };
+        self.corrected.get(&action).into_iter().flatten().map(show).collect()
+    }
+}

@@ -1,0 +1,146 @@
+//! Tells the holder of a claim what it can propose, what it must make, and what people have said about earlier proposals.
+
+use std::collections::BTreeSet;
+
+use agentprocess::StepIndex;
+use agentprocess::json::{Object, Value};
+use quorate_proto::FeatureLevels;
+use quorate_proto::tools::{ToolRule, ToolRules};
+
+use super::context::{Context, RecordedAmendment};
+use super::plan::{Action, Plan};
+use super::{secrets, state};
+use crate::shard::run::data::value_bytes;
+use crate::shard::run::event::{Event, Record};
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
+use crate::store::Fatal;
+
+/// In all decisions of a claim. Further actions have only their number and their tool.
+const ARGUMENTS_BYTES_MAX: u64 = 96 * 1024;
+/// The latest ones.
+const AMENDMENTS_MAX: usize = 20;
+
+/// `extensions.tools.actions` of a claim. `None` if neither the rules nor the run have actions.
+pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<Object>, Fatal> {
+    let step = position as StepIndex;
+    let id = &facts.process.steps[step].id;
+    let queue = Plan::of(facts)?.queue(facts, step);
+    if rules.actions().next().is_none() && queue.is_empty() {
+        return Ok(None);
+    }
+    let mut propose = Object::new();
+    for bound in rules.actions().filter(|bound| bound.action.proposed_in.contains(id)) {
+        propose.set(bound.tool, bound.rule.to_json());
+    }
+    let reads = rules.actions().filter(|bound| !bound.action.reads_if.0.is_empty()).map(|bound| bound.tool);
+    let mut fields = Object::new();
+    fields.set("propose", propose).set("reads", texts(reads.collect::<BTreeSet<_>>()));
+    if rules.makes_actions(id) || !queue.is_empty() {
+        let mut make = Vec::new();
+        for number in state::unfinished(facts, if facts.head.test { &[] } else { &queue })? {
+            let mut entry = Object::new();
+            entry.set("action", u64::from(number)).set("tool", Action::of(facts, number)?.call.tool);
+            make.push(Value::from(entry));
+        }
+        fields.set("make", make);
+    }
+    if read::feature_level(facts.store())? >= FeatureLevels::AMENDMENTS {
+        let context = Context::of(facts)?;
+        let mut teller = Teller { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
+        let rejections = teller.rejections()?;
+        set_list(&mut fields, "decisions", [teller.amendments()?, rejections].concat());
+        fields.set("definitions", context.definitions(facts)?);
+    }
+    Ok(Some(fields))
+}
+
+struct Teller<'a> {
+    facts: Facts<'a>,
+    rules: &'a ToolRules,
+    context: &'a Context,
+    /// Of the claimed step.
+    position: u32,
+    bytes_left: u64,
+}
+
+impl Teller<'_> {
+    /// Those that are still current.
+    fn rejections(&mut self) -> Result<Vec<Value>, Fatal> {
+        let Facts { head, journal, .. } = self.facts;
+        let plan = Plan::of(self.facts)?;
+        let mut all = Vec::new();
+        for (approval, state) in head.steps.iter().enumerate() {
+            let Some(rejection) = state.current.filter(|completion| completion.kept) else { continue };
+            let item = plan.items_of(approval).find(|item| plan.shown[item].1 < rejection.at);
+            let shown = item.map(|item| plan.shown(journal, item)).transpose()?.flatten();
+            let Some(shown) = shown.filter(|shown| !shown.actions.is_empty()) else { continue };
+            let mut fields = self.decision(approval, "rejected", &shown.actions)?;
+            journal.find(rejection.at, |event, _| {
+                let Event::Completed { by, record: Record::Rejected { note, .. }, .. } = event else { return None };
+                fields.set("by", by.as_str()).set("note", note.as_str());
+                Some(())
+            })?;
+            all.push(fields.into());
+        }
+        Ok(all)
+    }
+
+    fn amendments(&mut self) -> Result<Vec<Value>, Fatal> {
+        let recorded = self.context.recorded_amendments(self.facts)?;
+        let mut all = Vec::new();
+        for RecordedAmendment { approval, by, amendment, .. } in
+            &recorded[recorded.len().saturating_sub(AMENDMENTS_MAX)..]
+        {
+            let mut fields = match &amendment.correction {
+                Some(correction) => {
+                    let mut fields = self.decision(*approval, "corrected", &[correction.action])?;
+                    correction.add_values(&mut fields);
+                    fields
+                }
+                None => self.decision(*approval, "left_out", &amendment.left_out)?,
+            };
+            fields.set("by", by.as_str()).set("note", amendment.note.as_str());
+            all.push(fields.into());
+        }
+        Ok(all)
+    }
+
+    fn decision(&mut self, approval: StepIndex, name: &str, actions: &[u32]) -> Result<Object, Fatal> {
+        let actions = actions.iter().map(|number| self.action(*number)).collect::<Result<Vec<_>, _>>()?;
+        let mut fields = Object::new();
+        fields.set("approval", self.facts.process.steps[approval].id.as_str());
+        fields.set("decision", name).set("actions", actions);
+        Ok(fields)
+    }
+
+    fn action(&mut self, number: u32) -> Result<Value, Fatal> {
+        let Action { row, call, .. } = Action::of(self.facts, number)?;
+        let mut arguments = Value::from(call.arguments);
+        // The proposer would copy a mask into its next call.
+        if row.proposed_in != self.position {
+            let rule = self.rules.rule(&self.facts.process.steps[row.made_in as StepIndex].id, &call.tool);
+            let definition = self.context.definition(self.facts.journal, &call.tool)?;
+            let secret = secrets::pointers(rule.and_then(ToolRule::action), definition.as_ref(), &arguments);
+            secrets::mask(&mut arguments, &secret);
+        }
+        let mut fields = Object::new();
+        fields.set("action", u64::from(number)).set("tool", call.tool);
+        if let Some(left) = self.bytes_left.checked_sub(value_bytes(&arguments)) {
+            self.bytes_left = left;
+            fields.set("arguments", arguments);
+        }
+        Ok(fields.into())
+    }
+}
+
+/// Leaves out an empty list.
+pub(super) fn set_list(fields: &mut Object, name: &str, items: Vec<Value>) {
+    if !items.is_empty() {
+        fields.set(name, items);
+    }
+}
+
+pub(super) fn texts<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Vec<Value> {
+    texts.into_iter().map(|text| text.as_ref().into()).collect()
+}

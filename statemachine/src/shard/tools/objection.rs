@@ -1,0 +1,111 @@
+//! Why the shard refuses a call. The model gets advice from it, and pages get its parts, to say in their own words what the agent has tried.
+
+use agentprocess::json::{Object, Value};
+use agentprocess::truncate_for_issue;
+
+/// A rule that actions break.
+pub(crate) struct Violation {
+    pub(crate) text: String,
+    /// Without pointers, where that is possible.
+    pub(crate) for_people: String,
+    /// The parts of a check of `require`.
+    pub(crate) details: Object,
+}
+
+impl From<String> for Violation {
+    fn from(text: String) -> Self {
+        Self { for_people: text.clone(), text, details: Object::new() }
+    }
+}
+
+/// `advice` is for the model alone.
+pub(crate) enum Objection {
+    Require(Vec<Violation>),
+    NoTool {
+        step: String,
+        tool: String,
+    },
+    OnlyActions {
+        step: String,
+    },
+    /// `expected` has the bound values that the call lacks.
+    WrongArguments {
+        expected: Object,
+        unknown: Vec<String>,
+        is_approved: bool,
+    },
+    TooMany {
+        tool: String,
+        max: u32,
+    },
+    NotApproved {
+        why: String,
+    },
+    Repeat {
+        call: u32,
+        advice: String,
+    },
+    Malformed {
+        advice: String,
+    },
+    TooLarge {
+        advice: String,
+    },
+}
+
+impl Objection {
+    /// Journals store this text, so other words need a new feature level.
+    pub(crate) fn for_model(&self) -> String {
+        match self {
+            Self::Require(violations) => {
+                let texts: Vec<_> = violations.iter().map(|violation| violation.text.as_str()).collect();
+                format!("{} Correct the call, or escalate.", texts.join(" "))
+            }
+            Self::NoTool { step, tool } => {
+                format!("The step {step} does not have the tool {tool}. Do the step without it, or escalate.")
+            }
+            Self::OnlyActions { step } => {
+                format!("The step {step} makes only the actions that were proposed for it. Submit it, or escalate.")
+            }
+            Self::WrongArguments { expected, unknown, is_approved } => {
+                let source = if *is_approved { "as approved" } else { "as in the run" };
+                let wrong = expected.iter().map(|(name, value)| {
+                    format!("{name} must be {}, {source}", truncate_for_issue(&value.to_string()))
+                });
+                let unknown = unknown.iter().map(|name| format!("{} is not allowed", truncate_for_issue(name)));
+                let issues: Vec<_> = wrong.chain(unknown).collect();
+                format!("The arguments are wrong: {}. Correct them, or escalate.", issues.join("; "))
+            }
+            Self::TooMany { tool, max } => {
+                let limit = if *max == 1 { "once".to_owned() } else { format!("{max} times") };
+                format!(
+                    "The step may call {tool} {limit}, and has done so. A failed call counts too. Submit what is done, or escalate."
+                )
+            }
+            Self::NotApproved { why } => format!("{why} Escalate the step."),
+            Self::Repeat { advice, .. } | Self::Malformed { advice } | Self::TooLarge { advice } => advice.clone(),
+        }
+    }
+
+    pub(crate) fn to_json(&self) -> Object {
+        let mut fields = Object::new();
+        match self {
+            Self::Require(violations) => {
+                let checks = violations.iter().map(|violation| Value::from(violation.details.clone()));
+                fields.set("kind", "require").set("checks", checks.collect::<Vec<_>>())
+            }
+            Self::NoTool { .. } => fields.set("kind", "no_tool"),
+            Self::OnlyActions { .. } => fields.set("kind", "only_actions"),
+            Self::WrongArguments { expected, unknown, .. } => {
+                let unknown: Vec<_> = unknown.iter().cloned().map(Value::from).collect();
+                fields.set("kind", "wrong_arguments").set("expected", expected.clone()).set("unknown", unknown)
+            }
+            Self::TooMany { max, .. } => fields.set("kind", "too_many").set("max", u64::from(*max)),
+            Self::NotApproved { .. } => fields.set("kind", "not_approved"),
+            Self::Repeat { call, .. } => fields.set("kind", "repeat").set("call", u64::from(*call)),
+            Self::Malformed { .. } => fields.set("kind", "malformed"),
+            Self::TooLarge { .. } => fields.set("kind", "too_large"),
+        };
+        fields
+    }
+}
