@@ -54,7 +54,7 @@ pub(super) const ORGANIZATION: &str = "demo";
 pub(super) struct Dev {
     /// Folder for the data and dev.json
     #[arg(long, value_name = "DIR", default_value = DEFAULT_DATA, default_value_if("sample", "true", SAMPLE_DATA))]
-    data: PathBuf,
+    pub(super) data: PathBuf,
     /// First build a month of sample runs, and log only warnings. Needs a new data folder, by default ./.quorate-dev-sample
     #[arg(long)]
     sample: bool,
@@ -270,7 +270,7 @@ impl Dev {
         println!("  {program} process list{data}");
     }
 
-    fn options(
+    pub(super) fn options(
         &self,
         number: u16,
         cluster: Option<ClusterOptions>,

@@ -22,20 +22,22 @@ pub(crate) async fn options(nodes: u16, shards: u16) -> anyhow::Result<Vec<Optio
     // A new cluster numbers its nodes in the order of their addresses. So node 1 gets the folder node-1.
     listeners.sort_by(|a, b| a.0.cmp(&b.0));
     let join: Vec<_> = listeners.iter().map(|(address, _)| address.clone()).collect();
-    let options = |(address, listener)| {
-        let settings = BootstrapSettings {
-            address,
-            join: join.clone(),
-            expect: nodes,
-            shards,
-            replication_factor: REPLICATION_FACTOR,
-            zone: None,
-            join_token: None,
-            dead_node_remove_after: None,
-            add_shards_after: std::time::Duration::ZERO,
-            levels: FeatureLevels::SUPPORTED,
-        };
-        Some(ClusterOptions { listener, settings, tls: None, secret: None })
+    listeners.into_iter().map(|(_, listener)| member(listener, &join, shards).map(Some)).collect()
+}
+
+/// The options of one node. `join` has the peer addresses of all nodes.
+pub(super) fn member(listener: TcpListener, join: &[String], shards: u16) -> anyhow::Result<ClusterOptions> {
+    let settings = BootstrapSettings {
+        address: listener.local_addr()?.to_string(),
+        join: join.to_vec(),
+        expect: u16::try_from(join.len())?,
+        shards,
+        replication_factor: REPLICATION_FACTOR,
+        zone: None,
+        join_token: None,
+        dead_node_remove_after: None,
+        add_shards_after: std::time::Duration::ZERO,
+        levels: FeatureLevels::SUPPORTED,
     };
-    Ok(listeners.into_iter().map(options).collect())
+    Ok(ClusterOptions { listener, settings, tls: None, secret: None })
 }

@@ -100,6 +100,9 @@ use tokio::runtime::{Builder, Runtime};
 /// To let people approve the tool calls of any agent:
 ///   quorate gateway --help
 ///
+/// To see a failover on this machine:
+///   quorate cluster drill --local
+///
 /// To work with a server:
 ///   quorate login https://quorate.example.com
 ///   quorate work list
@@ -151,6 +154,9 @@ enum Command {
     Login(login::Login),
     Logout(login::Logout),
     Completions(completions::Completions),
+    // Shells would complete a hidden command.
+    #[command(skip)]
+    DrillChild(drill::DrillChild),
 }
 
 /// Runs the command of this process. Exits with status 0 on success, 1 on an error, and 2 on wrong usage.
@@ -185,6 +191,9 @@ fn parse_command() -> Command {
     if std::env::args_os().skip(1).take(2).eq(["worker", "--supervise"]) {
         let Supervisor::Worker(args) = Supervisor::parse();
         return Command::Worker(args);
+    }
+    if std::env::args_os().nth(1).is_some_and(|name| name == drill::DrillChild::NAME) {
+        return Command::DrillChild(drill::DrillChild::parse_from(std::env::args_os().skip(1)));
     }
     Cli::parse().command
 }
@@ -222,6 +231,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Webhooks(webhooks) => webhooks.run().await,
         Command::Login(login) => login.run().await,
         Command::Logout(logout) => logout.run().await,
+        Command::DrillChild(child) => child.run().await,
         Command::Completions(completions) => {
             completions.run();
             Ok(())

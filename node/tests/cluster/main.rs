@@ -20,6 +20,7 @@ mod isolation;
 mod keys;
 mod leaving;
 mod listeners;
+mod local_drill;
 mod lost_shard;
 mod metrics;
 mod problems;

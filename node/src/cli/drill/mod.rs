@@ -3,9 +3,11 @@
 //! The drill is an ordinary client. It starts one test run on each shard (`runs`), and sends numbered events to them through all nodes
 //! (`writers`), while it moves leaders and watches the cluster (`observer`). It notes each answer (`ledger`). Then it compares its notes
 //! with the records of the runs (`check`): an acknowledged event that is not there is lost, and one that is there twice is doubled.
+//! With `--local`, it first starts a cluster of its own (`local`).
 
 mod check;
 mod ledger;
+mod local;
 mod observer;
 mod page;
 mod report;
@@ -28,6 +30,8 @@ use tokio_util::sync::CancellationToken;
 use super::connection::Connection;
 use super::signal::StopSignal;
 use ledger::Recorder;
+pub(super) use local::DrillChild;
+use local::{LocalCluster, Nodes};
 use report::{Report, Setup, Verdict};
 use runs::TestRuns;
 use target::Target;
@@ -44,6 +48,9 @@ const INCOMPLETE: i32 = 3;
 /// also after Ctrl-C. Exits with status 1 if a write was lost or doubled, or a shard stood still for long. Exits with 3 if it
 /// could not check or undo everything.
 ///
+/// With --local, you need no cluster and no login: you get a link to the page of a temporary cluster, and a report within a minute.
+///
+///   quorate cluster drill --local
 ///   quorate cluster drill
 ///   quorate cluster drill --watch --seconds 120 --html drill.html
 ///   quorate cluster drill --node https://10.0.0.1:8443 --node https://10.0.0.2:8443 --node https://10.0.0.3:8443
@@ -51,7 +58,10 @@ const INCOMPLETE: i32 = 3;
 #[command(verbatim_doc_comment)]
 #[expect(clippy::doc_markdown, reason = "the help shows this text as it is")]
 pub(super) struct Drill {
-    /// Move no leaders. Kill, drain or isolate a node yourself while the drill writes
+    /// Start three temporary nodes on this machine. Kill and restart one, then freeze and thaw one
+    #[arg(long, conflicts_with = "nodes")]
+    local: bool,
+    /// Move no leaders. Kill, drain or isolate a node yourself while the drill writes. With --local, type commands such as: kill 2
     #[arg(long)]
     watch: bool,
     /// How long to write. Ctrl-C ends this time early
@@ -83,7 +93,17 @@ impl Drill {
         if let Some(file) = &self.html {
             check_writable(file)?;
         }
-        let target = Target::open(connection.endpoints().await?, &self.nodes).await?;
+        let (mut local, endpoints) = if self.local {
+            connection.ignore_server();
+            let (cluster, endpoints) = LocalCluster::start().await?;
+            (Some(cluster), endpoints)
+        } else {
+            (None, connection.endpoints().await?)
+        };
+        let target = Target::open(endpoints, &self.nodes).await?;
+        if self.local {
+            observer::wait_for_spread_leaders(&target).await;
+        }
         let status = observer::status_at_start(&target, self.watch).await?;
 
         // From here on, there is something to undo.
@@ -94,20 +114,34 @@ impl Drill {
             stop.cancel();
             signal.wait().await;
         };
+        let nodes = local.as_mut().map(|cluster| &mut cluster.nodes);
         let report = tokio::select! {
-            report = Box::pin(self.drill(&target, &status, &stop)) => report?,
+            report = Box::pin(self.drill(&target, &status, nodes, &stop)) => report?,
             () = interrupted_twice => {
-                eprintln!(
-                    "Nothing was checked. The test runs end within an hour, and a later drill erases them. If quorate cluster status \
-                     shows a drained node, run quorate cluster resume."
-                );
+                eprintln!("Nothing was checked.");
+                if !self.local {
+                    eprintln!(
+                        "The test runs end within an hour, and a later drill erases them. If quorate cluster status shows a drained \
+                         node, run quorate cluster resume."
+                    );
+                }
+                drop(local);
                 std::process::exit(INCOMPLETE);
             }
         };
+        if let Some(cluster) = local {
+            cluster.proxy.show_report(page::html(&report)?).await;
+        }
         self.finish(&report, connection.json)
     }
 
-    async fn drill(&self, target: &Target, status: &ClusterStatus, stop: &CancellationToken) -> anyhow::Result<Report> {
+    async fn drill(
+        &self,
+        target: &Target,
+        status: &ClusterStatus,
+        local_nodes: Option<&mut Nodes>,
+        stop: &CancellationToken,
+    ) -> anyhow::Result<Report> {
         let wait = Duration::from_secs(self.wait);
         let mut runs = TestRuns::new(target, wait);
         if let Err(error) = runs.start(status).await {
@@ -118,21 +152,33 @@ impl Drill {
         }
         let (started_at, recorder) = (system_time(), Recorder::new());
         let duration = Duration::from_secs(self.seconds.into());
-        let advice = if self.watch { "Break something now." } else { "Each node is drained and resumed in turn." };
+        let advice = match (self.local, self.watch) {
+            (true, true) => local::COMMANDS,
+            (true, false) => "The drill kills a leader, and later freezes one.\nTo do that yourself, add --watch.",
+            (false, true) => "Break something now.",
+            (false, false) => "Each node is drained and resumed in turn.",
+        };
         eprintln!("Writing for {} s. {advice} Ctrl-C ends the drill early.", self.seconds);
         let move_leaders = async {
-            if self.watch { Vec::new() } else { observer::move_leaders(target, &recorder, duration, wait, stop).await }
+            match local_nodes {
+                Some(nodes) if self.watch => local::follow_input(nodes, &recorder, stop).await,
+                Some(nodes) => local::run_script(nodes, target, &recorder, duration, wait, stop).await,
+                None if self.watch => Vec::new(),
+                None => observer::move_leaders(target, &recorder, duration, wait, stop).await,
+            }
         };
         let (mut problems, (), (), ()) = tokio::join!(
             move_leaders,
             writers::write(target, &recorder, &runs.runs, self.rate, wait, stop),
             observer::watch(target, &recorder, status.clone(), stop),
-            keep_time(&recorder, duration, stop),
+            self.keep_time(&recorder, duration, stop),
         );
 
         eprintln!("Checking the writes.");
         let records = runs.records().await;
-        problems.extend(runs.remove().await);
+        if !self.local {
+            problems.extend(runs.remove().await);
+        }
         let setup = Setup {
             started_at,
             cluster: status.cluster.clone(),
@@ -140,10 +186,31 @@ impl Drill {
             shards: status.groups.len().saturating_sub(1),
             urls: target.nodes.iter().map(|node| node.name.clone()).collect(),
             watch: self.watch,
+            local: self.local,
             rate: self.rate,
             max_gap_ms: Some(self.max_gap),
         };
         Ok(Report::new(setup, &recorder.into_ledger(), &runs.runs, &records, problems))
+    }
+
+    /// Prints the progress, and cancels `stop` when the time is over.
+    async fn keep_time(&self, recorder: &Recorder, duration: Duration, stop: &CancellationToken) {
+        let progress = async {
+            loop {
+                sleep(PROGRESS_INTERVAL).await;
+                recorder.print_progress();
+            }
+        };
+        // The script of a local drill ends the writes itself. Progress lines would break into typed commands.
+        let has_script = self.local && !self.watch;
+        let has_input = self.local && self.watch;
+        tokio::select! {
+            biased;
+            () = sleep(duration), if !has_script => stop.cancel(),
+            () = stop.cancelled() => {}
+            () = progress, if !has_input => {}
+        }
+        recorder.end_writing();
     }
 
     fn finish(&self, report: &Report, json: bool) -> anyhow::Result<()> {
@@ -172,21 +239,4 @@ fn check_writable(file: &Path) -> anyhow::Result<()> {
         std::fs::remove_file(file)?;
     }
     Ok(())
-}
-
-/// Prints the progress, and cancels `stop` when the time is over.
-async fn keep_time(recorder: &Recorder, duration: Duration, stop: &CancellationToken) {
-    let progress = async {
-        loop {
-            sleep(PROGRESS_INTERVAL).await;
-            recorder.print_progress();
-        }
-    };
-    tokio::select! {
-        biased;
-        () = sleep(duration) => stop.cancel(),
-        () = stop.cancelled() => {}
-        () = progress => {}
-    }
-    recorder.end_writing();
 }

@@ -7,7 +7,7 @@ use anyhow::{bail, ensure};
 use quorate_model::admin::{ClusterStatus, NodeStatus};
 use quorate_proto::FeatureLevels;
 use reqwest::Method;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::ledger::{EventKind, Recorder};
@@ -17,6 +17,8 @@ use crate::cli::terminal::line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const START_TIMEOUT: Duration = Duration::from_secs(2);
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(10);
+const SPREAD_QUIET_TIME: Duration = Duration::from_secs(1);
 /// Groups that one event names.
 const NAMED_MAX: usize = 6;
 
@@ -30,6 +32,22 @@ pub(super) async fn status_at_start(target: &Target, is_watching: bool) -> anyho
             checked => return checked.map(|()| status),
         }
     }
+}
+
+/// A new cluster first spreads its leaders over the nodes. That must not count as a failover.
+pub(super) async fn wait_for_spread_leaders(target: &Target) {
+    let is_spread = |status: &ClusterStatus| is_healthy(status) && status.nodes.iter().all(|node| node.leads > 0);
+    let quiet = async {
+        loop {
+            let before = status_when(target, is_spread).await;
+            sleep(SPREAD_QUIET_TIME).await;
+            if changes(&before, &status_when(target, is_spread).await).is_empty() {
+                return;
+            }
+        }
+    };
+    // A drill also works with uneven leaders.
+    timeout(SPREAD_TIMEOUT, quiet).await.unwrap_or_default();
 }
 
 /// A drill must not add a failure to a cluster that has one already.
@@ -128,7 +146,6 @@ pub(super) async fn move_leaders(
     wait: Duration,
     stop: &CancellationToken,
 ) -> Vec<String> {
-    let is_healthy = |status: &ClusterStatus| check_start(status, false).is_ok();
     let Some(status) = stop.run_until_cancelled(status_when(target, is_healthy)).await else { return Vec::new() };
     // The first node leads the most, in case the time is too short for all.
     let mut nodes = status.nodes;
@@ -164,7 +181,11 @@ pub(super) async fn move_leaders(
     Vec::new()
 }
 
-async fn status_when(target: &Target, condition: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
+pub(super) fn is_healthy(status: &ClusterStatus) -> bool {
+    check_start(status, false).is_ok()
+}
+
+pub(super) async fn status_when(target: &Target, condition: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
     loop {
         match target.get("/cluster").await {
             Ok(status) if condition(&status) => return status,

@@ -25,6 +25,7 @@ pub(super) struct Setup {
     pub(super) shards: usize,
     pub(super) urls: Vec<String>,
     pub(super) watch: bool,
+    pub(super) local: bool,
     pub(super) rate: u32,
     pub(super) max_gap_ms: Option<u64>,
 }
@@ -47,7 +48,7 @@ pub(super) struct Report {
     pub(super) cluster: Option<String>,
     pub(super) started_at: String,
     pub(super) duration_ms: u64,
-    /// `watch` or `move_leaders`.
+    /// `local`, `watch` or `move_leaders`.
     pub(super) mode: &'static str,
     /// The shards that got writes.
     pub(super) shards: Vec<u16>,
@@ -114,7 +115,12 @@ impl Report {
         }
         let has_moved = ledger.events.iter().any(|event| event.kind == EventKind::Leader);
         if !setup.watch && !has_moved {
-            problems.push("No leader has moved. See quorate cluster status, or raise --seconds.".to_owned());
+            let advice = if setup.local {
+                "Let the drill run to its end"
+            } else {
+                "See quorate cluster status, or raise --seconds"
+            };
+            problems.push(format!("No leader has moved. {advice}."));
         }
         problems.extend(others);
         let (verdict, summary) = judge(&counts, longest_gap_ms, setup.max_gap_ms, problems.is_empty());
@@ -124,7 +130,13 @@ impl Report {
             summary,
             started_at: setup.started_at.to_string(),
             duration_ms: ledger.until_ms,
-            mode: if setup.watch { "watch" } else { "move_leaders" },
+            mode: if setup.local {
+                "local"
+            } else if setup.watch {
+                "watch"
+            } else {
+                "move_leaders"
+            },
             shards: runs.iter().map(|run| run.shard).collect(),
             counts,
             errors: ledger.errors.len(),
@@ -200,6 +212,11 @@ fn notes(setup: &Setup, runs: usize, has_moved: bool) -> Vec<String> {
     let mut notes = Vec::new();
     if setup.watch && !has_moved && setup.nodes > 1 {
         notes.push("The drill saw no change of leader. To test a failover, stop a node that leads a shard.".to_owned());
+    }
+    if setup.local && has_moved {
+        notes.push(
+            "Errors at a node that is down are expected. The drill repeats those calls at another node.".to_owned(),
+        );
     }
     if setup.urls.len() < setup.nodes {
         notes.push(

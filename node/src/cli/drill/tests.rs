@@ -34,6 +34,7 @@ fn setup() -> Setup {
         shards: 1,
         urls,
         watch: true,
+        local: false,
         rate: 50,
         max_gap_ms: None,
     }
