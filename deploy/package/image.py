@@ -17,14 +17,25 @@ from pathlib import Path
 USER = 10001
 DATA = "var/lib/quorate"
 MEDIA_TYPE = "application/vnd.oci.image."
+NODE = {
+    "Cmd": ["serve", "--config", "/etc/quorate/quorate.yaml"],
+    "Env": ["PATH=/usr/bin"],
+    "WorkingDir": "/" + DATA,
+    "Volumes": {"/" + DATA: {}},
+    "ExposedPorts": {"8080/tcp": {}, "8081/tcp": {}, "7000/tcp": {}},
+}
+TOOLS = {"Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin"], "WorkingDir": "/opt"}
 
 
-def add(archive, name, data=None, mode=0o644, owner=0):
-    """Adds a file, or a folder if there are no data."""
+def add(archive, name, data=None, mode=0o644, owner=0, link=None):
+    """Adds a file or a symbolic link, or a folder if there are no data."""
     member = tarfile.TarInfo(name)
     member.mode, member.uid, member.gid = mode, owner, 0
     member.mtime = int(os.environ["SOURCE_DATE_EPOCH"])
-    if data is None:
+    if link:
+        member.type = tarfile.SYMTYPE
+        member.linkname = link
+    elif data is None:
         member.type = tarfile.DIRTYPE
     else:
         member.size = len(data)
@@ -36,7 +47,9 @@ def layer(folder):
     with tarfile.open(fileobj=packed, mode="w") as archive:
         for path in sorted(folder.rglob("*")):
             name = str(path.relative_to(folder))
-            if path.is_file():
+            if path.is_symlink():
+                add(archive, name, mode=0o777, link=os.readlink(path))
+            elif path.is_file():
                 add(archive, name, path.read_bytes(), path.stat().st_mode & 0o755)
             elif name == DATA:
                 add(archive, name, mode=0o770, owner=USER)
@@ -45,10 +58,15 @@ def layer(folder):
     return packed.getvalue()
 
 
+def diff_id(compressed):
+    return "sha256:" + hashlib.sha256(gzip.decompress(compressed)).hexdigest()
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for option in ["--name", "--version", "--architecture", "--revision"]:
         parser.add_argument(option, required=True)
+    parser.add_argument("--tools-base", type=Path, help="the first layer of an image for tool servers, as .tar.gz")
     parser.add_argument("folder", type=Path)
     parser.add_argument("archive", type=Path)
     options = parser.parse_args()
@@ -70,7 +88,8 @@ def main():
         blobs["blobs/sha256/" + digest] = data
         return {"mediaType": MEDIA_TYPE + kind, "digest": "sha256:" + digest, "size": len(data), **more}
 
-    files = layer(options.folder)
+    layers = [options.tools_base.read_bytes()] if options.tools_base else []
+    layers.append(gzip.compress(layer(options.folder), 6, mtime=0))
     config = {
         "architecture": options.architecture,
         "os": "linux",
@@ -78,20 +97,16 @@ def main():
         "config": {
             "User": f"{USER}:{USER}",
             "Entrypoint": ["/usr/bin/quorate"],
-            "Cmd": ["serve", "--config", "/etc/quorate/quorate.yaml"],
-            "Env": ["PATH=/usr/bin"],
-            "WorkingDir": "/" + DATA,
-            "Volumes": {"/" + DATA: {}},
-            "ExposedPorts": {"8080/tcp": {}, "8081/tcp": {}, "7000/tcp": {}},
+            **(TOOLS if options.tools_base else NODE),
             "Labels": labels,
         },
-        "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(files).hexdigest()]},
+        "rootfs": {"type": "layers", "diff_ids": [diff_id(data) for data in layers]},
     }
     manifest = {
         "schemaVersion": 2,
         "mediaType": MEDIA_TYPE + "manifest.v1+json",
         "config": blob("config.v1+json", json.dumps(config).encode()),
-        "layers": [blob("layer.v1.tar+gzip", gzip.compress(files, 6, mtime=0))],
+        "layers": [blob("layer.v1.tar+gzip", data) for data in layers],
         "annotations": labels,
     }
     names = {

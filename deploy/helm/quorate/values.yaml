@@ -139,6 +139,13 @@ monitoring:
   # -- Labels by which your Prometheus selects both, such as `{release: prometheus}`.
   labels: {}
 
+podIdentity:
+  # -- Lets the gateway and the workers [sign in with their service accounts](../../../docs/operators/kubernetes.md#pod-identity),
+  # as agents of this organization. Default: each needs a `tokenSecret`.
+  organization: ""
+  # -- The `issuer` in `kubectl get --raw /.well-known/openid-configuration`. Required with `organization`.
+  issuer: ""
+
 # -- [Workers](../../../docs/worker.md#kubernetes) by name, each a Deployment, such as
 # `{screening: {image: my-image, tokenSecret: my-token, args: [--, /app/screen]}}`.
 workers: {}
@@ -147,19 +154,23 @@ mcpGateway:
   # -- Runs a [gateway](../../../docs/operators/kubernetes.md#gateway) between agents and your tool servers.
   enabled: false
   replicaCount: 2
-  # -- An image with `quorate` and your tool servers. Default: that of the nodes, which suits only tool servers with a `url`.
+  # -- An [image with `quorate` and your tool servers](../../../docs/operators/install.md#an-image-with-tool-servers). Default: that of the nodes, which suits only tool servers with a `url`.
   image: ""
   # -- ConfigMap with `mcp.json` and `mcp.lock.json`.
   configMap: ""
   # -- Or a Secret with both files.
   secret: ""
-  # -- Secret whose key `token` has the gateway's agent key.
+  # -- Or the path of `mcp.json` in the image, such as `/opt/tools/mcp.json`.
+  configFile: ""
+  # -- Secret whose key `token` has the gateway's agent key. Not needed with `podIdentity`.
   tokenSecret: ""
   # -- PersistentVolumeClaim that all replicas share, for the tokens of [`quorate gateway login`](../../../docs/gateway-sign-in.md#on-kubernetes).
   loginsClaim: ""
   # -- The process that holds calls without a claim, such as `agent-calls`. Default: such calls are refused.
   hold: ""
-  # -- Such as `https://tools.example.com`. Default: the URL of the Service `NAME-gateway`.
+  # -- Such as `tools.example.com`. Publishes the gateway with the settings of `ingress` or `gateway`, whose certificate needs this name too.
+  host: ""
+  # -- Such as `https://tools.example.com`. Default: `https://` and `host`, or else the URL of the Service `NAME-gateway`.
   publicUrl: ""
   # -- Secret with `tls.crt` and `tls.key`. Default: plain HTTP.
   tlsSecret: ""
@@ -176,7 +187,7 @@ mcpGateway:
     annotations: {}
   # -- Default: requests of 100m CPU and 256Mi. Add what the tool servers in the pod need.
   resources: {}
-  # -- Default: the pods get no token of a service account.
+  # -- Default: the pods get no token for the API of Kubernetes.
   serviceAccountName: ""
   podLabels: {}
   podAnnotations: {}

@@ -8,6 +8,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import threading
 import time
 
 
@@ -44,12 +45,25 @@ def provide(folders):
             shutil.rmtree(item["spec"]["local"]["path"], ignore_errors=True)
 
 
-def main():
+def watch(kind, changed):
     while True:
+        with subprocess.Popen(["kubectl", "get", kind, "--all-namespaces", "--watch", "-o", "name"], stdout=subprocess.PIPE) as events:
+            for _ in events.stdout:
+                changed.set()
+        time.sleep(1)
+
+
+def main():
+    changed = threading.Event()
+    for kind in ["persistentvolumeclaims", "persistentvolumes"]:
+        threading.Thread(target=watch, args=(kind, changed), daemon=True).start()
+    while changed.wait():
+        changed.clear()
         try:
             provide(pathlib.Path(sys.argv[1]))
         except subprocess.CalledProcessError as error:
             print(error.stderr, file=sys.stderr, flush=True)
+            changed.set()
         time.sleep(1)
 
 

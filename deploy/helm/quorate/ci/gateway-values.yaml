@@ -1,4 +1,4 @@
-# Uses every value of the MCP gateway.
+# Uses the values of the MCP gateway that its guide leaves out.
 mcpGateway:
   enabled: true
   replicaCount: 3

@@ -34,6 +34,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "quorate.gatewayUrl" -}}
 {{- $scheme := ternary "http" "https" (empty .Values.mcpGateway.tlsSecret) }}
 {{- $service := printf "%s://%s-gateway.%s.svc:8090" $scheme (include "quorate.name" .) .Release.Namespace }}
+{{- with .Values.mcpGateway.host }}{{ $service = printf "https://%s" . }}{{ end }}
 {{- default $service .Values.mcpGateway.publicUrl | trimSuffix "/" | trimSuffix "/mcp" }}
 {{- end }}
 
@@ -85,6 +86,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- $settings = mergeOverwrite $settings (deepCopy .Values.settings) }}
 {{- $_ := set $settings "allowed_hosts" (concat $hosts (default list .Values.settings.allowed_hosts) | uniq) }}
+{{- if (.Values.podIdentity).organization }}
+{{- $issuers := include "quorate.issuersWithPods" . | fromYamlArray }}
+{{- $_ := set $settings "auth" (set (default dict $settings.auth) "issuers" $issuers) }}
+{{- end }}
 {{- toYaml $settings }}
 {{- end }}
 

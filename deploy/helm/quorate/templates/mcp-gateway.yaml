@@ -10,12 +10,17 @@
 {{- /* Each machine learns a little later that a pod has left the Service. The image has no program for a preStop hook. */}}
 {{- $delay := int (dig "stopDelaySeconds" 5 .) }}
 {{- $drain := int (dig "drainSeconds" 25 .) }}
-{{- if eq (empty .configMap) (empty .secret) }}
-{{- fail "set either mcpGateway.configMap or mcpGateway.secret to the object that has mcp.json and mcp.lock.json" }}
+{{- if ne (list .configMap .secret .configFile | compact | len) 1 }}
+{{- fail "set exactly one of mcpGateway.configMap, mcpGateway.secret and mcpGateway.configFile, for mcp.json and mcp.lock.json" }}
 {{- end }}
-{{- if not (or .tokenSecret (contains "--token-" (join " " .args)) (contains "name: QUORATE_TOKEN" (toYaml .env))) }}
-{{- fail "set mcpGateway.tokenSecret to a Secret with the gateway's agent key, or add --token-url to mcpGateway.args" }}
+{{- $client := dict "root" $ "name" $name "labels" $labels "client" . }}
+{{- $token := include "quorate.tokenVolume" $client }}
+{{- $account := include "quorate.clientAccount" $client }}
+{{- if not (include "quorate.tokenSource" $client) }}
+{{- fail "set podIdentity, or set mcpGateway.tokenSecret to a Secret with the gateway's agent key, or add --token-url to mcpGateway.args" }}
 {{- end }}
+{{ $account }}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -34,6 +39,9 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
+      {{- with ternary .serviceAccountName $name (empty $account) }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: {{ not (empty .serviceAccountName) }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ add $delay $drain 10 }}
@@ -41,7 +49,7 @@ spec:
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- range $key, $value := pick . "serviceAccountName" "nodeSelector" "tolerations" "affinity" }}
+      {{- range $key, $value := pick . "nodeSelector" "tolerations" "affinity" }}
       {{- with $value }}{{ dict $key . | toYaml | nindent 6 }}{{ end }}
       {{- end }}
       topologySpreadConstraints:
@@ -62,7 +70,7 @@ spec:
           {{- end }}
           command: [quorate, gateway]
           args:
-            - --mcp-config=/etc/gateway/mcp.json
+            - {{ default "/etc/gateway/mcp.json" .configFile | printf "--mcp-config=%s" | quote }}
             - --server=http://{{ $server }}.{{ $.Release.Namespace }}.svc:8080
             - --listen=[::]:8090
             - {{ include "quorate.gatewayUrl" $ | printf "--public-url=%s" | quote }}
@@ -75,7 +83,7 @@ spec:
             {{- with .hold }}
             - --hold={{ . }}
             {{- end }}
-            {{- if .tokenSecret }}
+            {{- if $token }}
             - --token-file=/var/run/quorate/token
             {{- end }}
             {{- if .tlsSecret }}
@@ -108,8 +116,10 @@ spec:
           resources: {{- default (dict "requests" (dict "cpu" "100m" "memory" "256Mi")) .resources | toYaml | nindent 12 }}
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
+            {{- if not .configFile }}
             - { name: config, mountPath: /etc/gateway, readOnly: true }
-            {{- if .tokenSecret }}
+            {{- end }}
+            {{- if $token }}
             - { name: token, mountPath: /var/run/quorate, readOnly: true }
             {{- end }}
             {{- if .tlsSecret }}
@@ -124,10 +134,13 @@ spec:
         {{- with .configMap }}
         - { name: config, configMap: { name: {{ quote . }} } }
         {{- end }}
-        {{- range $volume, $secret := dict "config" .secret "token" .tokenSecret "tls" .tlsSecret }}
+        {{- range $volume, $secret := dict "config" .secret "tls" .tlsSecret }}
         {{- with $secret }}
         - { name: {{ $volume }}, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}
+        {{- end }}
+        {{- with $token }}
+        - {{ . }}
         {{- end }}
         {{- with .loginsClaim }}
         - { name: logins, persistentVolumeClaim: { claimName: {{ quote . }} } }

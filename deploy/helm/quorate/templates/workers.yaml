@@ -7,6 +7,10 @@
 {{- $selector := merge (dict "app.kubernetes.io/component" $key) $all }}
 {{- $labels := merge dict $selector $common }}
 {{- $drain := int (default 25 .drainSeconds) }}
+{{- $client := dict "root" $ "name" $name "labels" $labels "client" . }}
+{{- $token := include "quorate.tokenVolume" $client }}
+{{- $account := include "quorate.clientAccount" $client }}
+{{ $account }}
 {{- with .files }}
 ---
 apiVersion: v1
@@ -35,6 +39,9 @@ spec:
         checksum/files: {{ toYaml .files | sha256sum }}
         {{- with .podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
+      {{- with ternary .serviceAccountName $name (empty $account) }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: {{ not (empty .serviceAccountName) }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ add $drain 10 }}
@@ -42,7 +49,7 @@ spec:
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with pick . "serviceAccountName" "nodeSelector" "tolerations" "affinity" }}{{ toYaml . | nindent 6 }}{{ end }}
+      {{- with pick . "nodeSelector" "tolerations" "affinity" }}{{ toYaml . | nindent 6 }}{{ end }}
       containers:
         - name: worker
           image: {{ default (include "quorate.image" $) .image | quote }}
@@ -56,7 +63,7 @@ spec:
             - --server=http://{{ $server }}.{{ $.Release.Namespace }}.svc:8080
             - --metrics-listen=[::]:9090
             - --drain={{ $drain }}s
-            {{- if .tokenSecret }}
+            {{- if $token }}
             - --token-file=/var/run/quorate/token
             {{- end }}
             {{- toYaml .args | nindent 12 }}
@@ -81,7 +88,7 @@ spec:
             {{- if .files }}
             - { name: files, mountPath: /etc/worker, readOnly: true }
             {{- end }}
-            {{- if .tokenSecret }}
+            {{- if $token }}
             - { name: token, mountPath: /var/run/quorate, readOnly: true }
             {{- end }}
             {{- with .extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -90,8 +97,8 @@ spec:
         {{- if .files }}
         - { name: files, configMap: { name: {{ $name }}, defaultMode: 0555 } }
         {{- end }}
-        {{- with .tokenSecret }}
-        - { name: token, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
+        {{- with $token }}
+        - {{ . }}
         {{- end }}
         {{- with .extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- end }}
