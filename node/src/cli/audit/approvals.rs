@@ -55,6 +55,23 @@ struct Exception {
     /// Empty, or with the requester under one of their names.
     approved_by: Vec<String>,
     passed_approval_if: bool,
+    /// Another cluster began the call, so a restore can have lost its approvals.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    of_another_cluster: bool,
+}
+
+impl Exception {
+    fn approvers_text(&self) -> String {
+        if !self.approved_by.is_empty() {
+            self.approved_by.join(", ")
+        } else if self.passed_approval_if {
+            "nobody (none needed)".to_owned()
+        } else if self.of_another_cluster {
+            "unknown (lost in a restore)".to_owned()
+        } else {
+            "nobody".to_owned()
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -172,6 +189,7 @@ impl Approvals {
             requester: consent.requester.clone(),
             approved_by: consent.approvers.clone(),
             passed_approval_if: consent.needed_no_approval(),
+            of_another_cluster: consent.is_announced(),
         });
     }
 
@@ -230,9 +248,7 @@ impl Approvals {
             println!("Their runs can have other approvals, which did not show the call and do not count here.");
         }
         let row = |call: &Exception| {
-            let nobody = if call.passed_approval_if { "nobody (none needed)" } else { "nobody" };
-            let approvers = if call.approved_by.is_empty() { nobody.to_owned() } else { call.approved_by.join(", ") };
-            [call.at.clone(), call.id.to_string(), call.tool.clone(), call.requester.clone(), approvers]
+            [call.at.clone(), call.id.to_string(), call.tool.clone(), call.requester.clone(), call.approvers_text()]
         };
         let header = ["BEGAN", "CALL", "TOOL", "REQUESTER", "APPROVED BY"];
         println!("{}", complete_table(header, &self.exceptions.iter().map(row).collect::<Vec<_>>()));

@@ -89,7 +89,10 @@ async fn one_statement_settles_the_calls_of_the_lost_time() {
     cluster.export("/audit").await;
     assert!(cluster.operate(0, &reconcile).unwrap().contains("Agreed: 2. Differences: 0."));
     let verify = |option: &str| cluster.operate(0, &format!("audit verify {} {option}", log.display()));
-    assert!(verify("--rules").unwrap().contains("the approvals of 1 call that a restore has lost"));
+    let report = verify("--rules").unwrap();
+    assert!(report.contains("the approvals of 1 call that a restore has lost"), "{report}");
+    let row = report.lines().find(|line| line.contains(&approved_later)).unwrap();
+    assert!(row.contains("unknown (lost in a restore)"), "{report}");
     assert!(verify("--four-eyes").unwrap_err().contains(&approved_later));
     let story = cluster.operate(0, &format!("runs show {paid}")).unwrap();
     assert!(story.contains("call of another cluster"), "{story}");
