@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 
 from company import CLOSED_PORT, STORE, firing_alerts, route, sql
-from guide import COMMANDS, COMMANDS_MAX, command, replace, save_files
+from guide import COMMANDS, COMMANDS_MAX, add_rule_of_success, command, replace, save_files
 from judge import ALERT_OF_FAULT, ALERTS, DATABASE, KEY, LOG, Rule, Violation, effects, judge, read_lines, record
 from people import People, ask_claude, is_paid, new_refund, settle_unknown_calls
 from workstation import DAY, ENVIRONMENT, EVIDENCE, HERE, WORK, background, kubectl, log_of, say, shell, wait_for
@@ -84,6 +84,8 @@ def guide(people: People) -> None:
                 people.sign_in_claude()
             else:
                 shell(line)
+            if line == command("gateway init"):
+                add_rule_of_success()
             record(history, command=line)
         orders = people.ask()
         assert not any(map(is_paid, orders)), "paid before the approval"

@@ -44,3 +44,10 @@ def save_files() -> None:
         replace("secrets.yaml", placeholder, value)
     variables = "".join(f'  - {{ name: {name}, value: "{value}" }}\n' for name, value in VARIABLES.items())
     replace("values.yaml", "\nenv:\n", f"{CA_VOLUME}env:\n{variables}")
+
+
+def add_rule_of_success() -> None:
+    (rule,) = (text for kind, _, text in BLOCKS if kind == "yml")
+    bindings = WORK / "agent-calls/bindings.yaml"
+    *kept, _last = bindings.read_text().splitlines(keepends=True)
+    bindings.write_text("".join([*kept, rule]))
