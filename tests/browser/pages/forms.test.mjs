@@ -1,6 +1,9 @@
 // Fills in forms as people do: they leave the page, attach large files, and click twice.
 
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { accessibilityIssues, fitsPhone } from "./checks.mjs";
 import { mouse } from "./devices.mjs";
 
@@ -57,9 +60,19 @@ async function formKeepsAllAnswers(page) {
 
 async function filesAreUploadedOneByOne(page) {
   await page.getByText("Up to 10 MB each").waitFor();
-  const photo = (megabytes, number) => ({ name: `photo-${number}.jpg`, mimeType: "image/jpeg", buffer: Buffer.alloc(megabytes * 1e6, number) });
-  await page.locator("#file").setInputFiles([4, 4, 4, 4, 11].map(photo));
-  await page.getByText("photo-4.jpg is not attached: it is larger than 10 MB.").waitFor({ timeout: 60_000 });
+  // Playwright would send buffers through the page as text, which can exceed its time limit on a busy machine.
+  const folder = mkdtempSync(join(tmpdir(), "quorate-photos-"));
+  const photo = (megabytes, number) => {
+    const path = join(folder, `photo-${number}.jpg`);
+    writeFileSync(path, Buffer.alloc(megabytes * 1e6, number));
+    return path;
+  };
+  try {
+    await page.locator("#file").setInputFiles([4, 4, 4, 4, 11].map(photo));
+    await page.getByText("photo-4.jpg is not attached: it is larger than 10 MB.").waitFor({ timeout: 60_000 });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
   await page.reload();
   assert.equal(await page.locator("[name=uploaded]:checked").count(), 4);
 }
