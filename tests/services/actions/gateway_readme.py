@@ -75,7 +75,7 @@ class User:
 
 def main() -> None:
     demand_isolation()
-    section = (ROOT / "README.md").read_text().split("## Put approvals in front of your agent")[1].split("\n## ")[0]
+    section = (ROOT / "README.md").read_text().split("## For your agent")[1].split("\n## ")[0]
     first_terminal, second_terminal = re.findall(r"```shell\n(.*?)```", section, re.DOTALL)
     with tempfile.TemporaryDirectory(prefix="quorate-readme-", ignore_cleanup_errors=True) as home:
         user = User(Path(sys.argv[1]), Path(home).resolve())
