@@ -54,6 +54,7 @@ async fn create_key(cluster: &Cluster, name: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_statement_settles_the_calls_of_the_lost_time() {
     let mut cluster = with_payouts().await;
+    let old = cluster.backup_id(0).await;
     let paid = propose(&cluster, "INV-1001").await;
     let approved_later = propose(&cluster, "INV-1002").await;
     let not_booked = propose(&cluster, "INV-1003").await;
@@ -83,7 +84,10 @@ async fn one_statement_settles_the_calls_of_the_lost_time() {
     // The bank can still book the third call.
     cluster.operate(0, &format!("{reconcile} --settle --yes")).unwrap();
     assert_eq!(marks(), [None, None, Some(1), Some(0)]);
-    cluster.operate(0, &format!("{reconcile} --settle --yes --until 2099-01-01")).unwrap();
+    let settle_all = format!("{reconcile} --settle --yes --until 2099-01-01");
+    assert!(cluster.operate(0, &settle_all).unwrap_err().contains("may still make this call"));
+    cluster.operate(0, &format!("cluster release --yes --replaces {old}")).unwrap();
+    cluster.operate(0, &settle_all).unwrap();
     assert_eq!(marks(), [None, None, Some(0), Some(0)]);
 
     cluster.export("/audit").await;
@@ -141,6 +145,9 @@ async fn a_second_restore_takes_in_what_the_first_one_did() {
         cluster.destroy();
     }
 
+    if std::env::var_os("TEST_BACKUP_URL").is_some() {
+        return eprintln!("skipped: the rest changes files in a folder");
+    }
     for file in cluster.backup_files(&format!("{sibling}/catalog/base-")) {
         std::fs::write(file, "damaged").unwrap();
     }
