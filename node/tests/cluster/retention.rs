@@ -78,7 +78,7 @@ async fn deletion_is_paused_after_a_restore_until_an_operator_resumes_it() {
     cluster.start(0);
     cluster.wait_for_readiness(0, &["ready\nDeletion is paused after a restore"]).await;
     wait_for_gauge(&cluster, 1).await;
-    check(&cluster, "cluster status", 0, "quorate retention resume");
+    check(&cluster, "cluster status", 0, "quorate cluster finish-restore");
     assert!(check(&cluster, "retention resume", 1, "RUNS TO DELETE").contains("add --yes"));
     check(&cluster, "retention resume --yes", 0, "Deletion is not paused");
     wait_for_gauge(&cluster, 0).await;
