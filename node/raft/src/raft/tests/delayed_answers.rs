@@ -9,10 +9,14 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::super::message::Request;
+use super::super::network::COMMIT_WAIT;
+use super::super::spare_followers::SPARE_INTERVAL;
 use super::test_network::{TestNetwork, start_with, three_engines, wait_for_leader};
 use super::*;
 
 const MOMENT: Duration = Duration::from_millis(20);
+/// After this time, a leader has sent all appends that it keeps back, also to a spare follower.
+const ALL_SENT: Duration = COMMIT_WAIT.saturating_add(SPARE_INTERVAL).saturating_add(MOMENT);
 
 /// The links of one node stall. Its appends with entries still arrive, but their answers are held. All other requests are lost.
 struct Stall {
@@ -52,21 +56,26 @@ impl Transport for StallingTransport {
 async fn read_at_deposed_leader(pending_writes: u32) {
     const NEW_WRITE: u32 = 9;
     let (network, stall) = (TestNetwork::default(), Arc::new(Mutex::new(None)));
+    let engines = three_engines();
     let mut nodes = Vec::new();
-    for (node, engine) in (1..).zip(three_engines()) {
+    for (node, engine) in (1..).zip(engines.clone()) {
         let transport = StallingTransport { node, network: network.transport_of(node), stall: Arc::clone(&stall) };
         nodes.push(start_with(&network, Options { node, transport: Arc::new(transport), ..options(engine) }).await);
     }
     let old_leader = Arc::clone(&nodes[wait_for_leader(&nodes).await]);
     let others: Vec<_> = nodes.iter().filter(|node| node.node() != old_leader.node()).collect();
     write(&old_leader, 0).await.unwrap();
-    sleep(MOMENT).await;
+    sleep(ALL_SENT).await;
+    let stalled_length = log_length(&engines[0]) + pending_writes as usize;
 
     let released = others.iter().map(|node| (node.node(), watch::Sender::new(false))).collect();
     *stall.lock().unwrap() = Some(Stall { node: old_leader.node(), released });
     let writer = Arc::clone(&old_leader);
     let pending = tokio::spawn(async move { join_all((1..=pending_writes).map(|index| write(&writer, index))).await });
-    sleep(MOMENT).await;
+    sleep(ALL_SENT).await;
+    // The answer to an append that arrives after the election would depose the old leader.
+    let has_all_entries = engines.iter().all(|engine| log_length(engine) == stalled_length);
+    assert!(has_all_entries, "the pending writes have reached both followers");
     while !others[0].leads(SHARD) {
         others[1].replace_leader(SHARD, old_leader.node(), false).await;
         others[0].replace_leader(SHARD, old_leader.node(), true).await;
