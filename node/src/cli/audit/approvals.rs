@@ -61,12 +61,16 @@ struct Exception {
 }
 
 impl Exception {
+    fn has_unknown_approvers(&self) -> bool {
+        self.of_another_cluster && self.approved_by.is_empty() && !self.passed_approval_if
+    }
+
     fn approvers_text(&self) -> String {
         if !self.approved_by.is_empty() {
             self.approved_by.join(", ")
         } else if self.passed_approval_if {
             "nobody (none needed)".to_owned()
-        } else if self.of_another_cluster {
+        } else if self.has_unknown_approvers() {
             "unknown (lost in a restore)".to_owned()
         } else {
             "nobody".to_owned()
@@ -246,6 +250,10 @@ impl Approvals {
         if passed > 0 {
             println!("Of these, {passed} passed a threshold, and so needed no approval. --rules accepts that.");
             println!("Their runs can have other approvals, which did not show the call and do not count here.");
+        }
+        let unknown = self.exceptions.iter().filter(|call| call.has_unknown_approvers()).count();
+        if unknown > 0 {
+            println!("Of these, {unknown} may have had approvals that a restore has lost. --rules accepts that.");
         }
         let row = |call: &Exception| {
             [call.at.clone(), call.id.to_string(), call.tool.clone(), call.requester.clone(), call.approvers_text()]

@@ -97,6 +97,12 @@ async fn one_statement_settles_the_calls_of_the_lost_time() {
     assert!(report.contains("the approvals of 1 call that a restore has lost"), "{report}");
     let row = report.lines().find(|line| line.contains(&approved_later)).unwrap();
     assert!(row.contains("unknown (lost in a restore)"), "{report}");
+    assert!(report.contains("Of these, 1 may have had approvals that a restore has lost"), "{report}");
+    let printed = verify("--rules --json").unwrap();
+    let report: Value = serde_json::from_str(printed.lines().next().unwrap()).unwrap();
+    let exceptions = report["files"][0]["calls"]["exceptions"].as_array().unwrap();
+    assert_eq!(exceptions.len(), 1, "{report}");
+    assert_eq!(exceptions[0]["ofAnotherCluster"], true, "{report}");
     assert!(verify("--four-eyes").unwrap_err().contains(&approved_later));
     let story = cluster.operate(0, &format!("runs show {paid}")).unwrap();
     assert!(story.contains("call of another cluster"), "{story}");
