@@ -120,6 +120,8 @@ async fn a_replica_is_deleted_only_when_it_is_neither_wanted_nor_a_member() {
     for index in 0..10 {
         write(&cluster.nodes[&1], index).await.unwrap();
     }
+    // A write does not wait for node 3, but its own read does.
+    assert_eq!(written(&cluster.nodes[&3], 10).await.len(), 10);
     // Not wanted, but a member.
     cluster.set_hosts(&[1, 2]);
     cluster.nodes[&3].delete_replica(SHARD).await;
