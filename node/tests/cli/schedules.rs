@@ -50,3 +50,36 @@ async fn an_operator_watches_pauses_and_runs_a_schedule() {
     assert_eq!(record["items"][1]["what"], "schedule_run", "{record}");
     assert_eq!(record["items"][1]["run"], shown["history"][2]["run"]);
 }
+
+#[test]
+fn a_kept_schedule_without_a_new_input_stops_the_publication_and_not_the_import() {
+    let folder = Folder::new();
+    let data = folder.0.join("data");
+    let _server = Server::dev(&data, &[]);
+    let command = |expected: i32, arguments: &[&str]| {
+        let (status, out, err) = run(&[arguments, &["--data", data.to_str().unwrap(), "--as", OPS]].concat());
+        assert_eq!(status, expected, "{arguments:?}: {out}{err}");
+        out + &err
+    };
+    let process = folder.0.join("p");
+    let import = ["process", "import", process.to_str().unwrap()];
+    let schedule = "schedules: { daily: { cron: 0 6 * * *, zone: UTC } }";
+    folder.file("p/PROCESS.md", FILE);
+    folder.file("p/bindings.yaml", &format!("roles: {{ lead: g_finance }}\n{schedule}"));
+    command(0, &["process", "apply", process.to_str().unwrap()]);
+
+    folder.file("p/PROCESS.md", &FILE.replace("steps:", "inputs: { bill: string }\nsteps:"));
+    let issue = "schedules.daily.inputs.bill: missing";
+    // The file's own schedule is its author's fault.
+    assert!(command(1, &import).contains(issue));
+    folder.file("p/bindings.yaml", "{}");
+    for printed in [command(0, &import), command(1, &["process", "publish", "p"])] {
+        assert!(printed.contains(issue) && printed.contains("keeps the present schedules"), "{printed}");
+    }
+    assert!(command(0, &["schedules", "list", "p"]).contains("daily"));
+
+    folder.file("p/bindings.yaml", "schedules: {}");
+    command(0, &import);
+    assert!(command(0, &["process", "publish", "p"]).contains("Published version 2"));
+    assert!(!command(0, &["schedules", "list", "p"]).contains("daily"));
+}

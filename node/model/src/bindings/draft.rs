@@ -20,6 +20,18 @@ impl BindingsFile {
         sections.retain(|(name, _)| !NOT_COPIED.contains(name));
         yaml(&object(sections))
     }
+
+    /// Whether it has a schedule or a webhook.
+    pub fn has_triggers(&self) -> bool {
+        let bindings = &self.bindings;
+        !(bindings.schedules.is_empty() && bindings.inbound.is_empty() && bindings.rules.outbound.is_empty())
+    }
+
+    pub fn remove_triggers(&mut self) {
+        self.bindings.schedules.clear();
+        self.bindings.inbound.clear();
+        self.bindings.rules.outbound.clear();
+    }
 }
 
 /// Like [`super::read`], but `access`, schedules and webhooks stay as they are if the file leaves them out.

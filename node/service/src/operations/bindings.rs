@@ -422,6 +422,9 @@ impl Operations {
             issues.into_iter().map(|issue| Issue { line: sent.and(issue.line), ..issue }.to_string()).collect()
         };
         let message = match sent {
+            Some(_) if target.is_in_draft && present.file.has_triggers() => format!(
+                "The bindings of {name} are invalid, so they cannot be published. Fix all issues. A draft keeps the present schedules and webhooks if its file leaves out their sections."
+            ),
             Some(_) => format!("The bindings of {name} are invalid, so nothing was changed. Fix all issues."),
             None => format!(
                 "The bindings of {name} do not fit this version. Publish both together: on the Bindings page, or apply a folder with a bindings.yaml."

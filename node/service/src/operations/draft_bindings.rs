@@ -92,8 +92,16 @@ impl Operations {
             return if present.latest.is_none() { inherited_bindings(&catalog, draft) } else { Ok(None) };
         };
         let own = DraftBindings { text, seen_number: seen_number.unwrap_or(present.number) };
-        if self.prove_draft_bindings(&catalog, caller, draft.clone(), own.clone()).await?.changes.is_empty() {
-            return Ok(None);
+        match self.prove_draft_bindings(&catalog, caller, draft.clone(), own.clone()).await {
+            Ok(checked) if checked.changes.is_empty() => return Ok(None),
+            Ok(_) => {}
+            // For example, a kept schedule lacks a new input. The draft shows that issue, and only its publication is refused.
+            Err(OperationError::Refused(refusal)) if refusal.code == Code::Invalid => {
+                if !self.is_valid_without_kept_triggers(&catalog, caller, draft.clone(), own.text.clone()).await? {
+                    return Err(refusal.into());
+                }
+            }
+            Err(error) => return Err(error),
         }
         self.api.require_level(FeatureLevels::DRAFT_BINDINGS).await.map_err(|refusal| {
             refusal.with_issues(vec![
@@ -146,6 +154,23 @@ impl Operations {
             operations.check_draft_bindings(catalog, caller, &draft, &own)
         });
         checked.await
+    }
+
+    /// Checks the text as if the process had no schedules or webhooks that the draft could keep.
+    async fn is_valid_without_kept_triggers(
+        &self,
+        catalog: &GroupState,
+        caller: &Caller,
+        draft: ImportDraft,
+        text: String,
+    ) -> Result<bool, OperationError> {
+        let is_valid = self.in_proof_thread(catalog, caller, move |operations, catalog, caller| {
+            let mut present = PresentBindings::read(catalog, &caller.org, &draft.process.name)?;
+            present.file.remove_triggers();
+            let target = Target::of_draft(&draft.process, &draft.hash, &present);
+            Ok(operations.read_bindings(catalog, caller, &present, &target, Some(text.as_bytes())).is_ok())
+        });
+        is_valid.await
     }
 }
 

@@ -81,6 +81,7 @@ async fn page(
     };
     let process = &row.draft.process;
     let (form, mut error) = sent.unzip();
+    let has_triggers = file.has_triggers();
     let (bound, escalations) = match &form {
         Some(form) => (chosen(form), form.get("escalations").cloned()),
         None => (file.roles, file.escalations),
@@ -114,9 +115,7 @@ async fn page(
         writes,
         actions: sentences::actions(&controls.tools, &Titled(&visitor.clock, titles)),
         has_issues: draft.bindings.as_ref().is_some_and(|bindings| !bindings.issues.is_empty()),
-        has_triggers: !(file.bindings.schedules.is_empty()
-            && file.bindings.inbound.is_empty()
-            && file.bindings.rules.outbound.is_empty()),
+        has_triggers,
         draft,
         error,
     })
