@@ -94,7 +94,8 @@ async fn a_node_without_the_store_learns_from_its_peers_and_does_not_lead() {
     cluster.kill(2);
     cluster.set_store_down(2, true);
     cluster.start_with_own_mounts(2);
-    cluster.wait_for_readiness(2, &["ready\n", "the store of the backup fails", "gives up leadership"]).await;
+    let readiness = cluster.wait_for_readiness(2, &["gives up leadership"]).await;
+    assert!(readiness.starts_with("ready\n") && readiness.contains("the store of the backup fails"), "{readiness}");
     let leads_nothing = |status: &Value| {
         let mut groups = status["groups"].as_array().unwrap().iter();
         groups.all(|group| !group["leader"].is_null() && group["leader"] != status["answeredBy"])
