@@ -66,7 +66,8 @@ async fn a_restart_during_an_outage_is_explained_everywhere_and_has_a_way_out() 
     cluster.kill(0);
     cluster.set_store_down(0, true);
     cluster.start_with_own_mounts(0);
-    cluster.wait_for_readiness(0, &["ready\n", "is not mounted; mount it). Schedules", "quorate backup waive"]).await;
+    let readiness = cluster.wait_for_readiness(0, &["is not mounted; mount it). Schedules"]).await;
+    assert!(readiness.starts_with("ready\n") && readiness.contains("quorate backup waive"), "{readiness}");
     cluster.wait_for_blockers(0, &["unconfirmed"]).await;
     let (_, metrics) = http("GET", &format!("{}/metrics", cluster.admin_url(0)), "", "").await;
     assert!(metrics.as_str().unwrap().contains("\nquorate_blocked{reason=\"unconfirmed\"} 1\n"));
