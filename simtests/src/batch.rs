@@ -1,6 +1,7 @@
 //! Runs seeds, each in a fresh process: no counter, cache or thread-local of a library carries over to the next one.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
@@ -17,6 +18,8 @@ use crate::{cases, coverage, large, rare, scenario};
 const TIMELINE_LINES: usize = 60;
 /// `--with` refuses a name that the plans of this many seeds lack, since it is probably misspelt.
 const KNOWN_FEATURE_SEEDS: u64 = 5000;
+/// A few hundred seeds can miss a rare event by chance. So `--coverage` goes on until all is reached, with up to this many times the seeds.
+const COVERAGE_FACTOR_MAX: u64 = 4;
 /// One heap that never shrinks, with large caches. It saves a quarter of a seed's CPU time.
 const GLIBC_TUNABLES: &str = "glibc.malloc.arena_max=1:glibc.malloc.tcache_count=4096:glibc.malloc.top_pad=67108864:glibc.malloc.mmap_threshold=33554432";
 
@@ -89,7 +92,14 @@ fn run(options: &Options) -> Result<bool, String> {
         return Err(format!("--with: no plan has {unknown}. Seed 1 has {}", features(1).join(", ")));
     }
     let start = Instant::now();
-    let mut totals = run_seeds(options);
+    let end = options.first.saturating_add(options.seeds);
+    let mut totals = run_seeds(options, options.first..end, Totals::default(), |_| start.elapsed() < options.limit);
+    if options.coverage {
+        let lacks_any = |totals: &Totals| report_coverage(totals, false) > 0;
+        let wants_more = |totals: &Totals| start.elapsed() < options.limit && lacks_any(totals);
+        let last_end = options.first.saturating_add(options.seeds.saturating_mul(COVERAGE_FACTOR_MAX));
+        totals = run_seeds(options, end..last_end, totals, wants_more);
+    }
     if options.twice {
         for (seed, hash) in &totals.seeds {
             if Sha256::digest(simulate(options, *seed, &options.without).timeline)[..] != *hash {
@@ -125,12 +135,17 @@ fn run(options: &Options) -> Result<bool, String> {
     Ok(totals.failures.is_empty() && (unreached + too_rare == 0 || !options.coverage))
 }
 
-fn run_seeds(options: &Options) -> Totals {
-    let (start, totals) = (Instant::now(), Shared::<Totals>::default());
+/// Adds the seeds to `totals`, as long as `wants_more`.
+fn run_seeds(
+    options: &Options,
+    seeds: Range<u64>,
+    totals: Totals,
+    wants_more: impl Fn(&Totals) -> bool + Sync,
+) -> Totals {
+    let totals = Shared::new(totals);
     let is_wanted = |seed: &u64| options.with.iter().all(|wanted| features(*seed).contains(wanted));
-    let seeds = Shared::new((options.first..options.first.saturating_add(options.seeds)).filter(is_wanted));
-    let goes_on =
-        || start.elapsed() < options.limit && (options.keep_going || totals.with(|totals| totals.failures.is_empty()));
+    let seeds = Shared::new(seeds.filter(is_wanted));
+    let goes_on = || totals.with(|totals| wants_more(totals) && (options.keep_going || totals.failures.is_empty()));
     std::thread::scope(|scope| {
         for _ in 0..options.jobs {
             scope.spawn(|| {

@@ -11,7 +11,7 @@ pub const USAGE: &str = "simulate [OPTION]…
   --without A,B    leave out these faults of the plan
   --trace FILE     write the timeline of the last seed, or of the failure
   --twice          run each seed again alone, and compare the timelines
-  --coverage       print what was reached; fail if anything never was, or a rare state in less than one seed in ten
+  --coverage       add seeds until all is reached, and print how often; fail if anything never was, or a rare state is too rare
   --keep-going     list all seeds that fail, without shrinking
   --no-shrink      report the first failure with its whole plan
   --case NAME      run one scripted case instead of seeds, or `all`

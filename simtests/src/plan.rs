@@ -155,6 +155,7 @@ fn mixed(seed: u64, mut setup: Setup, mut dice: Dice) -> (Setup, Vec<Fault>) {
     faults.extend(aimed_faults(&setup, &mut dice));
     faults.extend(deposed_leaders(&setup, Dice(!seed)));
     faults.extend(stop_button(&setup, Dice(seed.rotate_left(32))));
+    faults.extend(fitting_fault(&setup, Dice(seed.rotate_left(16))));
     if setup.founders > 0 && setup.nodes <= AGED_NODES_MAX && dice.percent(30) {
         setup.aged_snapshot_ms = Some(dice.of(&[400, 1200]));
         setup.snapshot_entries = aging::SNAPSHOT_ENTRIES;
@@ -304,6 +305,30 @@ fn stop_button(setup: &Setup, mut dice: Dice) -> Option<Fault> {
         lasts: dice.ms(1000, 5000),
         dice: Dice(dice.roll()),
     })
+}
+
+/// These faults are possible only in some clusters, so the free choice seldom leads to one. For example, a node is removed only
+/// from a healthy cluster with a spare node. So each seed gets one that fits its cluster, at the time of the first other faults.
+fn fitting_fault(setup: &Setup, mut dice: Dice) -> Option<Fault> {
+    if setup.is_payday {
+        return None;
+    }
+    let has_spare_node = setup.nodes > setup.replication_factor;
+    let is_redundant = setup.nodes.min(setup.replication_factor) >= 3;
+    let candidates = [
+        (Kind::Upgrade, setup.old_release),
+        (Kind::Remove, has_spare_node),
+        (Kind::ScaleDown, has_spare_node && setup.nodes > setup.founders),
+        (Kind::EmptyStore, setup.has_backup),
+        (Kind::DamagedBackup, setup.has_backup),
+        (Kind::Restore, setup.has_backup),
+        (Kind::WipedVolume, is_redundant),
+        (Kind::CorruptDisk, is_redundant),
+        (Kind::RollBack, is_redundant && setup.nodes == 3),
+    ];
+    let kinds: Vec<_> = candidates.into_iter().filter_map(|(kind, fits)| fits.then_some(kind)).collect();
+    let kind = dice.any(&kinds)?;
+    Some(Fault { kind, at: dice.ms(2500, 4000), lasts: dice.ms(500, 5000), dice: Dice(dice.roll()) })
 }
 
 /// What an old cluster is in the middle of when the other faults start.
