@@ -51,21 +51,25 @@ pub async fn check_heals() {
 pub async fn check_failed_bases(refused: &[String]) {
     // A node that restarts forgets its pause.
     for name in refused {
-        let attempts = refused.iter().filter(|other| *other == name).count();
-        require!(attempts <= 20, "{name} was tried {attempts} times");
+        let attempts = refused.iter().filter(|other| group_and_node(other) == group_and_node(name)).count();
+        require!(attempts <= 12, "the writer of {name} has tried {attempts} bases of that group");
     }
     let files: Vec<_> = objects(URL).list(None).try_collect().await.expect("a store in memory");
     let mut unfinished = BTreeMap::new();
     for name in refused.iter().filter_map(|name| name.strip_suffix(".json")).collect::<BTreeSet<_>>() {
         let has = |suffix| files.iter().any(|file| file.location.as_ref().strip_prefix(name) == Some(suffix));
         if has("/000000") && !has(".json") {
-            let writer = (name.split("/base-").next(), name.rsplit('-').next());
-            *unfinished.entry(writer).or_insert(0) += 1;
+            *unfinished.entry(group_and_node(name)).or_insert(0) += 1;
         }
     }
     // One may be in progress. While the store fails, the deletion fails, too.
     let has_failed = world().services.outages.with(|outages| outages.keys().any(|(of, _)| *of == Service::Store));
     require!(has_failed || unfinished.values().all(|bases| *bases <= 1), "unfinished bases stay: {unfinished:?}");
+}
+
+/// Leaves out the log index of a name such as `CLUSTER/shard-0/base-INDEX-node-1`. In a busy group, each attempt has another index.
+fn group_and_node(base: &str) -> (Option<&str>, Option<&str>) {
+    (base.split("/base-").next(), base.rsplit('-').next())
 }
 
 /// Does what `quorate backup now` does. If that reports success, returns a copy of the store and the reported time.
