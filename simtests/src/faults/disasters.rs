@@ -141,7 +141,10 @@ impl Fault {
     ) -> bool {
         let kill = async {
             if self.dice.percent(60) {
-                self.wait_for_activity(machine).await;
+                // One wait covers only the first writes of the command.
+                for _ in 0..self.dice.between(1, 4) {
+                    self.wait_for_activity(machine).await;
+                }
                 machine.crash();
             }
         };
