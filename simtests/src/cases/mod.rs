@@ -36,6 +36,7 @@ cases![
     actions::actions_withdrawn_by_their_agent,
     outcomes::cut_calls,
     outcomes::second_effects,
+    outcomes::level_5_contradicting_answers,
     outcomes::changed_bindings,
     outcomes::unbound_arguments,
     outcomes::late_success,
@@ -54,15 +55,17 @@ cases![
     tool_calls::too_many_calls,
 ];
 
-/// A case whose name starts with `upgrade` begins at the feature level of 0.3.0. Only a member of a cluster can have an older level.
+/// A case whose name starts with `upgrade` begins at the feature level of 0.3.0, and one with `level_5` at that of 0.4.0.
+/// Only a member of a cluster can have an older level.
 pub fn setup(name: &str) -> Setup {
-    let old_release = name.starts_with("upgrade");
+    let is_at_level_5 = name.starts_with("level_5");
+    let old_release = is_at_level_5 || name.starts_with("upgrade");
     Setup {
         nodes: 1,
         founders: old_release.into(),
         replication_factor: 1,
         old_release,
-        old_level: FeatureLevels::TOOL_JOURNAL,
+        old_level: if is_at_level_5 { FeatureLevels::OUTCOMES } else { FeatureLevels::TOOL_JOURNAL },
         lease_ms: 600_000,
         has_actions: name.starts_with("actions"),
         is_large: false,

@@ -76,6 +76,19 @@ pub async fn second_effects() -> Option<()> {
     Some(())
 }
 
+/// Nobody can deny a call that is done, or ask for a second effect of one that has failed.
+/// From level 6 on, the table of answers refuses both, too. So only an older level shows whether the check of the outcome works.
+pub async fn level_5_contradicting_answers() -> Option<()> {
+    Owner::publish(PROCESS, refund::shape(), rules(bound())).await?;
+    for fate in [Fate::Paid, Fate::PaidWithError] {
+        let (_, order) = cut_call(Worker::Model, (fate, true)).await?;
+        let run = order.request.origin.run;
+        let call = tool_calls::calls_of(run).pop()?;
+        assert!(treasurer::contradict(PROCESS, run, &call).await.is_none(), "an answer contradicts {call:?}");
+    }
+    Some(())
+}
+
 /// The rule changes between the calls of one claim.
 pub async fn changed_bindings() -> Option<()> {
     let safe = |calls| rules(ToolRule { calls, repeatable: true, key_argument: Some(KEY), ..bound() });

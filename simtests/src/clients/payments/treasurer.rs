@@ -81,6 +81,10 @@ pub async fn cancel(run: &str) -> Option<()> {
 /// Answers about a call of the run, mostly an unknown one. She never invents a payment, but sometimes overlooks one.
 pub async fn settle_any(process: &str, run: &str) -> Option<()> {
     let calls = tool_calls::calls_of(run);
+    // The bank would take any such answer about an action for a write-off in its limits.
+    if let Some(call) = dice().any(&calls).filter(|call| call.action.is_none()) {
+        contradict(process, run, &call).await;
+    }
     let unknown =
         calls.iter().rfind(|call| call.is_unknown() || call.is_failed_action()).filter(|_| dice().percent(80));
     let call = unknown.cloned().or_else(|| dice().any(&calls))?;
@@ -94,6 +98,12 @@ pub async fn settle_any(process: &str, run: &str) -> Option<()> {
         _ => CallAnswer::NotHappened,
     };
     settle(by, process, run, &call, answer).await
+}
+
+/// Gives the answer that the recorded outcome rules out, as from an outdated page. `None` if it is not accepted.
+pub async fn contradict(process: &str, run: &str, call: &Recorded) -> Option<()> {
+    let answer = if call.outcome == CallOutcome::Done { CallAnswer::NotHappened } else { CallAnswer::Again };
+    settle(OPERATOR, process, run, call, answer).await
 }
 
 pub async fn settle(by: &'static str, process: &str, run: &str, call: &Recorded, answer: CallAnswer) -> Option<()> {
