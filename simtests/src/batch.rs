@@ -18,7 +18,8 @@ use crate::{cases, coverage, large, rare, scenario};
 const TIMELINE_LINES: usize = 60;
 /// `--with` refuses a name that the plans of this many seeds lack, since it is probably misspelt.
 const KNOWN_FEATURE_SEEDS: u64 = 5000;
-/// A few hundred seeds can miss a rare event by chance. So `--coverage` goes on until all is reached, with up to this many times the seeds.
+/// A few hundred seeds can miss a rare event by chance. So `--coverage` goes on until all is reached.
+/// It runs at most this multiple of `--seeds`.
 const COVERAGE_FACTOR_MAX: u64 = 4;
 /// One heap that never shrinks, with large caches. It saves a quarter of a seed's CPU time.
 const GLIBC_TUNABLES: &str = "glibc.malloc.arena_max=1:glibc.malloc.tcache_count=4096:glibc.malloc.top_pad=67108864:glibc.malloc.mmap_threshold=33554432";

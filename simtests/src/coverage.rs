@@ -50,6 +50,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "CrashAfterAnswer",
                 "HeldPastElection",
                 "CalledDeposedLeader",
+                "MissedPublication",
                 "AcceptedDelivery",
                 "ReportedRun",
                 "ScheduledRun",

@@ -155,6 +155,7 @@ fn mixed(seed: u64, mut setup: Setup, mut dice: Dice) -> (Setup, Vec<Fault>) {
     faults.extend(aimed_faults(&setup, &mut dice));
     faults.extend(deposed_leaders(&setup, Dice(!seed)));
     faults.extend(stop_button(&setup, Dice(seed.rotate_left(32))));
+    faults.extend(missed_publications(&setup, Dice(seed.rotate_left(48))));
     faults.extend(fitting_fault(&setup, Dice(seed.rotate_left(16))));
     if setup.founders > 0 && setup.nodes <= AGED_NODES_MAX && dice.percent(30) {
         setup.aged_snapshot_ms = Some(dice.of(&[400, 1200]));
@@ -297,6 +298,16 @@ fn deposed_leaders(setup: &Setup, mut dice: Dice) -> Option<Fault> {
     })
 }
 
+/// Needs leases on the catalog, and a third node that gives both sides a majority.
+fn missed_publications(setup: &Setup, mut dice: Dice) -> Option<Fault> {
+    (setup.nodes >= 3 && !setup.old_release && dice.percent(25)).then(|| Fault {
+        kind: Kind::MissedPublications,
+        at: dice.ms(2500, setup.duration_ms),
+        lasts: dice.ms(2000, 5000),
+        dice: Dice(dice.roll()),
+    })
+}
+
 /// Paydays have the most calls that it can stop.
 fn stop_button(setup: &Setup, mut dice: Dice) -> Option<Fault> {
     dice.percent(if setup.is_payday { 50 } else { 20 }).then(|| Fault {
@@ -322,6 +333,8 @@ fn fitting_fault(setup: &Setup, mut dice: Dice) -> Option<Fault> {
         (Kind::EmptyStore, setup.has_backup),
         (Kind::DamagedBackup, setup.has_backup),
         (Kind::Restore, setup.has_backup),
+        // One data folder then lacks some shards.
+        (Kind::Recover, has_spare_node),
         (Kind::WipedVolume, is_redundant),
         (Kind::CorruptDisk, is_redundant),
         (Kind::RollBack, is_redundant && setup.nodes == 3),

@@ -139,6 +139,21 @@ pub fn read_writes_at(machine: &'static Machine) -> AbortOnDropHandle<()> {
     })
 }
 
+/// Starts runs at one machine, without waiting for the earlier answers.
+pub fn start_runs_at(machine: &'static Machine, process: &'static str) -> AbortOnDropHandle<()> {
+    let start = async move || {
+        let published = versions::published(process);
+        let call = Call::write("agent-1", "start_run", processes::start_arguments(process));
+        let view = call.attempt_at(&machine.node()?, Duration::from_secs(3)).await?.result.as_ref().ok()?;
+        versions::check(&view["run"], published);
+        Some(())
+    };
+    repeat(200, async move || {
+        spawn_local(async move { start().await });
+        Some(())
+    })
+}
+
 pub fn repeat(pause_ms_max: u64, action: impl AsyncFn() -> Option<()> + 'static) -> AbortOnDropHandle<()> {
     AbortOnDropHandle::new(spawn_local(async move {
         loop {

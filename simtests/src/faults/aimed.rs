@@ -7,7 +7,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Fault;
 use super::hardware::disturb_links_during;
-use crate::clients::deposed_leader;
+use crate::clients::{deposed_leader, owner, processes};
 use crate::invariants::raft;
 use crate::machine::RunningNode;
 use crate::ports::messages::{Trap, WRITE};
@@ -102,6 +102,40 @@ impl Fault {
             self.wait_for_activity(old.machine).await;
             old.machine.crash();
         }
+        Some(())
+    }
+
+    pub(super) async fn miss_publications(&mut self) {
+        let end = Instant::now() + self.lasts;
+        while Instant::now() < end {
+            self.miss_publication().await;
+            sleep(self.dice.ms(200, 800)).await;
+        }
+    }
+
+    /// A node starts runs under its lease on the catalog. It loses only its link to the catalog's leader, and a new version is published.
+    async fn miss_publication(&mut self) -> Option<()> {
+        let catalog_leader = world().nodes().into_iter().find(|node| node.groups.leads(GroupId::Catalog))?.machine;
+        let (_, starter) = self.any_leader().filter(|(_, node)| node.machine.number != catalog_leader.number)?;
+        let process = self.dice.of(&processes::NAMES);
+        let _client = clients::start_runs_at(starter.machine, process);
+        sleep(self.dice.ms(100, 400)).await;
+
+        let ends = [catalog_leader.number, starter.machine.number];
+        report::note(format_args!("the link between {ends:?} is cut during a publication of {process}"));
+        let publication = async {
+            timeout(PATIENCE, owner::publish(process)).await.ok()?.ok()?;
+            report::count("event", "MissedPublication");
+            sleep_ms(400).await;
+            Some(())
+        };
+        disturb_links_during(
+            |from, to| ends.contains(&from) && ends.contains(&to),
+            |link| &mut link.cut,
+            1,
+            publication,
+        )
+        .await;
         Some(())
     }
 

@@ -59,7 +59,7 @@ kinds! {
     WipedVolume, OldVolume, ClonedVolume, CorruptDisk,
     Restore, Recover, RollBack;
     Stalls, HeldMessages, DeposeLeaders, CrashAfterAnswers, Crowd, NearlyFullDisks, WipeInTurn, ReplaceMachines,
-    KillLeaders, StopButton;
+    KillLeaders, StopButton, MissedPublications;
     Burst, CatchUp, DrainLeader, FillLeader, IsolateLeader, UnreadyNode, RecoverFromRemoved,
 }
 
@@ -137,6 +137,7 @@ impl Fault {
             Kind::Stalls => self.stall_links(target).await,
             Kind::HeldMessages => self.hold_messages().await,
             Kind::DeposeLeaders => self.depose_leaders().await,
+            Kind::MissedPublications => self.miss_publications().await,
             Kind::CrashAfterAnswers => self.crash_after_answers().await,
             Kind::KillLeaders => self.kill_leaders().await,
             Kind::StopButton => self.press_stop_button().await?,
