@@ -39,16 +39,17 @@ pub async fn release(new: &Cluster, old: &Cluster) {
         let Some(why) = result.err().filter(|why| !why.contains("is not held")) else { return Ok(()) };
         if why.contains("still writes there") {
             old.cut_off();
-        } else if why.contains("give up those writes") {
-            consent = Consent::DataLoss;
-        } else if let Some((_, id)) = why.split_once("--replaces ") {
-            consent = Consent::Replaces(id.trim_end_matches('.').to_owned());
-        } else if why.contains("To accept that") && WAIVES.get() {
+        }
+        if why.contains("To accept that") && WAIVES.get() {
             histories::waive();
             consent = Consent::DataLoss;
         } else if why.contains("To accept that") {
             // The same option would now waive that store.
             consent = Consent::None;
+        } else if why.contains("give up those writes") {
+            consent = Consent::DataLoss;
+        } else if let Some((_, id)) = why.split_once("--replaces ") {
+            consent = Consent::Replaces(id.trim_end_matches('.').to_owned());
         } else if let Some((_, rest)) = why.split_once("backup waive '").filter(|_| WAIVES.get()) {
             waive(rest.split('\'').next().unwrap_or_default().to_owned()).await;
         }

@@ -163,9 +163,15 @@ fn later_than(source: &SourceRow, progress: &[GroupProgress]) -> Option<String> 
     Some(format!("cluster {} has run after the restore, at least until {until}", source.cluster))
 }
 
+/// The refusal has the first failure. It also names each other store that the operator's consent to that one would waive.
 async fn run_all(attempts: &mut [Attempt<'_>], step: Step, history: &History) -> Result<(), Refusal> {
-    let failures = join_all(attempts.iter_mut().map(|attempt| attempt.run(step, history))).await;
-    let Some(why) = failures.into_iter().find_map(Result::err) else { return Ok(()) };
+    let results = join_all(attempts.iter_mut().map(|attempt| attempt.run(step, history))).await;
+    let mut failures = attempts.iter().zip(results).filter_map(|(attempt, result)| Some((attempt, result.err()?)));
+    let Some((_, mut why)) = failures.next() else { return Ok(()) };
+    for (_, other) in failures.filter(|(attempt, _)| attempt.needs_waiver()) {
+        why.push_str(". It also cannot take over ");
+        why.push_str(&other);
+    }
     Err(Refusal::new(Code::Conflict, format!("The cluster stays held, because it cannot take over {why}.")))
 }
 
@@ -262,6 +268,12 @@ impl<'a> Attempt<'a> {
         let has_stopped_release = last_failure.is_some_and(|last| last + 1 >= release);
         let is_gone = !self.has_answered && !findings.of(&self.url).has_answered;
         self.accepts_data_loss() && (has_stopped_release || is_gone)
+    }
+
+    /// After a failure: whether the next release with [`Consent::DataLoss`] would go on without this store.
+    fn needs_waiver(&self) -> bool {
+        let findings = self.stores.findings();
+        self.is_waived || findings.failed_in_release.get(&self.url) == Some(&findings.releases)
     }
 
     fn waive_emptied(&mut self, is_allowed: bool) -> Result<(), Objection> {

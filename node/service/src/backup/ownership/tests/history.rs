@@ -165,3 +165,16 @@ async fn giving_up_later_writes_does_not_waive_a_store_that_fails_just_then() {
     assert_refused(new.release(Consent::DataLoss).await, "can be made a second time");
     new.release(Consent::DataLoss).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_release_names_each_store_that_the_next_one_would_waive() {
+    let world = World::new();
+    drop(world.first().await);
+    drop(world.successor("b", NEW).await);
+    let third = world.restore("c", THIRD).await;
+    world.delete(OLD, "calls/").await;
+    world.delete(NEW, "calls/").await;
+    for url in [OLD, NEW] {
+        assert_refused(third.release(Consent::None).await, &format!("cannot take over {url}, which"));
+    }
+}
