@@ -319,7 +319,7 @@ fn stop_button(setup: &Setup, mut dice: Dice) -> Option<Fault> {
 }
 
 /// These faults are possible only in some clusters, so the free choice seldom leads to one. For example, a node is removed only
-/// from a healthy cluster with a spare node. So each seed gets one that fits its cluster, at the time of the first other faults.
+/// from a healthy cluster with a spare node. So each mixed seed, except a payday, gets one that fits its cluster.
 fn fitting_fault(setup: &Setup, mut dice: Dice) -> Option<Fault> {
     if setup.is_payday {
         return None;

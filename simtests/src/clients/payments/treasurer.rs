@@ -81,7 +81,7 @@ pub async fn cancel(run: &str) -> Option<()> {
 /// Answers about a call of the run, mostly an unknown one. She never invents a payment, but sometimes overlooks one.
 pub async fn settle_any(process: &str, run: &str) -> Option<()> {
     let calls = tool_calls::calls_of(run);
-    // The bank would take any such answer about an action for a write-off in its limits.
+    // Not for actions: even a refused answer would exempt the action from the invariant `limits`.
     if let Some(call) = dice().any(&calls).filter(|call| call.action.is_none()) {
         contradict(process, run, &call).await;
     }

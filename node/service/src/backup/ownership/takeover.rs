@@ -163,7 +163,7 @@ fn later_than(source: &SourceRow, progress: &[GroupProgress]) -> Option<String> 
     Some(format!("cluster {} has run after the restore, at least until {until}", source.cluster))
 }
 
-/// The refusal has the first failure. It also names each other store that the operator's consent to that one would waive.
+/// The refusal names the first failure, and each other store that `--accept-data-loss` would then waive.
 async fn run_all(attempts: &mut [Attempt<'_>], step: Step, history: &History) -> Result<(), Refusal> {
     let results = join_all(attempts.iter_mut().map(|attempt| attempt.run(step, history))).await;
     let mut failures = attempts.iter().zip(results).filter_map(|(attempt, result)| Some((attempt, result.err()?)));
