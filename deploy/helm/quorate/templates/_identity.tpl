@@ -5,9 +5,26 @@
 {{ include "quorate.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- /* Nobody could publish or approve in an organization without people. A rule that reads a claim can give any organization. */}}
+{{- define "quorate.checkPodOrganization" -}}
+{{- $ofPods := .Values.podIdentity.organization }}
+{{- $ofPeople := list }}
+{{- range (.Values.settings.auth).issuers }}
+{{- range .identities }}
+{{- if eq (toString .kind) "human" }}
+{{- $ofPeople = append $ofPeople (toString (default $ofPods (.organization).value)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and $ofPeople (not (has $ofPods $ofPeople)) }}
+{{- fail (printf "podIdentity.organization is %q, but no person of settings.auth is in it; set it to %s" $ofPods (uniq $ofPeople | join " or ")) }}
+{{- end }}
+{{- end }}
+
 {{- /* `settings.auth.issuers` with the rule for pods. An issuer can be listed only once, so an existing entry gets the rule. */}}
 {{- define "quorate.issuersWithPods" -}}
 {{- $url := required "set podIdentity.issuer to the issuer in: kubectl get --raw /.well-known/openid-configuration" .Values.podIdentity.issuer }}
+{{- include "quorate.checkPodOrganization" . }}
 {{- $issuers := deepCopy (default list (.Values.settings.auth).issuers) }}
 {{- $entry := dict }}
 {{- range $issuers }}{{ if eq .issuer $url }}{{ $entry = . }}{{ end }}{{ end }}
