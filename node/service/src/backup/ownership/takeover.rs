@@ -147,7 +147,7 @@ impl Stores {
     pub async fn later_backup(&self, source: &SourceRow) -> Option<String> {
         let progress = async {
             let store = (self.open_store)(source.url.clone()).await.ok()?;
-            self.backup_of(&source.cluster, &store).progress().await.ok()
+            self.backup_of(&source.cluster, &store).progress_with_any_key().await.ok()
         };
         later_than(source, &timeout(COMPARE_TIMEOUT, progress).await.ok()??)
     }
@@ -338,7 +338,7 @@ impl<'a> Attempt<'a> {
     /// Returns whether the backup that the restore has read is gone. That shows an emptied store of a release without marks.
     async fn compare_source(&self, store: &Store) -> anyhow::Result<bool> {
         let Some(source) = self.source() else { return Ok(false) };
-        let progress = self.stores.backup_of(&source.cluster, store).progress().await?;
+        let progress = self.stores.backup_of(&source.cluster, store).progress_with_any_key().await?;
         if let Some(later) = later_than(source, &progress).filter(|_| !self.accepts_data_loss()) {
             bail!(Objection::HasRun(later));
         }

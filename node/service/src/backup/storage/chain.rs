@@ -11,7 +11,7 @@ use quorate_env::object_storage::{in_time, listed_in_time};
 use quorate_env::task::spawn_blocking;
 use quorate_proto::GroupId;
 
-use super::{Base, Storage, StorageError, folder};
+use super::{Base, Keys, Storage, StorageError, folder};
 use crate::backup::log::continuous;
 use crate::backup::seal::SealError;
 
@@ -89,7 +89,7 @@ impl Storage {
         let listed = listed_in_time(self.store.list_with_delimiter(Some(&self.path("catalog")))).await?.objects;
         let names = listed.iter().filter_map(|file| file.location.filename());
         let Some(newest) = names.filter(|name| name.starts_with("base-")).max() else { return Ok(()) };
-        match self.read_readable::<Base>(&format!("catalog/{newest}")).await {
+        match self.read_readable::<Base>(&format!("catalog/{newest}"), Keys::Own).await {
             Err(error @ StorageError::Seal(SealError::OtherKey(_) | SealError::NoKey(_))) => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }

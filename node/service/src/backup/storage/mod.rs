@@ -102,6 +102,14 @@ struct Signed {
     checksum: String,
 }
 
+/// Whose readable files count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keys {
+    Own,
+    /// Also those whose checksum this node cannot check. They may stop a release, but nothing is restored from them.
+    Any,
+}
+
 /// The backup of one cluster.
 #[derive(Clone)]
 pub struct Storage {
@@ -228,16 +236,16 @@ impl Storage {
         Ok(())
     }
 
-    async fn read_readable<T: DeserializeOwned>(&self, name: &str) -> Result<T, StorageError> {
+    async fn read_readable<T: DeserializeOwned>(&self, name: &str, keys: Keys) -> Result<T, StorageError> {
         let (text, full_name) =
             (in_time(async { self.store.get(&self.path(name)).await?.bytes().await }).await?, self.full_name(name));
         let damaged = |_| SealError::Damaged(full_name.clone());
         let signed: Signed = serde_json::from_slice(&text).map_err(damaged)?;
+        let content = || serde_json::from_str(signed.content.get()).map_err(damaged);
         match (self.seal.with_id(signed.key_id.as_deref()), &signed.key_id) {
-            (Some(seal), _) if signed.checksum == seal.sign(&full_name, signed.content.get()) => {
-                Ok(serde_json::from_str(signed.content.get()).map_err(damaged)?)
-            }
+            (Some(seal), _) if signed.checksum == seal.sign(&full_name, signed.content.get()) => Ok(content()?),
             (Some(_), _) => Err(SealError::Damaged(full_name).into()),
+            (None, _) if keys == Keys::Any => Ok(content()?),
             (None, None) => Err(SealError::NotEncrypted(full_name).into()),
             (None, Some(_)) if self.seal.key_id().is_none() => Err(SealError::NoKey(full_name).into()),
             (None, Some(_)) => Err(SealError::OtherKey(full_name).into()),
@@ -271,7 +279,7 @@ impl Storage {
             if !name.starts_with("base-") || file.location.extension() != Some("json") {
                 continue;
             }
-            match self.read_readable::<Base>(&format!("{}/{name}", folder(group))).await {
+            match self.read_readable::<Base>(&format!("{}/{name}", folder(group)), Keys::Own).await {
                 Ok(base) => bases.push(base),
                 // Deleted since it was listed.
                 Err(StorageError::Store(object_store::Error::NotFound { .. })) => {}
@@ -313,26 +321,31 @@ impl Storage {
 
     /// The latest progress of each group. Ignores files that cannot be read, such as those with another key.
     pub async fn progress(&self) -> Result<Vec<GroupProgress>, StorageError> {
-        self.progress_until(Timestamp(i64::MAX)).await
+        self.progress_until(Timestamp(i64::MAX), Keys::Own).await
+    }
+
+    /// For a restored cluster that looks for the old one. It can have another key, as after a leak.
+    pub(super) async fn progress_with_any_key(&self) -> Result<Vec<GroupProgress>, StorageError> {
+        self.progress_until(Timestamp(i64::MAX), Keys::Any).await
     }
 
     /// Like [`Self::progress`], without claims about the future. They are from a clock that was ahead, and would cover later writes.
     pub async fn credible_progress(&self, now: Timestamp) -> Result<Vec<GroupProgress>, StorageError> {
         // Far more than the clocks of healthy nodes differ.
         const SKEW_MAX: Span = Span(60_000);
-        self.progress_until(now.plus(SKEW_MAX)).await
+        self.progress_until(now.plus(SKEW_MAX), Keys::Own).await
     }
 
-    /// The `public_url` of each node.
+    /// The `public_url` of each node, whichever key it had.
     pub async fn addresses(&self) -> Result<Vec<String>, StorageError> {
-        Ok(self.progress_of_nodes().await?.into_iter().filter_map(|node| node.address).collect())
+        Ok(self.progress_of_nodes(Keys::Any).await?.into_iter().filter_map(|node| node.address).collect())
     }
 
-    async fn progress_of_nodes(&self) -> Result<Vec<NodeProgress>, StorageError> {
+    async fn progress_of_nodes(&self, keys: Keys) -> Result<Vec<NodeProgress>, StorageError> {
         let mut files = listed_in_time(self.store.list_with_delimiter(Some(&self.path("")))).await?.objects;
         files.retain(|file| file.location.extension() == Some("json"));
         let names = files.iter().filter_map(|file| file.location.filename()).filter(|name| name.starts_with("node-"));
-        let reads: Vec<_> = names.map(|name| self.read_readable::<NodeProgress>(name)).collect();
+        let reads: Vec<_> = names.map(|name| self.read_readable::<NodeProgress>(name, keys)).collect();
         let mut nodes = Vec::new();
         for read in futures_util::future::join_all(reads).await {
             match read {
@@ -348,9 +361,9 @@ impl Storage {
         Ok(nodes)
     }
 
-    async fn progress_until(&self, end: Timestamp) -> Result<Vec<GroupProgress>, StorageError> {
+    async fn progress_until(&self, end: Timestamp, keys: Keys) -> Result<Vec<GroupProgress>, StorageError> {
         let mut latest: Vec<GroupProgress> = Vec::new();
-        for NodeProgress { groups, .. } in self.progress_of_nodes().await? {
+        for NodeProgress { groups, .. } in self.progress_of_nodes(keys).await? {
             for group in groups.into_iter().filter(|group| group.through <= end) {
                 match latest.iter_mut().find(|other| other.group == group.group) {
                     Some(other) if (other.index, other.through) < (group.index, group.through) => *other = group,

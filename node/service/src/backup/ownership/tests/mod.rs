@@ -4,6 +4,7 @@
 mod access;
 mod faults;
 mod history;
+mod keys;
 mod takeovers;
 
 use std::time::Duration;
@@ -44,6 +45,9 @@ struct World {
     buckets: BTreeMap<&'static str, InMemory>,
     /// What answers at the address of `a`.
     presence: Arc<Mutex<Presence>>,
+    /// The key of the backup of `a`, and that of all nodes.
+    backup_key: Option<&'static str>,
+    node_key: Option<&'static str>,
 }
 
 type Behaviours = BTreeMap<&'static str, Arc<Mutex<Behaviour>>>;
@@ -66,7 +70,7 @@ enum Call {
 impl World {
     fn new() -> Self {
         let buckets = [OLD, NEW, THIRD].map(|url| (url, InMemory::new())).into();
-        Self { buckets, presence: Arc::new(Mutex::new(Presence::Nobody)) }
+        Self { buckets, presence: Arc::new(Mutex::new(Presence::Nobody)), backup_key: None, node_key: None }
     }
 
     fn opener(&self, behaviours: Behaviours) -> OpenStore {
@@ -82,7 +86,8 @@ impl World {
         let presence = Arc::clone(&self.presence);
         let ask: AskCluster = Arc::new(move |_| Box::pin(std::future::ready(presence.lock().unwrap().clone())));
         let urls = url.map(|url| (BACKUP.to_owned(), url.to_owned())).into_iter().collect();
-        Arc::new(Stores::new(groups, self.opener(behaviours), ask, urls, id.to_owned(), None))
+        let seal = Arc::new(Seal::new(self.node_key));
+        Arc::new(Stores::new(groups, self.opener(behaviours), ask, urls, id.to_owned(), Some(seal)))
     }
 
     /// It does not run.
@@ -99,7 +104,8 @@ impl World {
     }
 
     fn backup(&self) -> Storage {
-        let storage = Storage::new(Arc::new(self.buckets[OLD].clone()), Arc::new(Seal::new(None)), "a".to_owned());
+        let seal = Arc::new(Seal::new(self.backup_key));
+        let storage = Storage::new(Arc::new(self.buckets[OLD].clone()), seal, "a".to_owned());
         storage.with_url(OLD).with_opener(self.opener(Behaviours::new()))
     }
 
