@@ -53,14 +53,35 @@ async fn measure_quorate(options: &Options, nodes: usize, kills: usize, data: &P
     measure(&mut cluster, RunStarter(clients), options.agents, kills, true).await
 }
 
+/// Each round of a kill and a freeze gets a new cluster. An etcd node reads all its keys when it starts, which would take
+/// more than a minute in the last rounds.
 async fn measure_etcd(options: &Options, nodes: usize, kills: usize, data: &Path) -> Result<Value, Error> {
     let version = etcd::version()?;
-    let mut etcd = EtcdCluster::start_in(data, nodes).await?;
-    let clients = etcd.urls().iter().map(|url| EtcdClient::new(url)).collect::<Result<_, _>>()?;
-    let report = measure(&mut etcd, EtcdWriter(clients), options.agents, kills, false).await?;
+    let folder = data.join("etcd");
+    let mut report = measure_new_etcd(options, nodes, kills.min(1), &folder).await?;
+    for _ in 1..kills {
+        let round = measure_new_etcd(options, nodes, 1, &folder).await?;
+        report.kills.extend(round.kills);
+        report.freezes.extend(round.freezes);
+    }
     print("etcd", &report);
     Ok(json!({"version": version, "writes_per_s": report.writes_per_s, "calm_gap_ms": report.baseline_gap_ms,
               "kills": summary(&report.kills), "freezes": summary(&report.freezes)}))
+}
+
+async fn measure_new_etcd(
+    options: &Options,
+    nodes: usize,
+    kills: usize,
+    folder: &Path,
+) -> Result<FailoverReport, Error> {
+    std::fs::create_dir(folder)?;
+    let mut etcd = EtcdCluster::start_in(folder, nodes).await?;
+    let clients = etcd.urls().iter().map(|url| EtcdClient::new(url)).collect::<Result<_, _>>()?;
+    let report = measure(&mut etcd, EtcdWriter(clients), options.agents, kills, false).await?;
+    drop(etcd);
+    std::fs::remove_dir_all(folder)?;
+    Ok(report)
 }
 
 fn print(server: &str, report: &FailoverReport) {
