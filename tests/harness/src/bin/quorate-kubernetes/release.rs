@@ -122,17 +122,12 @@ impl Release {
     }
 
     pub(crate) fn uninstall(&self) -> Result<(), Error> {
-        let uninstall = [
-            "helm",
-            "uninstall",
-            RELEASE,
-            "--namespace",
-            NAMESPACE,
-            "--ignore-not-found",
-            "--cascade=foreground",
-            "--wait",
-        ];
-        command::run(&self.cluster, &uninstall).map(drop)
+        let uninstall =
+            ["helm", "uninstall", RELEASE, "--namespace", NAMESPACE, "--ignore-not-found", "--cascade=foreground"];
+        command::run(&self.cluster, &uninstall)?;
+        // With `--wait`, Helm 4 can return or fail while the nodes still stop. A new manifest would be deleted with them.
+        let (set, timeout) = (format!("statefulset/{NAME}"), format!("--timeout={TIMEOUT}"));
+        self.kubectl(&["wait", "--for=delete", &set, &timeout]).map(drop)
     }
 
     pub(crate) fn delete_claims(&self) -> Result<(), Error> {
