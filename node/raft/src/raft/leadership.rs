@@ -17,7 +17,7 @@ use super::network::COMMIT_WAIT;
 use super::transport::call_peer;
 use super::type_config::{LogId, name};
 
-/// A new leader may lack at most this number of entries.
+/// A new leader may lack at most this number of entries in its log, and as many in its state.
 const LAG_ENTRIES_MAX: u64 = 64;
 /// A new leader must have answered a heartbeat that was sent within this time.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
@@ -135,7 +135,8 @@ impl RaftGroups {
         }
     }
 
-    /// For a leader that must go. If no voter is ready, one with a slow or full disk will do: all nodes can have one at once.
+    /// For a leader that must go. If no voter is ready, one with a backlog, or a slow or full disk, will do: all nodes can have
+    /// one at once.
     pub async fn give_up_leadership(&self, group: GroupId) {
         let Ok(group) = self.group(group) else { return };
         if let Some(voter) = self.ready_voter(&group).await {
@@ -178,7 +179,8 @@ impl RaftGroups {
     }
 
     pub(super) fn accepts_leadership(&self, group: &Group) -> bool {
-        !self.is_stopping() && self.health().unfit.is_none() && group.is_electable() && group.running().is_ok()
+        let is_fit = !self.is_stopping() && self.health().unfit.is_none();
+        is_fit && group.is_electable() && group.running().is_ok() && !group.has_backlog()
     }
 }
 
@@ -203,6 +205,15 @@ impl Group {
 
     pub(super) fn is_electable(&self) -> bool {
         !self.shared.unelectable.load(Ordering::Relaxed)
+    }
+
+    /// Whether this replica has yet to apply many committed entries. As a leader, it would answer no call until then. Its own leader
+    /// cannot see that, since a replica stores entries much faster than it applies them.
+    fn has_backlog(&self) -> bool {
+        let metrics = self.raft().metrics();
+        let metrics = metrics.borrow_watched();
+        let index = |log: Option<LogId>| log.map_or(0, |log| log.index());
+        index(metrics.local_committed).saturating_sub(index(metrics.last_applied)) > LAG_ENTRIES_MAX
     }
 
     /// The other members that answer heartbeats and have almost the whole log. Empty if this replica does not lead.

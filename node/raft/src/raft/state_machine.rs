@@ -294,7 +294,12 @@ impl RaftStateMachine<TypeConfig> for StateMachineStore {
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.into_iter().collect::<io::Result<Vec<_>>>();
             let chunk = chunk.map_err(|e| self.stop(&Fatal(e.to_string())))?;
+            let is_full = chunk.len() == BATCH_ENTRIES_MAX;
             self.apply_all(chunk).map_err(|e| self.stop(&e))?;
+            if is_full {
+                // A backlog can take seconds, and the groups that this node leads need the thread too.
+                tokio::task::yield_now().await;
+            }
         }
         Ok(())
     }

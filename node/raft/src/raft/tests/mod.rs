@@ -1,6 +1,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod append_pipeline;
+mod backlog;
 mod catalog_lease;
 mod consistency_check;
 mod delayed_answers;

@@ -16,7 +16,7 @@ use super::storage::open_state_machine;
 use super::*;
 
 /// Applies one write for each index.
-async fn apply(state_machine: &mut StateMachineStore, indexes: std::ops::Range<u32>) {
+pub(super) async fn apply(state_machine: &mut StateMachineStore, indexes: std::ops::Range<u32>) {
     let entry = |index: u32| {
         let command = store_chunk(index, vec![7]);
         let proposal = EncodedEntry::new(Entry { level: 1, at: Timestamp(5), origin: 1, command });
