@@ -176,3 +176,30 @@ pub async fn force_single_voter(
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_env::engine::EngineRead as _;
+    use quorate_env::engine::memory::Memory;
+
+    use super::*;
+
+    #[test]
+    fn a_copy_keeps_no_mark_of_the_replica_that_it_replaces() -> Result<(), EngineError> {
+        let (replaced, other) = (GroupId::Shard(0), GroupId::Shard(1));
+        let marks = |group| [MetaKey::Corrupt(group), MetaKey::Purged(group), MetaKey::DeletedLog(group)];
+        let mut batch = Batch::default();
+        for key in marks(replaced).into_iter().chain(marks(other)) {
+            batch.put(Table::Meta, key.encode(), vec![1]);
+        }
+        let to = Memory::new();
+        to.write(batch)?;
+        copy_replica(&Memory::new(), &to, replaced)?;
+        for (group, expected) in [(replaced, None), (other, Some(vec![1]))] {
+            for key in marks(group) {
+                assert_eq!(to.get(Table::Meta, &key.encode())?, expected);
+            }
+        }
+        Ok(())
+    }
+}
