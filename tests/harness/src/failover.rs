@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use tokio::sync::{RwLock, RwLockWriteGuard};
 use tokio::task::JoinHandle;
 
 use crate::Error;
@@ -139,22 +140,35 @@ impl FailoverReport {
     }
 }
 
+#[derive(Default)]
+struct Switches {
+    stop: AtomicBool,
+    /// A client has the read lock during each call.
+    pause: RwLock<()>,
+}
+
 /// Clients that write one value after another.
 pub struct Load {
     attempts: Arc<Attempts>,
-    stop: Arc<AtomicBool>,
+    switches: Arc<Switches>,
     clients: Vec<JoinHandle<()>>,
 }
 
 impl Load {
     pub fn start(writer: impl Writer, clients: usize, nodes: usize) -> Self {
-        let (writer, attempts, stop) = (Arc::new(writer), Arc::<Attempts>::default(), Arc::<AtomicBool>::default());
-        let client = |n| tokio::spawn(write(Arc::clone(&writer), n, nodes, Arc::clone(&attempts), Arc::clone(&stop)));
-        Self { clients: (0..clients).map(client).collect(), attempts, stop }
+        let (writer, attempts, switches) = (Arc::new(writer), Arc::<Attempts>::default(), Arc::<Switches>::default());
+        let client =
+            |n| tokio::spawn(write(Arc::clone(&writer), n, nodes, Arc::clone(&attempts), Arc::clone(&switches)));
+        Self { clients: (0..clients).map(client).collect(), attempts, switches }
+    }
+
+    /// Lets the calls in progress end, and makes no others until the result is dropped.
+    pub async fn pause(&self) -> RwLockWriteGuard<'_, ()> {
+        self.switches.pause.write().await
     }
 
     pub async fn stop(self) -> Result<(), Error> {
-        self.stop.store(true, Ordering::Relaxed);
+        self.switches.stop.store(true, Ordering::Relaxed);
         for client in self.clients {
             client.await?;
         }
@@ -236,13 +250,20 @@ pub async fn measure(
 }
 
 /// One client: writes one value after another, and stays at its node as long as that node answers.
-async fn write(writer: Arc<impl Writer>, client: usize, nodes: usize, attempts: Arc<Attempts>, stop: Arc<AtomicBool>) {
+async fn write(
+    writer: Arc<impl Writer>,
+    client: usize,
+    nodes: usize,
+    attempts: Arc<Attempts>,
+    switches: Arc<Switches>,
+) {
     for number in 0.. {
         let mut node = client % nodes;
         loop {
-            if stop.load(Ordering::Relaxed) {
+            if switches.stop.load(Ordering::Relaxed) {
                 return;
             }
+            let calling = switches.pause.read().await;
             let sent_at = Instant::now();
             let (error, next_node) = match writer.write(node, client, number).await {
                 Ok(()) => (None, node),
@@ -253,6 +274,7 @@ async fn write(writer: Arc<impl Writer>, client: usize, nodes: usize, attempts: 
             };
             let acknowledged = error.is_none();
             attempts.lock().push(Attempt { node, ended_at: Instant::now(), took: sent_at.elapsed(), error });
+            drop(calling);
             if acknowledged {
                 break;
             }

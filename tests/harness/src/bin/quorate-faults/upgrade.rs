@@ -46,12 +46,17 @@ pub(super) async fn run(options: &Options, next: &Path, data: &Path) -> Result<u
             since = Instant::now();
             let failed_transfers = transfers::check_return(&cluster, node, &leaders).await?;
             violations.extend(failed_transfers.iter().map(|failure| format!("{step}: {failure}")));
-            if outages.is_empty() {
-                // Now two releases compute digests. Later, the state is too large to hash under load within the interval.
-                // The last comparison finds differences from the other steps.
-                violations.extend(compare_replicas(&cluster).await?);
-            }
+            let is_first = outages.is_empty();
             outages.push(check(outage, &format!("{step} of node {node}"), &mut violations));
+            if is_first {
+                // Now two releases compute digests. The last comparison finds differences from the other steps.
+                // Under load, the state can grow faster than a development build hashes it.
+                let pause = load.pause().await;
+                outages.push(check(load.evaluate(None, since, since), "two releases", &mut violations));
+                violations.extend(compare_replicas(&cluster).await?);
+                drop(pause);
+                since = Instant::now();
+            }
         }
         let levels = feature_levels(&cluster).await?;
         if levels != [old_level; NODES] {
