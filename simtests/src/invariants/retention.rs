@@ -52,8 +52,9 @@ fn check_files(run: &Run) {
     for (_, event) in run.events() {
         let Event::Completed { record: Record::Work(work), .. } = event else { continue };
         for file in work.evidence.iter().filter_map(|item| item.reference.parse::<FileId>().ok()) {
+            let was_stored = world().services.ever_uploaded.with(|files| files.contains(&file));
             let is_stored = world().services.uploads.with(|files| files.contains_key(&file));
-            require!(is_stored, "a restore needs {file} of {}, but it is gone", run.id);
+            require!(is_stored || !was_stored, "a restore needs {file} of {}, but it is gone", run.id);
         }
     }
 }

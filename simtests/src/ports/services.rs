@@ -47,6 +47,8 @@ pub struct Services {
     pub only_counted: Shared<usize>,
     pub archived: Shared<BTreeSet<RunId>>,
     pub uploads: Shared<BTreeMap<FileId, Vec<u8>>>,
+    /// The files that the store of uploads has ever had. While a cluster may not use its stores, its shards take the bytes.
+    pub ever_uploaded: Shared<BTreeSet<FileId>>,
     /// By URL.
     pub backups: Shared<BTreeMap<&'static str, Arc<InMemory>>>,
     /// The machines that reach no store of backups, and that no other cluster reaches.
@@ -172,9 +174,10 @@ impl RecordArchive for Outside {
 
 impl UploadStore for Outside {
     fn put(&self, file: FileId, bytes: Vec<u8>) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(
-            Service::Store.call(async move { drop(world().services.uploads.with(|files| files.insert(file, bytes))) }),
-        )
+        Box::pin(Service::Store.call(async move {
+            world().services.uploads.with(|files| files.insert(file, bytes));
+            world().services.ever_uploaded.with(|files| files.insert(file));
+        }))
     }
 
     /// The files of the clients fit into one part.
