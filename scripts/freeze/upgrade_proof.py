@@ -50,6 +50,9 @@ class Proof(Sample):
         self.release.binary = str(new_binary.resolve())
         self.restart_each_node()
         wait_until(f"feature level {level}", lambda: self.status()["featureLevel"]["level"] == level)
+        # A node follows the status a moment later. An answer at the old level could be asked for again.
+        level_line = f'"the cluster uses a new feature level","level":{level},'
+        wait_until("that level on all nodes", lambda: all(node.count_in_log(level_line) for node in self.nodes))
         for question in asked:
             item = client.view(question["run"])["workItems"][0]
             expect(f"the work item of {question['kind']}", item["id"], question["workItem"])
