@@ -2,6 +2,7 @@
 //! step whose call the backup knows, even if an owner has confirmed its run.
 
 use quorate_model::admin::SkipRequest;
+use quorate_proto::controls::Need;
 use quorate_proto::{GroupId, RunId, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{agent_keys, bindings, held, protections, read, schedules};
@@ -101,11 +102,18 @@ fn check_runs(own: &States, backup: &States) {
             let found = rules::get(state, &head.org, &head.process).expect("readable rules");
             require!(found.access.readers.is_some() || wanted.access.readers.is_none(), "{run} is not restricted");
             for (step, needs) in &wanted.controls.gates {
-                let has = |need| found.controls.gates.get(step).is_some_and(|own| own.contains(need));
+                let own = found.controls.gates.get(step).map_or(&[][..], Vec::as_slice);
+                let has = |need| own.iter().any(|own| is_as_strict(own, need));
                 require!(needs.iter().all(has), "{run} has lost the gate of {step}");
             }
         }
     }
+}
+
+/// A need that always applies also stands for the same need with a condition.
+fn is_as_strict(own: &Need, wanted: &Need) -> bool {
+    let has_no_other_condition = own.condition.0.iter().all(|part| wanted.condition.0.contains(part));
+    own.ids().eq(wanted.ids()) && has_no_other_condition
 }
 
 /// The open runs that lack a payment of the backup. A few are enough, since each takes time.
