@@ -10,7 +10,7 @@ pub use quorate_env::{clock, live};
 pub use quorate_http::{admin, auth, diagnostics, http};
 pub use quorate_raft::{groups, memory, raft};
 pub use quorate_service::jobs::timers;
-pub use quorate_service::{api, audit, backup, runner};
+pub use quorate_service::{api, backup, runner};
 pub use quorate_web as web;
 
 pub mod cluster {

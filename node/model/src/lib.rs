@@ -12,5 +12,6 @@ pub mod rehearsal;
 pub mod schedule;
 pub mod sentence;
 pub mod settings;
+pub mod shell;
 pub mod story;
 pub mod view;

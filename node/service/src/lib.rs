@@ -6,7 +6,6 @@ extern crate self as quorate_service;
 
 pub mod announce;
 pub mod api;
-pub mod audit;
 pub mod backup;
 pub mod evaluator;
 pub mod jobs;

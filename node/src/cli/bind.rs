@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_model::admin::{AssignedTo, MapRequest, ReassignRequest, Version, VersionPage, WorkQuery};
+use quorate_model::shell::quote;
 use reqwest::Method;
 
 use super::client::Client;
 use super::output::print_version;
 use super::process::encode;
 use super::reassign::{reassign, waiting};
-use super::suggestion::{quote, suggest};
+use super::suggestion::suggest;
 use super::terminal::line;
 
 /// With a `reason`, also reassigns the open work items of the changed roles.

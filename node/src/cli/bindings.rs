@@ -9,6 +9,7 @@ use quorate_model::admin::{
     Applied, ApplyRequest, ErrorBody, ErrorDetails, ScheduleList, ScheduleStatus, WebhookStatus,
 };
 use quorate_model::bindings::{BindingsFile, Context, FILE_BYTES_MAX, read, text_of};
+use quorate_model::shell::quote;
 use quorate_proto::controls::Controls;
 use reqwest::Method;
 use serde_json::json;
@@ -17,7 +18,7 @@ use super::client::Client;
 use super::output::{print_error_body, print_file, print_unapproved_writes};
 use super::process::{all_processes, encode};
 use super::process_file::{ProcessFile, texts};
-use super::suggestion::{quote, suggest};
+use super::suggestion::suggest;
 use super::terminal::{confirm, is_interactive};
 
 pub(super) const FILE_NAME: &str = "bindings.yaml";

@@ -20,6 +20,7 @@ use quorate_http::auth::dev::{DevIssuer, OPERATOR_GROUP};
 use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
 use quorate_http::http::rate_limit::FairSharing;
+use quorate_model::shell::quote;
 use quorate_raft::groups::Unavailable;
 use quorate_service::api::{CheckSettings, Settings};
 use quorate_service::evaluator::{Endpoint, Evaluator, Limits, Scripted};
@@ -27,7 +28,6 @@ use quorate_service::jobs::retention::Rules;
 use quorate_service::operations::OperatedBy;
 
 use super::dev_gateway::{DevGateway, DevGatewayArgs};
-use super::suggestion::quote;
 use super::{conformance, dev_secrets, devcluster, devfile, examples, log, sample, signal, tour_agent};
 use crate::config::{LogFormat, validate_service_url};
 use crate::server::{AdminListen, ClusterOptions, LiveSettings, Options, Server};

@@ -11,6 +11,7 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use include_dir::Dir;
 use quorate_model::bindings::BindingsFile;
+use quorate_model::shell::quote;
 use quorate_proto::catalog::{CatalogCommand, ImportDraft, SetBindings};
 use quorate_proto::{Command, FeatureLevels, GroupId};
 use quorate_raft::groups::{Groups, Unavailable};
@@ -18,7 +19,6 @@ use quorate_statemachine::catalog::read;
 use quorate_web::EXAMPLES;
 
 use super::devfile::OPERATOR;
-use super::suggestion::quote;
 
 /// Time limit for the catalog group to elect a leader after a start.
 const LEADER_TIMEOUT: Duration = Duration::from_mins(1);

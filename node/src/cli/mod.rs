@@ -92,9 +92,6 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use quorate_service::operations::{Operations, who};
 use tokio::runtime::{Builder, Runtime};
 
-#[doc(hidden)]
-pub use self::audit::bookings;
-
 /// Process server for agents and people. Agents connect over MCP (Agent Process protocol core-2).
 ///
 /// To try it out:

@@ -9,9 +9,10 @@ use std::process::exit;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_model::admin::{BindingsOfDraft, Draft, DraftPage, ErrorBody, Published, Version, VersionPage};
+use quorate_model::shell::quote;
 use quorate_statemachine::shard::refuse::run_not_found;
 
-use super::suggestion::{complete_suggestion, quote, suggest};
+use super::suggestion::{complete_suggestion, suggest};
 use super::terminal::escape_controls;
 
 macro_rules! print {

@@ -2,6 +2,8 @@
 
 use std::sync::OnceLock;
 
+use quorate_model::shell::quote;
+
 /// Such as ` --data /tmp/three`.
 static SERVER_OPTIONS: OnceLock<String> = OnceLock::new();
 
@@ -22,10 +24,4 @@ pub(super) fn complete_suggestion(message: &str) -> String {
         Some((text, arguments)) if !arguments.contains(['.', ';']) => format!("{text}: {}", suggest(arguments)),
         Some(_) | None => message.to_owned(),
     }
-}
-
-/// A text as one word of a shell.
-pub(super) fn quote(text: &str) -> String {
-    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:@=".contains(c));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

@@ -8,11 +8,11 @@ use agentprocess::json::Value;
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
 use quorate_model::admin::{ErrorBody, ErrorDetails};
+use quorate_model::shell::quote;
 use serde_json::json;
 
 use super::output::print_error_body;
 use super::process_file::texts;
-use super::suggestion::quote;
 
 /// Check agentd workflows
 #[derive(Args)]

@@ -4,7 +4,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate::cli::bookings::read;
+use quorate_audit::statement::bookings::read;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 

@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use quorate_env::object_storage::LineStream;
 use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, ErrorBody};
-use quorate_service::audit::LineStream;
 use quorate_service::operations::Auditor;
 
 use super::Admin;

@@ -1,6 +1,7 @@
 //! Exports for auditors: the record of a run, and the audit log.
 
 use agentprocess::json::{self, Object, Value};
+use quorate_env::object_storage::LineStream;
 use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, PageQuery, read_time};
 use quorate_proto::{Code, RunId};
 use quorate_statemachine::catalog::read::AuditRow;
@@ -11,7 +12,6 @@ use quorate_statemachine::store::Fatal;
 use super::record::item;
 use super::{Auditor, OperationError, Operations};
 use crate::api::{AuditRange, AuditSearch, AuditSubject};
-use crate::audit::LineStream;
 
 impl Operations {
     /// Exports the record of a run as JSON Lines: its process, all changes, the submitted files, and a signature.

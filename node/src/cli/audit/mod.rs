@@ -2,13 +2,8 @@
 #![expect(clippy::doc_markdown, reason = "the help shows these texts as they are")]
 
 mod approvals;
-mod calls;
-mod compare;
-mod consent;
-mod export;
 mod reconcile;
-mod rules;
-mod unchecked;
+mod signed_file;
 mod verify;
 
 use std::io::Write;
@@ -17,12 +12,11 @@ use std::time::Duration;
 use agentprocess::hex;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
+use quorate_audit::record::pem;
 use quorate_model::admin::AuditKeys;
-use quorate_service::audit::pem;
 use quorate_service::operations::{Operations, who};
 use sha2::{Digest, Sha256};
 
-pub use self::reconcile::bookings;
 pub(super) use self::reconcile::settlement::settle_by_statements;
 use super::client::{Client, Connection, Invalid};
 

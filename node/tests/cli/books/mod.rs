@@ -9,7 +9,7 @@ pub mod sample;
 mod verify;
 
 use agentprocess::json::{self, Object};
-use quorate::audit::{AuditKey, Chain};
+use quorate_audit::record::{AuditKey, Chain};
 use serde_json::{Value, json};
 
 use super::binary::{Folder, run};

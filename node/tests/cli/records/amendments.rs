@@ -1,7 +1,7 @@
 //! Corrections and left-out actions in the story, in searches and in signed exports.
 
 use agentprocess::json::Object;
-use quorate::audit::{AuditKey, Chain};
+use quorate_audit::record::{AuditKey, Chain};
 
 use super::*;
 

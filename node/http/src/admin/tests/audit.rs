@@ -1,8 +1,8 @@
 //! The audit log over HTTP.
 
 use agentprocess::hex;
+use quorate_audit::record::{Content, verify};
 use quorate_proto::ClientInfo;
-use quorate_service::audit::{Content, verify};
 use sha2::{Digest, Sha256};
 
 use super::*;

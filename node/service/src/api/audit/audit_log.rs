@@ -7,12 +7,14 @@ use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorate_audit::record::Chain;
+use quorate_env::object_storage::LineStream;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_statemachine::catalog::read::{self as catalog, AuditRow};
 
+use super::stream::{LineWriter, stream};
 use crate::api::Api;
 use crate::api::envelope::{invalid, retry};
-use crate::audit::{Chain, LineStream, LineWriter, stream};
 
 /// How many entries are read from a group at once.
 pub(crate) const PAGE_ENTRIES: usize = 50;

@@ -5,3 +5,4 @@ pub(crate) mod audit_page;
 mod notes;
 mod restore_entries;
 pub(crate) mod run_record;
+mod stream;

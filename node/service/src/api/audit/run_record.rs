@@ -6,6 +6,8 @@ use std::sync::Arc;
 use agentprocess::json::Object;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_audit::record::{AuditKey, Chain};
+use quorate_env::object_storage::LineStream;
 use quorate_proto::{Code, FileId, GroupId, JournalPart, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
@@ -13,12 +15,12 @@ use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::restore_entries::restored_at;
+use super::stream::{LineWriter, stream};
 use crate::api::Api;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::retry;
 use crate::api::files::file::{Download, FileError};
 use crate::api::signing::keys::KeyUse;
-use crate::audit::{AuditKey, Chain, LineStream, LineWriter, stream};
 
 fn file_refusal(file: FileId, error: FileError) -> Refusal {
     match error {

@@ -2,6 +2,7 @@
 
 use agentprocess::json::{self, Object};
 use futures_util::TryStreamExt as _;
+use quorate_audit::record::{AuditKey, Chain, verify};
 use quorate_proto::tools::CallAnswer;
 use quorate_raft::memory::MemoryGroups;
 
@@ -10,7 +11,6 @@ use super::actions::{ABOVE_100, amount, start};
 use super::outcomes::settle;
 use super::server::{TestServer, wait};
 use super::tool_calls::{Refund, refusal};
-use crate::audit::{AuditKey, Chain, verify};
 
 /// The lines of a record without its signature.
 #[derive(Clone)]

@@ -58,7 +58,7 @@ fn unknown_calls(server: &TestServer) -> Vec<u32> {
 fn assert_verifies(run: &Run<'_>) {
     let id = run.run.parse().unwrap();
     let lines = wait(async { run.server.api.run_record("demo", id).await?.try_collect::<Vec<_>>().await });
-    crate::audit::verify(&lines.unwrap().concat()[..], None).unwrap();
+    quorate_audit::record::verify(&lines.unwrap().concat()[..], None).unwrap();
     for shard in backup(run.server) {
         verify(&shard).unwrap();
     }

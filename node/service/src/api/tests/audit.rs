@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::TryStreamExt as _;
+use quorate_audit::record::{AuditKey, Chain, Content, Fault, verify};
 use quorate_proto::{Code, Refusal};
 
 use super::server::{TestServer, text, wait};
 use super::supplier::run_supplier_process;
-use crate::audit::{AuditKey, Chain, Content, Fault, verify};
 
 const CHANGES: usize = 10_000;
 

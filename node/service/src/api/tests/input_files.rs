@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::Value;
 use futures_util::TryStreamExt as _;
+use quorate_audit::record::{Content, verify};
 use quorate_model::view;
 use quorate_proto::bindings::{Bindings, Principal};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SetBindings};
@@ -11,7 +12,6 @@ use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{cancel, clean, days, on_node, rows, upload};
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
-use crate::audit::{Content, verify};
 use crate::jobs::retention::Rules;
 
 const PROCESS: &str = "---\nname: scan\ndescription: d\ninputs:\n  pdf: string\n  copy: { type: string, optional: true }\n  \

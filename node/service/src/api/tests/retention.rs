@@ -6,6 +6,7 @@ use std::sync::Arc;
 use agentprocess::time::Span;
 use futures_util::TryStreamExt as _;
 use quorate_adapters::archive::Archive;
+use quorate_audit::record::verify;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, RunId};
@@ -15,7 +16,6 @@ use quorate_testing::Folder;
 
 use super::server::{SUPPLIER, TestGroups, TestServer, caller, page, text, wait};
 use super::supplier::run_supplier_process;
-use crate::audit::verify;
 use crate::jobs::retention::{FileCursors, Retention, RetentionMetrics, Rules};
 use crate::jobs::timers::fire_due_timers;
 

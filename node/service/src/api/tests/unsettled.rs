@@ -181,7 +181,7 @@ fn the_record_of_settled_calls_verifies_and_a_restore_lists_only_those_that_were
     settle(&refund, 2, CallAnswer::Again);
     assert_eq!(refusal(&refund.pay(&refund.claim("pay"), RIGHT)), "");
     let lines = wait(async { server.api.run_record("demo", id(&refund)).await?.try_collect::<Vec<_>>().await });
-    crate::audit::verify(&lines.unwrap().concat()[..], None).unwrap();
+    quorate_audit::record::verify(&lines.unwrap().concat()[..], None).unwrap();
 
     let mut restored = denied.clone();
     Comparison::default().add_shard(&mut restored, &denied, Some(&end)).unwrap();

@@ -4,108 +4,139 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
-use clap::{Args, ValueEnum};
+use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use encoding_rs::Encoding;
 use jiff::civil::Date;
+use quorate_audit::reconcile::{BOOKING_DAYS, CallOptions, MatchOptions};
+use quorate_audit::statement::{Currency, Sign, StatementOptions};
 use quorate_model::input::DateOrder;
 
-use super::money::Currency;
-
-pub(super) const BOOKING_DAYS: u16 = 4;
-
 /// Which calls are payments, and what their arguments mean.
-#[derive(Args, Default)]
+#[derive(Args)]
 #[command(next_help_heading = "The calls")]
-pub(super) struct CallOptions {
+pub(super) struct CallArgs {
     /// The tool that makes the payments, such as bank/transfer. Can be repeated (default: the only one with amounts)
     #[arg(long = "tool", value_name = "NAME")]
-    pub(super) tools: Vec<String>,
+    tools: Vec<String>,
     /// The argument with the amount, such as /total (default: the one that the rule declares, then /amount)
     #[arg(long, value_name = "POINTER", value_parser = pointer)]
-    pub(super) amount: Option<String>,
+    amount: Option<String>,
     /// The amounts of calls are in cents, or the like (default: as the rule declares)
     #[arg(long)]
-    pub(super) minor_units: bool,
+    minor_units: bool,
     /// The argument that the statement repeats. Can be repeated (default: /reference, /invoice, /order and similar ones)
     #[arg(long = "reference", value_name = "POINTER", value_parser = pointer)]
-    pub(super) references: Vec<String>,
+    references: Vec<String>,
     /// The argument with the payee (default: /payee, /recipient or /beneficiary)
     #[arg(long, value_name = "POINTER", value_parser = pointer)]
-    pub(super) payee: Option<String>,
+    payee: Option<String>,
 }
 
 /// A column is given by its header or by its number.
 #[derive(Args, Default)]
 #[command(next_help_heading = "The statement")]
-pub(super) struct StatementOptions {
+pub(super) struct StatementArgs {
     /// The column with the day of booking: its header, or its number from 1
     #[arg(long, value_name = "COLUMN")]
-    pub(super) date_column: Option<String>,
+    date_column: Option<String>,
     /// The column with the amounts, or with the debits
     #[arg(long, value_name = "COLUMN")]
-    pub(super) amount_column: Option<String>,
+    amount_column: Option<String>,
     /// The column with the currency, or `none`
     #[arg(long, value_name = "COLUMN")]
-    pub(super) currency_column: Option<String>,
+    currency_column: Option<String>,
     /// The column with the payee, or `none`
     #[arg(long, value_name = "COLUMN")]
-    pub(super) payee_column: Option<String>,
+    payee_column: Option<String>,
     /// Search only this column for references. Can be repeated
     #[arg(long = "reference-column", value_name = "COLUMN")]
-    pub(super) reference_columns: Vec<String>,
+    reference_columns: Vec<String>,
     /// The sign of the amounts that went out
-    #[arg(long, value_name = "SIGN")]
-    pub(super) payments: Option<Sign>,
+    #[arg(long, value_name = "SIGN", value_parser = sign())]
+    payments: Option<Sign>,
     /// Compare only lines with exactly this text in the column, such as Status=Completed. Can be repeated
     #[arg(long, value_name = "COLUMN=TEXT", value_parser = filter)]
-    pub(super) only: Vec<(String, String)>,
+    only: Vec<(String, String)>,
     /// Leave out lines with exactly this text in the column, such as Type=Fee. Can be repeated
     #[arg(long, value_name = "COLUMN=TEXT", value_parser = filter)]
-    pub(super) ignore: Vec<(String, String)>,
+    ignore: Vec<(String, String)>,
     /// Leave out the lines with these numbers, such as 2,118. With several statements, write march.csv:118
     #[arg(long, value_name = "NUMBERS", value_delimiter = ',', value_parser = skipped_line)]
     pub(super) skip_lines: Vec<SkippedLine>,
     /// `point` or `comma`
     #[arg(long, value_name = "MARK", value_parser = decimal_mark)]
-    pub(super) decimal_mark: Option<char>,
+    decimal_mark: Option<char>,
     /// `dmy`, `mdy` or `ymd`, for dates such as 01/02/27
     #[arg(long, value_name = "ORDER", value_parser = date_order)]
-    pub(super) date_order: Option<DateOrder>,
+    date_order: Option<DateOrder>,
     /// The character between cells, or `tab` (default: comma, semicolon, tab or |)
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
-    pub(super) delimiter: Option<u8>,
+    delimiter: Option<u8>,
     /// Such as windows-1250 or shift_jis (default: UTF-8, UTF-16 or windows-1252)
     #[arg(long, value_name = "NAME", value_parser = encoding)]
-    pub(super) encoding: Option<&'static Encoding>,
+    encoding: Option<&'static Encoding>,
 }
 
 #[derive(Args)]
 #[command(next_help_heading = "The comparison")]
-pub(super) struct MatchOptions {
+pub(super) struct MatchArgs {
     /// The currency of lines and calls that name none, such as EUR
     #[arg(long, value_name = "CODE", value_parser = currency)]
-    pub(super) currency: Option<Currency>,
+    currency: Option<Currency>,
     /// The first day of the statements, such as 2027-03-01 (default: that of their earliest line)
     #[arg(long, value_name = "DATE")]
-    pub(super) since: Option<Date>,
+    since: Option<Date>,
     /// The day after the statements, such as 2027-04-01 (default: the day after their latest line)
     #[arg(long, value_name = "DATE")]
-    pub(super) until: Option<Date>,
+    until: Option<Date>,
     /// How many days the other system may take to book a call
     #[arg(long, value_name = "DAYS", default_value_t = BOOKING_DAYS, value_parser = clap::value_parser!(u16).range(..=366))]
-    pub(super) booking_days: u16,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Sign {
-    Negative,
-    Positive,
+    booking_days: u16,
 }
 
 #[derive(Clone)]
 pub(super) struct SkippedLine {
     pub(super) file: Option<PathBuf>,
     pub(super) number: u64,
+}
+
+impl CallArgs {
+    pub(super) fn into_options(self) -> CallOptions {
+        let Self { tools, amount, minor_units, references, payee } = self;
+        CallOptions { tools, amount, minor_units, references, payee }
+    }
+}
+
+impl StatementArgs {
+    pub(super) fn to_options(&self) -> StatementOptions {
+        StatementOptions {
+            date_column: self.date_column.clone(),
+            amount_column: self.amount_column.clone(),
+            currency_column: self.currency_column.clone(),
+            payee_column: self.payee_column.clone(),
+            reference_columns: self.reference_columns.clone(),
+            payments: self.payments,
+            only: self.only.clone(),
+            ignore: self.ignore.clone(),
+            decimal_mark: self.decimal_mark,
+            date_order: self.date_order,
+            delimiter: self.delimiter,
+            encoding: self.encoding,
+        }
+    }
+}
+
+impl MatchArgs {
+    pub(super) fn into_options(self) -> MatchOptions {
+        let Self { currency, since, until, booking_days } = self;
+        MatchOptions { currency, since, until, booking_days }
+    }
+}
+
+fn sign() -> impl TypedValueParser<Value = Sign> {
+    PossibleValuesParser::new(["negative", "positive"])
+        .map(|name| if name == "negative" { Sign::Negative } else { Sign::Positive })
 }
 
 fn skipped_line(text: &str) -> anyhow::Result<SkippedLine> {

@@ -6,14 +6,13 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use quorate_model::admin::{CallAnswer, SettleCallRequest};
+use quorate_audit::reconcile::{ReconcileOptions, Report, Settlement, reconcile};
+use quorate_model::admin::SettleCallRequest;
 use quorate_model::sentence::quantity;
 
-use super::Reconcile;
-use super::findings::{Finding, Kind};
-use super::options::{BOOKING_DAYS, CallOptions, MatchOptions, StatementOptions};
-use super::report::Report;
-use crate::cli::audit::export::Trust;
+use super::options::StatementArgs;
+use super::statements;
+use crate::cli::audit::signed_file::open;
 use crate::cli::client::Client;
 use crate::cli::escalations::run_id;
 use crate::cli::settle::{Answer, SettleOptions, settle_several, unsettled};
@@ -25,22 +24,17 @@ pub(in crate::cli) async fn settle_by_statements(
     statements: Vec<PathBuf>,
     yes: bool,
 ) -> anyhow::Result<()> {
-    let reconcile = Reconcile {
-        log: std::env::temp_dir().join(format!("quorate-log-{}.jsonl", uuid::Uuid::new_v4())),
-        statements,
-        settle: true,
-        yes,
-        trust: Trust::default(),
-        calls: CallOptions::default(),
-        reading: StatementOptions::default(),
-        matching: MatchOptions { currency: None, since: None, until: None, booking_days: BOOKING_DAYS },
+    let log = std::env::temp_dir().join(format!("quorate-log-{}.jsonl", uuid::Uuid::new_v4()));
+    let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&log);
+    let mut file = created.with_context(|| format!("cannot create {}", log.display()))?;
+    let compare = || {
+        let ledger = statements::read(&statements, &StatementArgs::default())?;
+        reconcile(open(&log)?, ledger, &ReconcileOptions::default())
     };
-    let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&reconcile.log);
-    let mut file = created.with_context(|| format!("cannot create {}", reconcile.log.display()))?;
     let advice = "cannot compare the statement; for its options, use quorate audit reconcile --settle";
-    let compared = client.download("/audit", &[], &mut file).await.and_then(|()| reconcile.compare().context(advice));
-    std::fs::remove_file(&reconcile.log).with_context(|| format!("cannot delete {}", reconcile.log.display()))?;
-    let (report, _) = compared?;
+    let compared = client.download("/audit", &[], &mut file).await.and_then(|()| compare().context(advice));
+    std::fs::remove_file(&log).with_context(|| format!("cannot delete {}", log.display()))?;
+    let report = compared?;
     if report.differences > 0 {
         let differences = quantity(report.differences as u64, "difference");
         eprintln!("The statement and the log have {differences}. quorate audit reconcile shows them.");
@@ -52,17 +46,12 @@ pub(in crate::cli) async fn settle_by_statements(
 pub(super) async fn settle(client: &Client, report: &Report, yes: bool) -> anyhow::Result<()> {
     let waiting = unsettled(client, None).await?.items;
     let ids: HashSet<_> = waiting.iter().map(|call| (&*call.run, &*call.step, u64::from(call.call))).collect();
-    // A missing line proves nothing if the statement can be that of another account, or if a line can belong to another call.
-    let is_guess = |found: &Finding| {
-        found.kind == Kind::WithoutReference || (found.kind == Kind::Happened && found.answer.is_none())
-    };
-    let is_conclusive = report.differences == 0 && report.agreed > 0 && !report.findings.iter().any(is_guess);
     let mut answers = Vec::new();
-    for found in &report.findings {
-        let Some((id, (answer, note))) = found.call.as_ref().zip(found.answer.clone()) else { continue };
-        if ids.contains(&(&*id.run, &*id.step, id.call)) && (answer == CallAnswer::Happened || is_conclusive) {
+    for Settlement { call: id, answer, note } in report.settlements() {
+        if ids.contains(&(&*id.run, &*id.step, id.call)) {
             let call = u32::try_from(id.call)?;
-            let request = SettleCallRequest { step: id.step.to_string(), call, answer, note, dry_run: false };
+            let request =
+                SettleCallRequest { step: id.step.to_string(), call, answer, note: note.to_owned(), dry_run: false };
             answers.push(Answer { run: run_id(&id.run)?, request });
         }
     }

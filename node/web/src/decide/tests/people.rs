@@ -106,10 +106,10 @@ fn an_item_waits_for_the_answer_to_its_question() {
 
     let olga = caller("olga");
     let record = site.get(&olga, &format!("/runs/{run}/record")).body;
-    let report = quorate_service::audit::verify(&record[..], None).unwrap();
-    assert!(matches!(report.content, quorate_service::audit::Content::Run { files: 1, .. }), "{report:?}");
+    let report = quorate_audit::record::verify(&record[..], None).unwrap();
+    assert!(matches!(report.content, quorate_audit::record::Content::Run { files: 1, .. }), "{report:?}");
     let saved = String::from_utf8(record).unwrap().replace('\n', "\r\n");
-    assert!(quorate_service::audit::verify(saved.as_bytes(), None).unwrap_err().why.contains("CRLF"));
+    assert!(quorate_audit::record::verify(saved.as_bytes(), None).unwrap_err().why.contains("CRLF"));
 }
 
 #[test]

@@ -1,0 +1,186 @@
+//! Says who has approved the calls of an audit log.
+
+use std::collections::BTreeMap;
+
+use anyhow::ensure;
+use quorate_model::sentence::quantity;
+use serde::Serialize;
+
+use super::calls::{Call, CallId, Calls, Outcome};
+use super::consent::Consent;
+use super::export::Export;
+use super::rules::{Breach, RuleJudge, Verdict};
+use crate::unchecked::{Subject, Unchecked};
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Approvals {
+    pub tools: BTreeMap<String, Counts>,
+    /// The calls without the approval of another person.
+    pub exceptions: Vec<Exception>,
+    pub broken_rules: Vec<BrokenRule>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
+    pub not_made: u64,
+    /// Of all tools.
+    pub refused: u64,
+    pub of_test_runs: u64,
+}
+
+/// What the options ask of each call.
+#[derive(Clone, Copy, Default)]
+pub struct Demands {
+    pub four_eyes: bool,
+    pub rules: bool,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Counts {
+    pub calls: u64,
+    pub approved_by_others: u64,
+    pub approved_by_requester: u64,
+    pub not_approved: u64,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Exception {
+    #[serde(flatten)]
+    pub id: CallId,
+    pub at: String,
+    pub tool: String,
+    pub requester: String,
+    /// Empty, or with the requester under one of their names.
+    pub approved_by: Vec<String>,
+    pub passed_approval_if: bool,
+    /// Another cluster began the call, so a restore can have lost its approvals.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub of_another_cluster: bool,
+}
+
+impl Exception {
+    pub fn has_unknown_approvers(&self) -> bool {
+        self.of_another_cluster && self.approved_by.is_empty() && !self.passed_approval_if
+    }
+}
+
+#[derive(Serialize)]
+pub struct BrokenRule {
+    #[serde(flatten)]
+    pub id: CallId,
+    pub at: String,
+    pub tool: String,
+    #[serde(flatten)]
+    pub breach: Breach,
+}
+
+/// A call that the server had stopped, and that a person has allowed.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Override {
+    #[serde(flatten)]
+    pub id: CallId,
+    pub at: String,
+    pub tool: String,
+    pub allowed_by: String,
+}
+
+impl Approvals {
+    /// Of these tools, or of all.
+    pub(crate) fn of(
+        calls: &Calls<Consent>,
+        log: &Export,
+        tools: &[String],
+        demands: Demands,
+        unchecked: &mut Unchecked,
+    ) -> Self {
+        let mut found = Self { refused: calls.refused, of_test_runs: calls.of_test_runs, ..Self::default() };
+        let mut judge = RuleJudge::default();
+        for call in &calls.all {
+            if !tools.is_empty() && !call.is_of(tools) {
+                unchecked.add(Subject::OtherTools, 1);
+                continue;
+            }
+            if call.outcome == Outcome::NotMade {
+                found.not_made += 1;
+                continue;
+            }
+            found.add(call);
+            unchecked.add_if(Subject::Approvals, !demands.rules && !demands.four_eyes);
+            let is_hidden = call.is_erased && !log.accepted_erasures.contains(&*call.id.run);
+            match judge.judge(call) {
+                Verdict::Followed => {}
+                Verdict::NoApprovalRule => unchecked.add_if(Subject::CallsWithoutApprovalRule, demands.rules),
+                Verdict::LacksData if is_hidden && demands.rules => found.add_breach(call, Breach::Erased),
+                Verdict::LacksData => unchecked.add(Subject::Thresholds, 1),
+                // `--four-eyes` demands proof for each call.
+                Verdict::Broken(Breach::NotApproved { .. } | Breach::AboveThreshold { .. })
+                    if call.details.is_announced() && !demands.four_eyes =>
+                {
+                    unchecked.add(Subject::LostApprovals, 1);
+                }
+                Verdict::Broken(breach) => {
+                    unchecked.add_if(Subject::Thresholds, !demands.rules && !breach.is_about_people());
+                    found.add_breach(call, breach);
+                }
+            }
+        }
+        found
+    }
+
+    pub(crate) fn check(&self, demands: Demands) -> anyhow::Result<()> {
+        let calls = |count: usize| quantity(count as u64, "call");
+        if demands.four_eyes {
+            ensure!(!self.tools.is_empty(), "--four-eyes: the log has no call to judge; check its period");
+            let count = self.exceptions.len();
+            ensure!(count == 0, "--four-eyes: not approved, or approved by the requester: {}", calls(count));
+            let count = self.broken_rules.iter().filter(|call| call.breach.is_about_people()).count();
+            ensure!(count == 0, "--four-eyes: not approved by all people whom the rule needs: {}", calls(count));
+        }
+        if demands.rules {
+            ensure!(!self.tools.is_empty(), "--rules: the log has no call to judge; check its period");
+            let count = self.broken_rules.len();
+            ensure!(count == 0, "--rules: not shown to follow the rule: {}", calls(count));
+            let count = self.exceptions.iter().filter(|call| !call.approved_by.is_empty()).count();
+            ensure!(count == 0, "--rules: approved by the requester: {}", calls(count));
+        }
+        Ok(())
+    }
+
+    fn add_breach(&mut self, call: &Call<Consent>, breach: Breach) {
+        let tool = call.tool.to_string();
+        self.broken_rules.push(BrokenRule { id: call.id.clone(), at: call.at.to_string(), tool, breach });
+    }
+
+    fn add(&mut self, call: &Call<Consent>) {
+        let consent = &call.details;
+        if let Some(allowed_by) = consent.allowed_by() {
+            self.overrides.push(Override {
+                id: call.id.clone(),
+                at: call.at.to_string(),
+                tool: call.tool.to_string(),
+                allowed_by: allowed_by.to_owned(),
+            });
+        }
+        let counts = self.tools.entry(call.tool.to_string()).or_default();
+        counts.calls += 1;
+        if consent.approvers.is_empty() {
+            counts.not_approved += 1;
+        } else if consent.is_self_approved {
+            counts.approved_by_requester += 1;
+        } else {
+            counts.approved_by_others += 1;
+            return;
+        }
+        self.exceptions.push(Exception {
+            id: call.id.clone(),
+            at: call.at.to_string(),
+            tool: call.tool.to_string(),
+            requester: consent.requester.clone(),
+            approved_by: consent.approvers.clone(),
+            passed_approval_if: consent.needed_no_approval(),
+            of_another_cluster: consent.is_announced(),
+        });
+    }
+}

@@ -1,0 +1,273 @@
+//! Finds where two signed files contradict each other.
+//!
+//! Each is valid by itself, so a contradiction means that the cluster's history has changed between them, as after a restore. Both files
+//! become lists of facts about the period that they share. A fact has an identity, such as the revision of a change, and fields.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use agentprocess::json::{self, Object, Value};
+use agentprocess::time::Timestamp;
+use anyhow::ensure;
+use quorate_statemachine::shard::call_index::erasure::anonymize;
+use quorate_statemachine::shard::tools::masking::held_call;
+use serde::Serialize;
+
+use super::export::{Export, is_set, text, time};
+use crate::record::Content;
+
+/// A write gets its time before it is committed. So an export can lack a write of its last moments.
+const COMMIT_MS: i64 = 60_000;
+const DEPTH_MAX: usize = 256;
+/// What both a record and a log have.
+const SHARED_ACTS: [&str; 5] = ["started", "approved", "rejected", "call_begun", "call_ended"];
+const SHARED_FIELDS: [&str; 7] = ["step", "call", "tool", "key", "arguments", "hashed", "outcome"];
+/// A tool whose rule has one of these fields counts as writing.
+const WRITING_RULES: [&str; 5] = ["approval", "approvals", "arguments", "free", "calls"];
+
+/// The changes or entries of a file. As text, since parsed JSON takes several times the memory.
+#[derive(Default)]
+pub(crate) struct Lines(Vec<(u64, String)>);
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Comparison {
+    /// How many facts both files have, and agree on.
+    pub agreed: u64,
+    /// Entries that the later log lacks, since it says that their run was erased.
+    pub erased: u64,
+    pub contradictions: Vec<Contradiction>,
+}
+
+#[derive(Serialize)]
+pub struct Contradiction {
+    pub file: String,
+    pub line: u64,
+    pub text: String,
+}
+
+struct Fact {
+    line: u64,
+    at: Timestamp,
+    identity: String,
+    run: String,
+    json: String,
+    /// Whether the other file may lack it.
+    is_optional: bool,
+}
+
+struct Side<'a> {
+    export: &'a Export,
+    facts: Vec<Fact>,
+}
+
+impl Lines {
+    pub(crate) fn add(&mut self, line: u64, fields: &Object) {
+        if matches!(text(fields, "type"), "change" | "entry") {
+            let mut fields = fields.clone();
+            fields.remove("prev");
+            remove_held_arguments(&mut fields);
+            self.0.push((line, Value::from(fields).to_string()));
+        }
+    }
+
+    fn parsed(&self) -> impl Iterator<Item = (u64, Object)> {
+        self.0.iter().map(|(line, json)| (*line, parse(json)))
+    }
+}
+
+/// An export from before the proposal of a held call masks all its arguments. The input `digest` stands for them.
+fn remove_held_arguments(change: &mut Object) {
+    if let Some(Value::Array(events)) = change.get_mut("events")
+        && let Some(Value::Object(started)) = events.first_mut()
+        && let Some(Value::Object(inputs)) = started.get_mut("inputs")
+        && held_call(inputs).is_some()
+    {
+        inputs.remove("arguments");
+    }
+}
+
+pub(crate) fn compare(mut files: [(&Export, &Lines); 2]) -> anyhow::Result<Comparison> {
+    files.sort_by_key(|(export, _)| export.signed_at);
+    let [(earlier, _), (later, _)] = files;
+    let names = format!("{} and {}", earlier.name, later.name);
+    if let (Some(one), Some(other)) = (&earlier.report.organization, &later.report.organization) {
+        ensure!(one == other, "{names} are of different organizations: {one} and {other}");
+    }
+    let runs = files.map(|(export, _)| run_of(export));
+    ensure!(runs.contains(&None) || runs[0] == runs[1], "{names} are records of different runs");
+    let mixed_run = runs[0].xor(runs[1]);
+    let logs = files.iter().filter(|(export, _)| mixed_run.is_some() && run_of(export).is_none());
+    let mut calls = logs.flat_map(|(_, lines)| lines.parsed()).filter(|(_, entry)| text(entry, "what") == "call_begun");
+    let first_call = calls.next().map(|(_, entry)| time(&entry));
+    let sides = files.map(|(export, lines)| {
+        let facts = match mixed_run {
+            Some(run) => shared_facts(lines, run, first_call),
+            None => lines.parsed().map(|(line, fields)| Fact::new(line, fields)).collect(),
+        };
+        Side { export, facts }
+    });
+    let erasures = files[1].1.parsed().filter(|(_, entry)| text(entry, "what") == "erasure_requested");
+    let found = pair(&sides, &erasures.map(|(_, entry)| text(&entry, "run").to_owned()).collect());
+    ensure!(
+        found.agreed + found.erased > 0 || !found.contradictions.is_empty(),
+        "{names} have nothing in common; export the same period or run twice"
+    );
+    Ok(found)
+}
+
+fn run_of(export: &Export) -> Option<&str> {
+    match &export.report.content {
+        Content::Run { run, .. } => Some(run),
+        Content::Log { .. } => None,
+    }
+}
+
+/// The facts of a run's record, or those about that run in a log, in a form that both can have. `first_call` is that of the log.
+fn shared_facts(lines: &Lines, run: &str, first_call: Option<Timestamp>) -> Vec<Fact> {
+    let (mut facts, mut logged_calls) = (Vec::new(), BTreeSet::new());
+    for (line, fields) in lines.parsed() {
+        let Some(events) = fields.get("events").and_then(Value::as_array) else {
+            let own = shared(run, &fields, &fields).filter(|_| text(&fields, "run") == run);
+            facts.extend(own.map(|own| Fact::new(line, own)));
+            continue;
+        };
+        for event in events.iter().filter_map(Value::as_object) {
+            let call = event.get("call").and_then(Value::as_u64).map(|call| (text(event, "step").to_owned(), call));
+            // A log lacks reads, and calls from before feature level 5. Only its rule shows that a call is no read.
+            let rule = event.get("rule").and_then(Value::as_object);
+            let is_write = rule.is_some_and(|rule| WRITING_RULES.iter().any(|name| rule.get(name).is_some()));
+            if is_write && first_call.is_some_and(|first| first <= time(&fields)) {
+                logged_calls.extend(call.clone());
+            }
+            let is_optional = call.is_some_and(|call| !logged_calls.contains(&call));
+            facts.extend(shared(run, &fields, event).map(|own| Fact { is_optional, ..Fact::new(line, own) }));
+        }
+    }
+    facts
+}
+
+/// An event of a change, or an entry, with the fields that both have.
+fn shared(run: &str, line: &Object, event: &Object) -> Option<Object> {
+    let decision = event.get("record").and_then(Value::as_object).map(|record| text(record, "decision"));
+    let what = decision.unwrap_or(text(event, "what"));
+    let mut fields = Object::new();
+    fields.set("at", text(line, "at")).set("by", text(line, "by")).set("what", what).set("run", run);
+    for name in SHARED_FIELDS.into_iter().chain(["erased", "anonymous"]) {
+        if let Some(value) = event.get(name) {
+            fields.set(name, value.clone());
+        }
+    }
+    // A record has the key only where the call begins.
+    if what != "call_begun" {
+        fields.remove("key");
+    }
+    SHARED_ACTS.contains(&what).then_some(fields)
+}
+
+impl Fact {
+    fn new(line: u64, fields: Object) -> Self {
+        let identity = if let Some(revision) = fields.get("revision") {
+            format!("change {revision}")
+        } else {
+            let subject = ["run", "process", "step"].map(|name| text(&fields, name).to_owned());
+            let subject = subject.into_iter().chain(fields.get("tool").and(fields.get("call")).map(Value::to_string));
+            // An entry of an earlier release lacks the number of a settled call.
+            let parts = if matches!(text(&fields, "what"), "call_begun" | "call_ended") { 4 } else { 3 };
+            let subject: Vec<_> = subject.take(parts).filter(|part| !part.is_empty()).collect();
+            format!("{} at {} ({})", text(&fields, "what"), text(&fields, "at"), subject.join(" "))
+        };
+        let (at, run) = (time(&fields), text(&fields, "run").to_owned());
+        Self { line, at, identity, run, json: Value::from(fields).to_string(), is_optional: false }
+    }
+}
+
+fn pair([earlier, later]: &[Side<'_>; 2], erased_runs: &BTreeSet<String>) -> Comparison {
+    let mut unpaired = BTreeMap::<&str, VecDeque<&Fact>>::new();
+    for fact in &later.facts {
+        unpaired.entry(&fact.identity).or_default().push_back(fact);
+    }
+    let later_runs: BTreeSet<_> = later.facts.iter().map(|fact| &fact.run).collect();
+    let (mut found, later_name) = (Comparison::default(), &later.export.name);
+    for fact in &earlier.facts {
+        let twins = unpaired.get_mut(fact.identity.as_str());
+        let twin = twins.and_then(|all| all.remove(all.iter().position(|it| it.json == fact.json).unwrap_or(0)));
+        match twin.map(|twin| (twin.line, changed_field(&fact.json, &twin.json))) {
+            Some((_, None)) => found.agreed += 1,
+            Some((line, Some(field))) => {
+                found.add(earlier, fact, &format!("differs in {field} from line {line} of {later_name}"));
+            }
+            None if !later.must_have(fact) => {}
+            None if erased_runs.contains(&fact.run) => found.erased += 1,
+            None if fact.run.is_empty() || later_runs.contains(&fact.run) => {
+                found.add(earlier, fact, &format!("is not in {later_name}"));
+            }
+            None => {
+                let how =
+                    format!("is not in {later_name}, which lacks the whole run: retention or a restore removed it");
+                found.add(earlier, fact, &how);
+            }
+        }
+    }
+    let is_settled = |fact: &&Fact| earlier.must_have(fact) && fact.at.0 + COMMIT_MS < earlier.export.signed_at.0;
+    let mut added: Vec<_> = unpaired.into_values().flatten().filter(is_settled).collect();
+    added.sort_by_key(|fact| fact.line);
+    for fact in added {
+        found.add(later, fact, &format!("is not in {}, which was signed after that time", earlier.export.name));
+    }
+    found
+}
+
+impl Side<'_> {
+    fn must_have(&self, fact: &Fact) -> bool {
+        !fact.is_optional && self.export.start.is_none_or(|start| start <= fact.at) && fact.at <= self.export.end
+    }
+}
+
+impl Comparison {
+    fn add(&mut self, side: &Side<'_>, fact: &Fact, how: &str) {
+        let text = format!("{} {how}", fact.identity);
+        self.contradictions.push(Contradiction { file: side.export.name.clone(), line: fact.line, text });
+    }
+}
+
+/// The first field that the later fact has changed or lost. An erasure removes fields, and a newer release adds some.
+fn changed_field(earlier: &str, later: &str) -> Option<String> {
+    if earlier == later {
+        return None;
+    }
+    let mut earlier = parse(earlier);
+    let later = parse(later);
+    if is_set(&later, "anonymous") {
+        anonymize(&mut earlier);
+    }
+    if is_set(&later, "erased")
+        && let Some(Value::Object(answer)) = earlier.get_mut("answered")
+    {
+        answer.remove("note");
+    }
+    let is_kept =
+        |name: &str, old: &Value| later.get(name).map_or(is_set(&later, "erased"), |new| keeps(name, old, new));
+    earlier.iter().find(|(name, old)| !is_kept(name, old)).map(|(name, _)| name.to_owned())
+}
+
+fn keeps(name: &str, old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        // The data of users gets no new fields.
+        _ if matches!(name, "arguments" | "hashed" | "inputs" | "output" | "data") => old == new,
+        (Value::Object(old), Value::Object(new)) => {
+            // The note of a question is not stored, and a later release can word it differently.
+            let mut stored = old.iter().filter(|(name, _)| {
+                *name != "note" || text(old, "what") != "escalated" || old.get("question").is_none()
+            });
+            stored.all(|(name, old)| new.get(name).is_some_and(|new| keeps(name, old, new)))
+        }
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new.iter()).all(|(old, new)| keeps(name, old, new))
+        }
+        _ => old == new,
+    }
+}
+
+fn parse(json: &str) -> Object {
+    json::parse(json.as_bytes(), DEPTH_MAX).ok().and_then(|value| value.as_object().cloned()).unwrap_or_default()
+}

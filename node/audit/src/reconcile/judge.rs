@@ -1,0 +1,268 @@
+//! Judges each pair, and each line and payment that has no partner. Each of them agrees, is a difference, or counts as unchecked.
+
+use std::collections::BTreeMap;
+
+use jiff::ToSpan as _;
+use quorate_model::admin::CallAnswer;
+use quorate_model::sentence::quantity;
+use quorate_model::shell::quote;
+
+use super::findings::{Finding, Kind};
+use super::ledger::Ledger;
+use super::matching::{Pairs, differences, has_amount};
+use super::payments::Payment;
+use super::periods::{Due, Periods, ZONE_DAYS, days};
+use crate::log::calls::Outcome;
+use crate::log::export::Export;
+use crate::statement::Line;
+use crate::statement::words::fold;
+use crate::unchecked::{Subject, Unchecked};
+
+pub(super) struct Judge<'a> {
+    pub(super) log: &'a Export,
+    pub(super) payments: &'a [Payment<'a>],
+    pub(super) ledger: &'a Ledger,
+    pub(super) pairs: &'a Pairs,
+    pub(super) periods: &'a Periods,
+}
+
+impl Judge<'_> {
+    /// Returns the findings by kind, and how many lines agree with their payment.
+    pub(super) fn findings(&self, unchecked: &mut Unchecked) -> (Vec<Finding>, usize) {
+        let duplicates = self.duplicates();
+        let mut findings = Vec::new();
+        let mut agreed = 0;
+        for (position, payment) in self.payments.iter().enumerate() {
+            let line = self.pairs.line_of[position];
+            let mut found = match line {
+                Some(line) => self.of_pair(payment, line, duplicates.get(&position).copied(), unchecked),
+                None => self.of_payment(payment, unchecked),
+            };
+            let is_difference = |found: &Finding| found.kind.is_difference();
+            if !found.as_ref().is_some_and(is_difference) {
+                found = self.of_erasure(payment, line).or(found);
+            }
+            agreed += usize::from(line.is_some() && !found.as_ref().is_some_and(is_difference));
+            findings.extend(found);
+        }
+        for (position, line) in self.ledger.lines.iter().enumerate() {
+            if line.is_incoming() {
+                let found = self.of_incoming(position);
+                unchecked.add_if(Subject::IncomingLines, found.is_none());
+                findings.extend(found);
+            } else if line.is_payment && self.pairs.payment_of[position].is_none() {
+                let found = self.of_line(position);
+                unchecked.add_if(Subject::LinesOutsideLog, found.kind == Kind::NotCompared);
+                findings.push(found);
+            }
+        }
+        findings.sort_by(|a, b| (a.kind, &a.date, a.line).cmp(&(b.kind, &b.date, b.line)));
+        (findings, agreed)
+    }
+
+    /// A warning about the payments whose days the log does not cover. One that no run allowed could be among them.
+    pub(super) fn outside_log(&self, unchecked: &Unchecked) -> Option<String> {
+        let count = Some(unchecked.count(Subject::LinesOutsideLog)).filter(|count| *count > 0)?;
+        let dates = || self.ledger.lines.iter().map(|line| line.date);
+        let since = dates().min()?.saturating_sub((self.periods.booking_days + ZONE_DAYS).days());
+        let until = dates().max()?.saturating_add((1 + ZONE_DAYS).days());
+        Some(format!(
+            "the log does not cover {} of the statement, so a payment that was never allowed can go unnoticed. \
+             Export the log with --since {since} --until {until}.",
+            quantity(count as u64, "payment")
+        ))
+    }
+
+    /// Maps each payment to an earlier one of another run with the same references, amount and payee.
+    fn duplicates(&self) -> BTreeMap<usize, usize> {
+        let mut paid: Vec<_> = (0..self.payments.len()).filter(|payment| self.is_paid(*payment)).collect();
+        let terms = |position: &usize| {
+            let payment = &self.payments[*position];
+            (payment.amount(), payment.currency.code(), payment.payee())
+        };
+        paid.sort_by_cached_key(terms);
+        let mut duplicates = BTreeMap::new();
+        for equal in paid.chunk_by(|one, other| terms(one) == terms(other)).filter(|equal| equal.len() > 1) {
+            let mut first_with = BTreeMap::new();
+            for &position in equal {
+                let payment = &self.payments[position];
+                let references: Vec<_> = payment.references().map(fold).collect();
+                if references.is_empty() {
+                    continue;
+                }
+                // Without the call's amount, that of its line tells two refunds of one order apart.
+                let amount = payment.amount().or_else(|| Some(self.line_of(position)?.amount));
+                let first = *first_with.entry((references, amount)).or_insert(position);
+                if self.payments[first].call.id.run != payment.call.id.run {
+                    duplicates.insert(position, first);
+                }
+            }
+        }
+        duplicates
+    }
+
+    fn line_of(&self, payment: usize) -> Option<&Line> {
+        self.pairs.line_of[payment].map(|line| &self.ledger.lines[line])
+    }
+
+    /// Whether the payment has a line, or should have one in an earlier statement.
+    fn is_paid(&self, position: usize) -> bool {
+        let payment = &self.payments[position];
+        self.pairs.line_of[position].is_some()
+            || (payment.call.outcome == Outcome::Done && self.periods.due(payment) == Due::MaybeEarlier)
+    }
+
+    /// Where a payment that [is paid](Self::is_paid) was booked.
+    fn place_of(&self, payment: usize) -> String {
+        self.line_of(payment).map_or_else(|| "an earlier statement".to_owned(), |line| self.ledger.place(line))
+    }
+
+    fn finding(&self, kind: Kind, line: &Line, payment: Option<&Payment<'_>>, remark: &str) -> Finding {
+        Finding::of_line(kind, line, self.ledger.file_of(line), payment, remark)
+    }
+
+    fn of_pair(
+        &self,
+        payment: &Payment<'_>,
+        position: usize,
+        duplicate_of: Option<usize>,
+        unchecked: &mut Unchecked,
+    ) -> Option<Finding> {
+        let line = &self.ledger.lines[position];
+        let finding = |kind, remark: &str| Some(self.finding(kind, line, Some(payment), remark));
+        let different = differences(payment, line);
+        if !different.is_empty() {
+            return finding(Kind::Differs, &different.join("; "));
+        }
+        if let Some(first) = duplicate_of {
+            let run = &self.payments[first].call.id.run;
+            return finding(Kind::MadeTwice, &format!("also in {}, which the run {run} allowed", self.place_of(first)));
+        }
+        if self.periods.may_be_second_line(payment, line.date) {
+            let delay = days(payment.last_day, line.date);
+            let remark = format!("booked {delay} days after the call, maybe a second time; add the earlier statement");
+            return finding(Kind::Differs, &remark);
+        }
+        let is_named = !self.pairs.named[position].is_empty();
+        unchecked.add_if(Subject::EarlierCalls, payment.day < self.periods.statement_start);
+        unchecked.add_if(Subject::Amounts, payment.amount().is_none());
+        unchecked.add_if(Subject::Currencies, !payment.currency.is_stated() || !line.currency.is_stated());
+        unchecked.add_if(Subject::Payees, payment.payee().is_none() || line.payee.is_none());
+        unchecked.add_if(Subject::References, !is_named);
+        unchecked.add_if(Subject::Outcomes, payment.call.outcome != Outcome::Done);
+        if payment.call.is_erased {
+            return finding(Kind::NotCompared, "the run is erased, so the log lacks the call's arguments");
+        }
+        if payment.call.outcome != Outcome::Done {
+            let remark = if is_named { "" } else { "only the amount and the date agree, so check it first" };
+            let file = self.ledger.file_of(line).unwrap_or("the statement");
+            let note = format!("Booked on {}, in line {} of {file}", line.date, line.number);
+            let found = finding(Kind::Happened, remark)?.answered(&format!("happened --note {}", quote(&note)));
+            return Some(Finding {
+                answer: self.is_certain(position).then_some((CallAnswer::Happened, note)),
+                ..found
+            });
+        }
+        if payment.amount().is_none() {
+            return finding(Kind::NotCompared, "the call is booked, but the log lacks its amount");
+        }
+        if is_named { None } else { finding(Kind::WithoutReference, "") }
+    }
+
+    /// Whether the line names its payment, and fits no other that lacks a line.
+    fn is_certain(&self, line: usize) -> bool {
+        let is_rival = |payment: &usize| {
+            self.pairs.line_of[*payment].is_none()
+                && differences(&self.payments[*payment], &self.ledger.lines[line]).is_empty()
+        };
+        !self.pairs.named[line].is_empty() && !self.pairs.named[line].iter().any(is_rival)
+    }
+
+    fn of_payment(&self, payment: &Payment<'_>, unchecked: &mut Unchecked) -> Option<Finding> {
+        let mut open = |subject, kind, remark: &str| {
+            unchecked.add(subject, 1);
+            Some(Finding::of_payment(kind, payment, remark))
+        };
+        match (payment.call.outcome, self.periods.due(payment)) {
+            (Outcome::NotMade, _) => None,
+            // Only a failed action waits for an answer.
+            (Outcome::Failed, _) if !payment.call.is_action => None,
+            (_, Due::MaybeEarlier) => {
+                open(Subject::EarlierCalls, Kind::NotCompared, "the call began before the statement")
+            }
+            (_, Due::MaybeLater) => {
+                open(Subject::LaterCalls, Kind::NotCompared, "the call may be booked after the statement's end")
+            }
+            (Outcome::Done, Due::Here) => Some(Finding::of_payment(Kind::Missing, payment, "")),
+            (Outcome::Unknown | Outcome::Failed, Due::Here) if payment.amount().is_none() => {
+                let remark = "the log lacks the amount, and no line has a reference of the call";
+                open(Subject::Outcomes, Kind::NotCompared, remark)
+            }
+            (Outcome::Unknown | Outcome::Failed, Due::Here) => {
+                let found = open(Subject::Outcomes, Kind::NotHappened, "")?.answered("not-happened");
+                let Periods { statement_start, statement_end, .. } = self.periods;
+                let note = format!("Not in the statement from {statement_start} to {statement_end}");
+                // A call that has failed would fail again.
+                let answer = (payment.call.outcome == Outcome::Unknown).then_some((CallAnswer::NotHappened, note));
+                Some(Finding { answer, ..found })
+            }
+        }
+    }
+
+    /// An erasure can hide a difference, so it counts as one until the auditor accepts it.
+    fn of_erasure(&self, payment: &Payment<'_>, line: Option<usize>) -> Option<Finding> {
+        let call = payment.call;
+        if !call.is_erased || call.outcome == Outcome::NotMade || self.log.accepted_erasures.contains(&*call.id.run) {
+            return None;
+        }
+        let remark =
+            format!("use a log from before the erasure, or check it by hand and add --accept-erased {}", call.id.run);
+        Some(match line {
+            Some(line) => self.finding(Kind::Erased, &self.ledger.lines[line], Some(payment), &remark),
+            None => Finding::of_payment(Kind::Erased, payment, &remark),
+        })
+    }
+
+    /// Whether the line has the amount of the payment, or of its line.
+    fn repeats(&self, payment: usize, line: &Line) -> bool {
+        has_amount(&self.payments[payment], line) || self.line_of(payment).is_some_and(|it| it.amount == line.amount)
+    }
+
+    fn of_incoming(&self, position: usize) -> Option<Finding> {
+        let line = &self.ledger.lines[position];
+        let came_back = |payment: &usize| {
+            let paid_on = self.line_of(*payment).map_or(self.payments[*payment].day, |first| first.date);
+            self.is_paid(*payment) && self.repeats(*payment, line) && paid_on <= line.date
+        };
+        let payment = self.pairs.named[position].iter().copied().find(came_back)?;
+        let remark = format!("the payment of {} came back", self.place_of(payment));
+        Some(self.finding(Kind::Differs, line, Some(&self.payments[payment]), &remark))
+    }
+
+    /// For a payment of the statement that has no call. Each call that it names has another line.
+    fn of_line(&self, position: usize) -> Finding {
+        let line = &self.ledger.lines[position];
+        let named = &self.pairs.named[position];
+        if let Some(&payment) = named.iter().find(|payment| self.repeats(**payment, line)) {
+            let remark = format!("also in {}", self.place_of(payment));
+            return self.finding(Kind::MadeTwice, line, Some(&self.payments[payment]), &remark);
+        }
+        if let Some(&payment) = named.first() {
+            let remark = format!("it has the reference of {}, with another amount", self.place_of(payment));
+            return self.finding(Kind::NeverAllowed, line, Some(&self.payments[payment]), &remark);
+        }
+        let finding = |kind, remark: &str| self.finding(kind, line, None, remark);
+        let Periods { log_start, log_end, booking_days, .. } = *self.periods;
+        match log_start.map(|start| days(start, line.date)) {
+            Some(..0) => finding(Kind::NotCompared, "the line is older than the log"),
+            _ if line.date > log_end => finding(Kind::NotCompared, "the line is newer than the log"),
+            Some(age) if age < booking_days + ZONE_DAYS => {
+                finding(Kind::NeverAllowed, "or its call is older than the log; export from an earlier day")
+            }
+            _ if self.log.unchecked.count(Subject::Restores) > 0 => {
+                finding(Kind::NeverAllowed, "or a restore has lost its call; see quorate cluster undone")
+            }
+            Some(_) | None => finding(Kind::NeverAllowed, ""),
+        }
+    }
+}

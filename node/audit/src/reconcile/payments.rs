@@ -1,0 +1,96 @@
+//! Turns the calls of an audit log into the payments that a statement should have.
+
+use std::collections::BTreeMap;
+
+use agentprocess::time::Timestamp;
+use anyhow::{bail, ensure};
+use jiff::civil::Date;
+use jiff::tz::Offset;
+use quorate_model::sentence::list;
+use quorate_proto::amount::Amount;
+
+use super::options::CallOptions;
+use super::terms::{Terms, Tool};
+use crate::log::calls::{Call, Outcome};
+use crate::statement::money::Currency;
+
+/// One intended effect. Retries have the key of the first call, so they are one payment.
+pub(super) struct Payment<'a> {
+    /// The call that is done, or else the last one that was made.
+    pub(super) call: &'a Call<Terms>,
+    /// Of the first call, in UTC.
+    pub(super) day: Date,
+    /// Of `call`.
+    pub(super) last_day: Date,
+    /// That of the call, or an assumed one.
+    pub(super) currency: Currency,
+}
+
+impl<'a> Payment<'a> {
+    pub(super) fn amount(&self) -> Option<Amount> {
+        self.call.details.amount
+    }
+
+    pub(super) fn payee(&self) -> Option<&'a str> {
+        self.call.details.payee.as_deref()
+    }
+
+    pub(super) fn references(&self) -> impl Iterator<Item = &'a str> {
+        self.call.details.references.iter()
+    }
+}
+
+pub(super) fn day(at: Timestamp) -> Date {
+    jiff::Timestamp::from_millisecond(at.0).map_or(Date::MAX, |at| Offset::UTC.to_datetime(at).date())
+}
+
+/// The names of the tools whose calls are payments.
+pub(super) fn tools(all: &BTreeMap<String, Tool>, options: &CallOptions) -> anyhow::Result<Vec<String>> {
+    // Without any call, each payment of the statement is a finding.
+    if all.is_empty() {
+        return Ok(options.tools.clone());
+    }
+    let names: Vec<_> = all.keys().cloned().collect();
+    if let Some(unknown) = options.tools.iter().find(|tool| !all.contains_key(*tool)) {
+        bail!("--tool {unknown}: the log has no such call, but calls of {}", list(&names));
+    }
+    let candidates = if options.tools.is_empty() { &names } else { &options.tools };
+    let paying: Vec<_> = candidates.iter().filter(|name| all[*name].may_pay()).cloned().collect();
+    let chosen = match &paying[..] {
+        [] => bail!("no call of {} has an amount; name its argument with --amount", list(candidates)),
+        _ if !options.tools.is_empty() => options.tools.clone(),
+        [_] => paying,
+        [first, ..] => bail!("{} could each make payments; choose with --tool, such as --tool {first}", list(&paying)),
+    };
+    check_arguments(&chosen.iter().map(|name| &all[name]).collect::<Vec<_>>(), options)?;
+    Ok(chosen)
+}
+
+fn check_arguments(tools: &[&Tool], options: &CallOptions) -> anyhow::Result<()> {
+    if let Some(error) = tools.iter().find_map(|tool| tool.error.as_ref()) {
+        bail!("{error}");
+    }
+    let pointers = options.references.iter().map(|it| ("--reference", it));
+    for (option, pointer) in pointers.chain(options.payee.iter().map(|it| ("--payee", it))) {
+        let may_have_it = |tool: &&Tool| tool.found_pointers.contains(pointer) || !tool.has_arguments;
+        ensure!(tools.iter().any(may_have_it), "{option} {pointer}: no call has this argument");
+    }
+    Ok(())
+}
+
+/// Oldest first.
+pub(super) fn collect<'a>(calls: &'a [Call<Terms>], tools: &[String]) -> Vec<Payment<'a>> {
+    let mut payments = Vec::<Payment<'a>>::with_capacity(calls.len());
+    let mut positions = BTreeMap::new();
+    for call in calls.iter().filter(|call| call.is_of(tools)) {
+        let position = *positions.entry((&call.id.run, &call.details.key)).or_insert(payments.len());
+        let day = day(call.at);
+        let payment = Payment { call, day, last_day: day, currency: call.details.currency };
+        match payments.get_mut(position) {
+            None => payments.push(payment),
+            Some(first) if first.call.outcome == Outcome::Done || call.outcome == Outcome::NotMade => {}
+            Some(first) => *first = Payment { day: first.day, ..payment },
+        }
+    }
+    payments
+}

@@ -1,0 +1,153 @@
+//! Reads from the entry of a call what a statement can repeat: its amount, its payee and its references.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::json::{Object, Value};
+use quorate_proto::amount::Amount;
+use quorate_proto::checks::values_at;
+use quorate_statemachine::shard::actions::secrets::MASK;
+
+use super::amounts::AmountReader;
+use super::options::CallOptions;
+use crate::log::calls::Details;
+use crate::log::export::{is_set, text};
+use crate::statement::money::Currency;
+use crate::statement::words::Texts;
+
+/// Names of arguments, in lower case and without underscores.
+const REFERENCES: [&str; 16] = [
+    "reference",
+    "ref",
+    "paymentreference",
+    "endtoendid",
+    "invoice",
+    "invoiceid",
+    "invoicenumber",
+    "order",
+    "orderid",
+    "ordernumber",
+    "payment",
+    "paymentid",
+    "paymentintent",
+    "charge",
+    "chargeid",
+    "transactionid",
+];
+const PAYEES: [&str; 5] = ["payee", "payeename", "recipient", "recipientname", "beneficiary"];
+/// Of one result.
+const IDS_MAX: usize = 8;
+
+pub(super) struct Terms {
+    /// `None` if it is hashed or erased, or the call has none, as for a full refund.
+    pub(super) amount: Option<Amount>,
+    pub(super) currency: Currency,
+    pub(super) payee: Option<Box<str>>,
+    pub(super) references: Texts,
+    /// The idempotency key.
+    pub(super) key: Box<str>,
+    result: CallResult,
+}
+
+enum CallResult {
+    /// The arguments are JSON. A word that the result repeats from them is no id.
+    Awaited { arguments: Box<str> },
+    /// The words that look like an id of the other system, such as `T-4711`.
+    Ids(Texts),
+}
+
+/// What all calls of one tool have shown.
+#[derive(Default)]
+pub(super) struct Tool {
+    /// Whether a call has an amount, or a hashed argument that can be one.
+    has_amounts: bool,
+    /// Whether any call is not erased.
+    pub(super) has_arguments: bool,
+    /// The pointers of `--reference` and `--payee` that any call has.
+    pub(super) found_pointers: BTreeSet<String>,
+    /// Why the first unreadable amount is unreadable. That matters only if the tool makes payments.
+    pub(super) error: Option<String>,
+}
+
+pub(super) struct TermsReader<'a> {
+    options: &'a CallOptions,
+    amounts: AmountReader<'a>,
+    pub(super) tools: BTreeMap<String, Tool>,
+}
+
+impl Tool {
+    pub(super) fn may_pay(&self) -> bool {
+        self.has_amounts || self.error.is_some() || !self.has_arguments
+    }
+}
+
+impl<'a> TermsReader<'a> {
+    /// `currency` is that of the calls that name none.
+    pub(super) fn new(options: &'a CallOptions, currency: Option<Currency>) -> Self {
+        Self { options, amounts: AmountReader::new(options, currency), tools: BTreeMap::new() }
+    }
+
+    pub(super) fn read(&mut self, entry: &Object) -> Terms {
+        let options = self.options;
+        let arguments = entry.get("arguments").unwrap_or(&Value::Null);
+        let money = self.amounts.read(entry, arguments);
+        let tool = self.tools.entry(text(entry, "tool").to_owned()).or_default();
+        let (amount, currency) = money.unwrap_or_else(|error| {
+            let number = entry.get("call").unwrap_or(&Value::Null);
+            let [run, step, name] = ["run", "step", "tool"].map(|field| text(entry, field));
+            tool.error.get_or_insert_with(|| format!("call {run} {step} {number} of {name}: {error}"));
+            (None, Currency::Unknown)
+        });
+        tool.has_amounts |= amount.is_some() || entry.get("hashed").is_some();
+        tool.has_arguments |= !is_set(entry, "erased");
+        let pointers = options.references.iter().chain(&options.payee);
+        tool.found_pointers.extend(pointers.filter(|pointer| values_at(arguments, pointer)[0].is_some()).cloned());
+        let is_known = |text: &&str| *text != MASK || entry.get("secrets").is_none();
+        let payees = values(arguments, options.payee.as_slice(), &PAYEES);
+        let references = values(arguments, &options.references, &REFERENCES)
+            .into_iter()
+            .filter_map(|value| value.as_str().or_else(|| Some(value.as_number()?.as_str())))
+            .filter(is_known);
+        Terms {
+            amount,
+            currency,
+            payee: payees.into_iter().filter_map(Value::as_str).find(is_known).map(Box::from),
+            references: references.collect(),
+            key: text(entry, "key").into(),
+            result: CallResult::Awaited { arguments: arguments.to_string().into() },
+        }
+    }
+}
+
+impl Terms {
+    /// The ids of the result, and the idempotency key.
+    pub(super) fn ids(&self) -> impl Iterator<Item = &str> {
+        let of_result = match &self.result {
+            CallResult::Awaited { .. } => None,
+            CallResult::Ids(ids) => Some(ids),
+        };
+        of_result.into_iter().flat_map(Texts::iter).chain([&*self.key])
+    }
+}
+
+impl Details for Terms {
+    fn finish(&mut self, result: &str) {
+        let CallResult::Awaited { arguments } = &self.result else { return };
+        let is_id = |word: &&str| {
+            let is_number = word.len() >= 6 && word.bytes().all(|byte| byte.is_ascii_digit());
+            let is_code = word.contains(|c: char| c.is_ascii_digit()) && word.contains(char::is_alphabetic);
+            (is_number || is_code) && !arguments.contains(*word)
+        };
+        let words = result.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
+        self.result = CallResult::Ids(words.filter(is_id).take(IDS_MAX).collect());
+    }
+}
+
+/// The values at these pointers. Without any, those of the arguments with a usual name.
+fn values<'a>(arguments: &'a Value, pointers: &[String], usual: &[&str]) -> Vec<&'a Value> {
+    if !pointers.is_empty() {
+        return pointers.iter().flat_map(|pointer| values_at(arguments, pointer)).flatten().collect();
+    }
+    let is_usual = |name: &str| usual.contains(&name.to_ascii_lowercase().replace('_', "").as_str());
+    let all = arguments.as_object().into_iter().flat_map(Object::iter);
+    all.filter(|(name, _)| is_usual(name)).map(|(_, value)| value).collect()
+}

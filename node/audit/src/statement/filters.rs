@@ -1,0 +1,69 @@
+//! Leaves out the rows that options name.
+
+use std::collections::BTreeSet;
+
+use anyhow::ensure;
+use quorate_model::sentence::list;
+use quorate_model::shell::quote;
+
+use super::columns::{column, label};
+use super::options::StatementOptions;
+use super::table::{Row, Table};
+
+/// `--only` and `--ignore`, with the positions of their columns.
+pub(super) struct Filters<'a> {
+    only: Vec<(usize, &'a str)>,
+    ignore: Vec<(usize, &'a str)>,
+}
+
+impl<'a> Filters<'a> {
+    pub(super) fn new(header: &[String], options: &'a StatementOptions) -> anyhow::Result<Self> {
+        let find = |option: &str, all: &'a [(String, String)]| {
+            let found = all.iter().map(|(name, text)| Ok((column(header, option, name)?, text.as_str())));
+            found.collect::<anyhow::Result<Vec<_>>>()
+        };
+        Ok(Self { only: find("--only", &options.only)?, ignore: find("--ignore", &options.ignore)? })
+    }
+
+    /// Several texts of `--only` for one column are alternatives.
+    pub(super) fn keep(&self, row: &Row) -> bool {
+        let fits = |(at, text): &(usize, &str)| row.cell(*at).to_lowercase() == *text;
+        let has_one = |column: usize| self.only.iter().any(|filter| filter.0 == column && fits(filter));
+        self.only.iter().all(|(column, _)| has_one(*column)) && !self.ignore.iter().any(fits)
+    }
+
+    /// A warning for each text that no row has, which is likely a typing error.
+    pub(super) fn unmatched(&self, table: &Table) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (option, filters) in [("--only", &self.only), ("--ignore", &self.ignore)] {
+            for (at, text) in filters {
+                if table.rows.iter().all(|row| row.cell(*at).to_lowercase() != *text) {
+                    warnings.push(format!("{option}: no line has “{text}” in {}.", label(&table.header, *at)));
+                }
+            }
+        }
+        warnings
+    }
+
+    /// A line that is pending or was declined must not pass for a payment. Returns how many lines have a status that no option
+    /// has confirmed.
+    pub(super) fn check_status(
+        &self,
+        header: &[String],
+        rows: &[&Row],
+        status: Option<usize>,
+    ) -> anyhow::Result<usize> {
+        let is_filtered = |at: &usize| self.only.iter().chain(&self.ignore).any(|(column, _)| column == at);
+        let Some(at) = status.filter(|at| !is_filtered(at)) else { return Ok(0) };
+        let values: BTreeSet<_> = rows.iter().map(|row| row.cell(at)).collect();
+        let shown: Vec<_> = values.iter().take(8).map(|value| format!("“{value}”")).collect();
+        ensure!(
+            values.len() <= 1,
+            "{} has {}; say which lines are booked, such as with --only {}",
+            label(header, at),
+            list(&shown),
+            quote(&format!("{}={}", header[at], rows[0].cell(at)))
+        );
+        Ok(rows.iter().filter(|row| !row.cell(at).is_empty()).count())
+    }
+}
