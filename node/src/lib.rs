@@ -1,7 +1,12 @@
 //! The `quorate` command: settings, commands, and a node on this machine. The other modules are those of the crates beside this one.
 
-pub mod cli;
+// Its `print!` and `println!` replace those of std.
+#[macro_use]
+extern crate quorate_cli;
+
+pub mod commands;
 pub mod config;
+mod dev;
 pub mod server;
 pub mod version;
 

@@ -6,5 +6,5 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     allocator::configure();
-    quorate::cli::main()
+    quorate::commands::main()
 }

@@ -3,12 +3,15 @@
 #[cfg(test)]
 mod access_tests;
 mod file_limit;
+pub(crate) mod gateway;
 mod listeners;
+pub(crate) mod log;
 mod names;
 #[cfg(test)]
 mod notice_tests;
 mod options;
 mod process_metrics;
+pub(crate) mod signal;
 mod startup;
 
 use std::sync::Arc;
@@ -44,6 +47,9 @@ pub use options::{AdminListen, ClusterOptions, LiveSettings, Options};
 use startup::StartupRouter;
 
 use crate::version::COMMIT;
+
+/// How often a server looks for changed files. Kubernetes replaces mounted files without a signal.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A running node.
 pub struct Server {

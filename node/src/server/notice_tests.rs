@@ -30,7 +30,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 
-use crate::cli::devcluster;
+use crate::dev::cluster as devcluster;
 use crate::server::{AdminListen, LiveSettings, Options, Server};
 
 /// `QUORATE_APPROVALS` can raise it.

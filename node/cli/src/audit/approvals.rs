@@ -1,0 +1,82 @@
+//! Prints who has approved the calls of an audit log.
+
+use quorate_audit::log::{Approvals, BrokenRule, Counts, Exception, Override};
+use quorate_model::sentence::quantity;
+
+use crate::output::terminal::complete_table;
+
+pub(super) fn print(approvals: &Approvals) {
+    if approvals.tools.is_empty() {
+        println!("The log has no call that was made.");
+    } else {
+        print_tables(approvals);
+        print_broken_rules(approvals);
+        print_overrides(approvals);
+    }
+    let Approvals { not_made, refused, of_test_runs, .. } = approvals;
+    if not_made + refused + of_test_runs > 0 {
+        println!(
+            "Not counted: {} not made, {refused} refused, {of_test_runs} of test runs.",
+            quantity(*not_made, "call")
+        );
+    }
+}
+
+fn print_broken_rules(approvals: &Approvals) {
+    if approvals.broken_rules.is_empty() {
+        return;
+    }
+    println!("\nNot shown to follow the rule: {}", quantity(approvals.broken_rules.len() as u64, "call"));
+    let row = |call: &BrokenRule| [call.at.clone(), call.id.to_string(), call.tool.clone(), call.breach.to_string()];
+    let header = ["BEGAN", "CALL", "TOOL", "REASON"];
+    println!("{}", complete_table(header, &approvals.broken_rules.iter().map(row).collect::<Vec<_>>()));
+}
+
+fn print_overrides(approvals: &Approvals) {
+    if approvals.overrides.is_empty() {
+        return;
+    }
+    println!("\nAllowed despite a limit or a restore: {}", quantity(approvals.overrides.len() as u64, "call"));
+    let row = |call: &Override| [call.at.clone(), call.id.to_string(), call.tool.clone(), call.allowed_by.clone()];
+    let header = ["BEGAN", "CALL", "TOOL", "ALLOWED BY"];
+    println!("{}", complete_table(header, &approvals.overrides.iter().map(row).collect::<Vec<_>>()));
+}
+
+fn print_tables(approvals: &Approvals) {
+    let row = |(tool, counts): (&String, &Counts)| {
+        let Counts { calls, approved_by_others: others, approved_by_requester: own, not_approved } = counts;
+        [tool.clone(), calls.to_string(), others.to_string(), own.to_string(), not_approved.to_string()]
+    };
+    let header = ["TOOL", "CALLS", "APPROVED BY OTHERS", "BY THE REQUESTER", "BY NOBODY"];
+    println!("{}\n", complete_table(header, &approvals.tools.iter().map(row).collect::<Vec<_>>()));
+    if approvals.exceptions.is_empty() {
+        return println!("Each call was approved by somebody other than its requester.");
+    }
+    println!("Not approved, or approved by the requester: {}", quantity(approvals.exceptions.len() as u64, "call"));
+    let passed = approvals.exceptions.iter().filter(|call| call.passed_approval_if).count();
+    if passed > 0 {
+        println!("Of these, {passed} passed a threshold, and so needed no approval. --rules accepts that.");
+        println!("Their runs can have other approvals, which did not show the call and do not count here.");
+    }
+    let unknown = approvals.exceptions.iter().filter(|call| call.has_unknown_approvers()).count();
+    if unknown > 0 {
+        println!("Of these, {unknown} may have had approvals that a restore has lost. --rules accepts that.");
+    }
+    let row = |call: &Exception| {
+        [call.at.clone(), call.id.to_string(), call.tool.clone(), call.requester.clone(), approvers_text(call)]
+    };
+    let header = ["BEGAN", "CALL", "TOOL", "REQUESTER", "APPROVED BY"];
+    println!("{}", complete_table(header, &approvals.exceptions.iter().map(row).collect::<Vec<_>>()));
+}
+
+fn approvers_text(call: &Exception) -> String {
+    if !call.approved_by.is_empty() {
+        call.approved_by.join(", ")
+    } else if call.passed_approval_if {
+        "nobody (none needed)".to_owned()
+    } else if call.has_unknown_approvers() {
+        "unknown (lost in a restore)".to_owned()
+    } else {
+        "nobody".to_owned()
+    }
+}

@@ -1,0 +1,60 @@
+//! Settles the calls of unknown outcome that a statement decides.
+
+use std::collections::HashSet;
+use std::fs::OpenOptions;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use quorate_audit::reconcile::{ReconcileOptions, Report, Settlement, reconcile};
+use quorate_model::admin::SettleCallRequest;
+use quorate_model::sentence::quantity;
+
+use super::options::StatementArgs;
+use super::statements;
+use crate::audit::signed_file::open;
+use crate::client::Client;
+use crate::output::suggestion::suggest;
+use crate::runs::escalations::run_id;
+use crate::runs::settle::{Answer, SettleOptions, settle_several, unsettled};
+
+/// Like `audit reconcile --settle`, with the server's present log and the default options.
+pub(crate) async fn settle_by_statements(client: &Client, statements: Vec<PathBuf>, yes: bool) -> anyhow::Result<()> {
+    let log = std::env::temp_dir().join(format!("quorate-log-{}.jsonl", uuid::Uuid::new_v4()));
+    let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&log);
+    let mut file = created.with_context(|| format!("cannot create {}", log.display()))?;
+    let compare = || {
+        let ledger = statements::read(&statements, &StatementArgs::default())?;
+        reconcile(open(&log)?, ledger, &ReconcileOptions::default())
+    };
+    let advice = "cannot compare the statement; for its options, use quorate audit reconcile --settle";
+    let compared = client.download("/audit", &[], &mut file).await.and_then(|()| compare().context(advice));
+    std::fs::remove_file(&log).with_context(|| format!("cannot delete {}", log.display()))?;
+    let report = compared?;
+    if report.differences > 0 {
+        let differences = quantity(report.differences as u64, "difference");
+        eprintln!("The statement and the log have {differences}. quorate audit reconcile shows them.");
+    }
+    settle(client, &report, yes).await
+}
+
+/// Answers only about calls that still wait, since the log can be older than another person's answer.
+pub(super) async fn settle(client: &Client, report: &Report, yes: bool) -> anyhow::Result<()> {
+    let waiting = unsettled(client, None).await?.items;
+    let ids: HashSet<_> = waiting.iter().map(|call| (&*call.run, &*call.step, u64::from(call.call))).collect();
+    let mut answers = Vec::new();
+    for Settlement { call: id, answer, note } in report.settlements() {
+        if ids.contains(&(&*id.run, &*id.step, id.call)) {
+            let call = u32::try_from(id.call)?;
+            let request =
+                SettleCallRequest { step: id.step.to_string(), call, answer, note: note.to_owned(), dry_run: false };
+            answers.push(Answer { run: run_id(&id.run)?, request });
+        }
+    }
+    settle_several(client, &answers, &SettleOptions { dry_run: false, yes: yes || answers.is_empty() }).await?;
+    let left = waiting.len().saturating_sub(answers.len());
+    if left > 0 {
+        eprintln!("The statement does not decide {}: {}", quantity(left as u64, "call"), suggest("runs calls"));
+    }
+    Ok(())
+}

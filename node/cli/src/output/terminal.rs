@@ -1,0 +1,195 @@
+//! Tables, colours and questions for people at a terminal.
+
+use std::fmt::Write as _;
+use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
+
+use agentprocess::time::Timestamp;
+use anyhow::{Context, ensure};
+use quorate_env::clock::system_time;
+
+/// The last column of a table is never narrower.
+const LAST_COLUMN_MIN: usize = 12;
+/// A longer text does not widen its column, or each row would be as long.
+const COLUMN_MAX: usize = 200;
+/// Bold, red, and the end of both.
+const COLOUR_CODES: [&str; 3] = ["\u{1b}[1m", "\u{1b}[31m", "\u{1b}[0m"];
+const MINUTE_MS: i64 = 60_000;
+
+/// Text of other people and agents, without what would change the terminal: control characters, and marks that reverse text.
+pub fn plain(text: &str) -> String {
+    text.chars().filter(|c| !changes_terminal(*c)).collect()
+}
+
+fn changes_terminal(c: char) -> bool {
+    let is_mark = matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    is_mark || (c.is_control() && !matches!(c, '\n' | '\t'))
+}
+
+/// For all output. Writes what [`plain`] removes as an escape of JSON, so that JSON keeps its meaning. Leaves the colours of
+/// [`paint`], and the line ends of Windows.
+pub(crate) fn escape_controls(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for (position, c) in text.char_indices() {
+        let rest = &text[position..];
+        let is_colour = || COLOUR_CODES.iter().any(|code| rest.starts_with(code)) && has_colours();
+        if !changes_terminal(c) || rest.starts_with("\r\n") || is_colour() {
+            escaped.push(c);
+        } else {
+            // Writing to a string cannot fail.
+            let _ = write!(escaped, "\\u{:04x}", u32::from(c));
+        }
+    }
+    escaped
+}
+
+/// The same on one line.
+pub fn line(text: &str) -> String {
+    plain(text).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The width of the terminal. `None`: the output goes elsewhere, and nothing is cut.
+fn width() -> Option<usize> {
+    let size = stdout().is_terminal().then(|| rustix::termios::tcgetwinsize(stdout()).ok())?;
+    size.map(|size| usize::from(size.ws_col)).filter(|columns| *columns > 0)
+}
+
+#[derive(Clone, Copy)]
+pub enum Colour {
+    Bold,
+    Red,
+}
+
+/// On a terminal, unless the user does not want colours (<https://no-color.org>).
+fn has_colours() -> bool {
+    let is_wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+    is_wanted && stdout().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb")
+}
+
+pub fn paint(colour: Colour, text: &str) -> String {
+    let [bold, red, end] = COLOUR_CODES;
+    let start = match colour {
+        Colour::Bold => bold,
+        Colour::Red => red,
+    };
+    if has_colours() { format!("{start}{text}{end}") } else { text.to_owned() }
+}
+
+/// The width of a column with these texts. Use it for each width in `format!`, which panics above 65,535.
+pub(crate) fn column_width(texts: impl Iterator<Item = impl AsRef<str>>) -> usize {
+    texts.map(|text| text.as_ref().chars().count()).filter(|width| *width <= COLUMN_MAX).max().unwrap_or(0)
+}
+
+/// Columns that fit the terminal: the last one is cut.
+pub fn table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
+    fit(header, rows, width())
+}
+
+/// The same, with nothing cut: what somebody decides on must be complete.
+pub fn complete_table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
+    fit(header, rows, None)
+}
+
+fn fit<const N: usize>(header: [&str; N], rows: &[[String; N]], width: Option<usize>) -> String {
+    let rows: Vec<_> =
+        [header.map(str::to_owned)].into_iter().chain(rows.iter().map(|row| row.clone().map(|t| line(&t)))).collect();
+    let widths: Vec<_> = (0..N - 1).map(|column| column_width(rows.iter().map(|row| &row[column]))).collect();
+    let rest = width.map(|width| width.saturating_sub(widths.iter().map(|width| width + 2).sum()).max(LAST_COLUMN_MIN));
+    let lines = rows.iter().map(|row| {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}  "));
+        let text = cells.collect::<String>() + &cut(&row[N - 1], rest);
+        text.trim_end().to_owned()
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+fn cut(text: &str, width: Option<usize>) -> String {
+    match width {
+        Some(width) if text.chars().count() > width => text.chars().take(width - 1).chain(['…']).collect(),
+        Some(_) | None => text.to_owned(),
+    }
+}
+
+/// A time as people say it, such as `in 2 h` or `3 d ago`. Other texts stay as they are.
+pub(crate) fn relative(time: &str) -> String {
+    let Some(at) = Timestamp::parse(time) else { return line(time) };
+    distance(at.0 - system_time().0)
+}
+
+fn distance(ms: i64) -> String {
+    let minutes = ms.abs() / MINUTE_MS;
+    let text = match minutes {
+        0 => return "now".to_owned(),
+        1..=119 => format!("{minutes} min"),
+        120..=2879 => format!("{} h", minutes / 60),
+        _ => format!("{} d", minutes / (24 * 60)),
+    };
+    if ms > 0 { format!("in {text}") } else { format!("{text} ago") }
+}
+
+/// Whether there is a person who can answer.
+pub fn is_interactive() -> bool {
+    stdin().is_terminal()
+}
+
+/// Asks a question, and returns the answer. It can be empty.
+pub fn ask(question: &str) -> anyhow::Result<String> {
+    // There is nowhere else to report an error.
+    let _ = write!(stderr(), "{} ", escape_controls(question));
+    let mut answer = String::new();
+    let bytes = stdin().read_line(&mut answer).context("cannot read the answer")?;
+    ensure!(bytes > 0, "there is no answer; nothing was changed");
+    Ok(answer.trim().to_owned())
+}
+
+/// Asks before a change. `is_sure`: the option `--yes` is set.
+pub fn confirm(question: &str, is_sure: bool) -> anyhow::Result<()> {
+    if is_sure {
+        return Ok(());
+    }
+    ensure!(is_interactive(), "cannot ask for confirmation without a terminal; to confirm, add --yes");
+    let answer = ask(&format!("{question} [y/N]"))?;
+    ensure!(matches!(&*answer.to_lowercase(), "y" | "yes"), "nothing was changed");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_fits_the_terminal() {
+        let rows = [["r_1".to_owned(), "a long\ntext that ends here".to_owned()]];
+        assert_eq!(fit(["RUN", "TEXT"], &rows, None), "RUN  TEXT\nr_1  a long text that ends here");
+        assert_eq!(fit(["RUN", "TEXT"], &rows, Some(20)), "RUN  TEXT\nr_1  a long text th…");
+        assert_eq!(fit(["RUN", "TEXT"], &rows, Some(1)), "RUN  TEXT\nr_1  a long text…");
+        assert_eq!(fit(["RUN", "TEXT"], &[], Some(80)), "RUN  TEXT");
+    }
+
+    #[test]
+    fn texts_of_others_do_not_change_the_terminal() {
+        assert_eq!(plain("a\u{1b}[2Jb\u{7}\u{9b}31m\u{202e}c\r\nd\te"), "a[2Jb31mc\nd\te");
+        assert_eq!(line("one\n  two\u{1b}"), "one two");
+    }
+
+    #[test]
+    fn escaped_json_keeps_its_meaning() {
+        let text = "a\u{1b}[2J\\\u{9b}\u{7f}\u{202e}\rb\r\n";
+        let json = escape_controls(&serde_json::json!(text).to_string());
+        assert!(json.chars().all(|c| c.is_ascii_graphic()), "{json}");
+        assert_eq!(serde_json::from_str::<String>(&json).ok().as_deref(), Some(text));
+        assert_eq!(escape_controls("a\u{1b}[2J\rb\r\n"), "a\\u001b[2J\\u000db\r\n");
+    }
+
+    #[test]
+    fn a_long_text_does_not_widen_its_column() {
+        let long = "x".repeat(70_000);
+        let rows = [[long.clone(), "a".to_owned()], ["r_1".to_owned(), "b".to_owned()]];
+        assert_eq!(fit(["RUN", "TEXT"], &rows, None), format!("RUN  TEXT\n{long}  a\nr_1  b"));
+    }
+
+    #[test]
+    fn times_are_relative() {
+        let texts = [30_000, 59 * MINUTE_MS, -3 * 60 * MINUTE_MS, 4 * 24 * 60 * MINUTE_MS].map(distance);
+        assert_eq!(texts, ["now", "in 59 min", "3 h ago", "in 4 d"]);
+    }
+}

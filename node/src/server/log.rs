@@ -1,0 +1,116 @@
+//! Sets up logging to standard error.
+
+use anyhow::Context;
+use quorate_adapters::telemetry::TraceLayer;
+use quorate_http::diagnostics::RecentLog;
+use tracing_subscriber::fmt::writer::MakeWriterExt as _;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, Layer as _, fmt, registry, reload};
+
+use crate::config::LogFormat;
+
+/// Changes the filter.
+pub(crate) type SetFilter = Box<dyn Fn(&str) -> anyhow::Result<()> + Send + Sync>;
+
+/// Returns the log's latest lines. `traces` gets the spans.
+pub(crate) fn init(
+    format: LogFormat,
+    filter: &str,
+    traces: Option<TraceLayer>,
+) -> anyhow::Result<(RecentLog, SetFilter)> {
+    let (filter, handle) = reload::Layer::new(parse(filter)?);
+    let recent = RecentLog::default();
+    // It would report a closed standard error there, and panic.
+    let log = fmt::layer().with_writer(std::io::stderr.and(recent.clone())).log_internal_errors(false);
+    let log = match format {
+        LogFormat::Json => log.json().flatten_event(true).with_filter(filter).boxed(),
+        LogFormat::Text => {
+            log.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).with_filter(filter).boxed()
+        }
+    };
+    registry().with(traces).with(log).try_init().context("cannot set up logging")?;
+    Ok((recent, Box::new(move |filter| Ok(handle.reload(parse(filter)?)?))))
+}
+
+fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
+    // The libraries log too much at other levels: openraft each vote, rmcp each call, and object_store each retry. When a group
+    // stops, `raft_inner` logs an error for each message that still arrives. The filter can still name them.
+    let mut filter = with_crates(filter);
+    for (library, level) in
+        [("openraft", "error"), ("openraft::raft::raft_inner", "off"), ("rmcp", "warn"), ("object_store", "warn")]
+    {
+        if !filter.contains(library) {
+            filter.extend([",", library, "=", level]);
+        }
+    }
+    EnvFilter::try_new(filter).context("invalid log filter")
+}
+
+/// A filter can name a module by its path in this crate, such as `quorate::raft`. Adds its path in the crate that has it.
+fn with_crates(filter: &str) -> String {
+    let modules = filter.split(',').filter_map(|directive| directive.trim().strip_prefix("quorate::"));
+    let added = modules.flat_map(|module| {
+        let crates =
+            ["env", "adapters", "raft", "cluster", "service", "http"].map(|name| format!(",quorate_{name}::{module}"));
+        crates
+            .into_iter()
+            .chain(module.strip_prefix("web").map(|rest| format!(",quorate_web{rest}")))
+            .chain(module.strip_prefix("cli").into_iter().flat_map(former_commands))
+            .chain(module.strip_prefix("server").map(|rest| format!(",quorate_service::node{rest}")))
+    });
+    // A filter need not name the module `jobs`: `quorate::outbox` and `quorate_service::outbox` work, too.
+    let jobs = filter.split(',').map(str::trim).filter_map(|directive| {
+        let module = directive.strip_prefix("quorate::").or_else(|| directive.strip_prefix("quorate_service::"))?;
+        Some(format!(",quorate_service::jobs::{module}"))
+    });
+    std::iter::once(filter.to_owned()).chain(added).chain(jobs).collect()
+}
+
+/// A filter can name `quorate::cli`, or one of its modules. `rest` follows that path.
+fn former_commands(rest: &str) -> Vec<String> {
+    let parents: &[&str] =
+        if rest.starts_with("::") { &["", "::commands", "::dev", "::server"] } else { &["::commands", "::dev"] };
+    parents.iter().map(|parent| format!(",quorate{parent}{rest}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_can_name_the_commands_as_cli() {
+        for filter in ["warn,quorate::cli=info", "warn,quorate::cli::reload=info,quorate::cli::dev=info"] {
+            let _default = registry().with(parse(filter).expect("a valid filter")).set_default();
+            assert!(tracing::enabled!(target: "quorate::commands::reload", tracing::Level::INFO));
+            assert!(tracing::enabled!(target: "quorate::dev", tracing::Level::INFO));
+            assert!(!tracing::enabled!(target: "quorate::server", tracing::Level::INFO));
+        }
+    }
+
+    #[test]
+    fn a_filter_can_name_modules_by_their_paths_in_this_crate() {
+        let filter = parse("warn,quorate::raft=debug,quorate::web::inbox=debug").expect("a valid filter");
+        let _default = registry().with(filter).set_default();
+        assert!(tracing::enabled!(target: "quorate_raft::raft::groups", tracing::Level::DEBUG));
+        assert!(tracing::enabled!(target: "quorate_web::inbox", tracing::Level::DEBUG));
+        assert!(!tracing::enabled!(target: "quorate_service::api", tracing::Level::DEBUG));
+    }
+
+    #[test]
+    fn a_filter_can_name_a_job_without_its_parent_module() {
+        let filter = parse("warn,quorate::outbox=debug,quorate_service::timers=debug").expect("a valid filter");
+        let _default = registry().with(filter).set_default();
+        assert!(tracing::enabled!(target: "quorate_service::jobs::outbox", tracing::Level::DEBUG));
+        assert!(tracing::enabled!(target: "quorate_service::jobs::timers", tracing::Level::DEBUG));
+        assert!(!tracing::enabled!(target: "quorate_service::jobs::homes", tracing::Level::DEBUG));
+    }
+
+    #[test]
+    fn retries_of_the_object_store_are_logged_only_on_request() {
+        for (filter, is_logged) in [("info", false), ("info,object_store=info", true)] {
+            let _default = registry().with(parse(filter).expect("a valid filter")).set_default();
+            assert_eq!(tracing::enabled!(target: "object_store::client::retry", tracing::Level::INFO), is_logged);
+        }
+    }
+}
