@@ -91,6 +91,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "TrueFinding",
                 "MaskedSecret",
                 "RacingApprovers",
+                "VerifiedApproval",
             ]
             .map(String::from)
             .into(),

@@ -75,5 +75,6 @@ async fn scenario(mut faults: Vec<Fault>) {
     if let Some(fault) = last.into_iter().next() {
         fault.happen().await;
     }
+    invariants::audit::check().await;
     report::finish(None);
 }

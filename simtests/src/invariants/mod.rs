@@ -28,6 +28,7 @@ pub mod acknowledged;
 pub mod actions;
 pub mod advice;
 pub mod agent_keys;
+pub mod audit;
 pub mod backup;
 pub mod bank;
 mod bindings;

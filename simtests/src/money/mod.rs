@@ -71,6 +71,7 @@ pub async fn scenario() {
     indexes::check(&states);
     figures::check(&states);
     invariants::check_history();
+    invariants::audit::check().await;
     report::finish(None);
 }
 

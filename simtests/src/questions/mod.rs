@@ -75,6 +75,7 @@ pub async fn scenario() {
     invariants::check_history();
 
     restore::play(cluster).await;
+    invariants::audit::check().await;
     report::finish(None);
 }
 

@@ -12,7 +12,7 @@ use tokio::task::spawn_local;
 
 use crate::clients::repeat;
 use crate::dice::dice;
-use crate::invariants::{histories, liveness, reasons};
+use crate::invariants::{audit, histories, liveness, reasons};
 use crate::ports::store::URL;
 use crate::report;
 use crate::shared::Shared;
@@ -54,5 +54,6 @@ pub async fn scenario() {
     histories::check_pays(in_use().number).await;
     drop(requester);
     reasons::check_all_is_paid().await;
+    audit::check().await;
     report::finish(None);
 }
