@@ -150,12 +150,12 @@ rows! {
 }
 
 /// All rows under `tag`.
-pub(super) fn all(tag: Tag) -> Range<Vec<u8>> {
+pub fn all(tag: Tag) -> Range<Vec<u8>> {
     range(Writer::new(tag as u8), None)
 }
 
 /// The rows of an organization's processes under `tag`, after the process `after`.
-pub(super) fn processes(tag: Tag, org: &str, after: Option<&str>) -> Range<Vec<u8>> {
+pub fn processes(tag: Tag, org: &str, after: Option<&str>) -> Range<Vec<u8>> {
     let prefix = Writer::new(tag as u8).text(org);
     let after = after.map(|process| prefix.clone().text(process));
     range(prefix, after)
@@ -182,7 +182,7 @@ pub(super) fn people(org: &str) -> Range<Vec<u8>> {
 }
 
 /// The last sign-ins of an organization's people, oldest first.
-pub(super) fn sign_ins(org: &str) -> Range<Vec<u8>> {
+pub fn sign_ins(org: &str) -> Range<Vec<u8>> {
     range(Writer::new(Tag::SignIn as u8).text(org), None)
 }
 
@@ -192,25 +192,8 @@ pub(super) fn absences(org: &str) -> Range<Vec<u8>> {
 }
 
 /// The process name in a key of [`processes`]. `None` if the key is invalid.
-pub(super) fn process_of(key: &[u8]) -> Option<String> {
+pub fn process_of(key: &[u8]) -> Option<String> {
     let mut key = Reader(key.get(1..)?);
     key.text()?;
     key.text()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_round_trip_and_do_not_run_into_each_other() {
-        for name in ["a", "supplier-onboarding", "", "\0", "\0\u{1}"] {
-            assert_eq!(process_of(&Key::Active("o\0rg", name).encode()).as_deref(), Some(name));
-            assert!(processes(Tag::Active, "o\0rg", None).contains(&Key::Active("o\0rg", name).encode()));
-            assert!(!processes(Tag::Active, "o", None).contains(&Key::Active("o\0rg", name).encode()));
-            assert!(!processes(Tag::Active, "o\0rg", Some(name)).contains(&Key::Active("o\0rg", name).encode()));
-        }
-        assert!(processes(Tag::Active, "o", Some("a")).contains(&Key::Active("o", "a-b").encode()));
-        assert_ne!(Key::Head("ab", "c").encode(), Key::Head("a", "bc").encode());
-    }
 }

@@ -23,9 +23,8 @@ pub mod rows;
 pub mod schedules;
 pub mod stores;
 pub mod suggestions;
-#[cfg(test)]
-mod tests;
 
 pub use apply::{apply, raise_feature_level};
-pub use command::once::executed;
+pub use command::once::{EXECUTED_MAX, executed};
+pub use command::people::{FORGOTTEN_AFTER, FORGOTTEN_MAX, PEOPLE_MAX};
 pub use command::process::refuse_changed_draft;

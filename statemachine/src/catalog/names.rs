@@ -15,9 +15,9 @@ use super::rows::AuditAction;
 use crate::store::{Fatal, Read, Store};
 
 /// Of an organization. Then a new name replaces that of a person who no longer signs in to the pages.
-pub(super) const NAMES_MAX: u32 = 40_000;
+pub const NAMES_MAX: u32 = 40_000;
 /// How many names are considered for that, so that a new name costs little.
-pub(super) const CANDIDATES_MAX: usize = 32;
+pub const CANDIDATES_MAX: usize = 32;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameRow {

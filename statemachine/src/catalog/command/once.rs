@@ -11,7 +11,7 @@ use crate::catalog::rows::ExecutedRow;
 use crate::store::{Fatal, Read, Store};
 
 /// How many results are kept. Copies of a command arrive within seconds of each other.
-pub(in crate::catalog) const EXECUTED_MAX: u64 = 1024;
+pub const EXECUTED_MAX: u64 = 1024;
 
 /// The result of a change, if it was executed before. A refusal counts, too: the operator has been told that nothing
 /// happened.

@@ -16,10 +16,10 @@ use crate::catalog::rows::PersonRow;
 use crate::store::{Fatal, Store};
 
 /// The maximum number of people in an organization.
-pub(in crate::catalog) const PEOPLE_MAX: u32 = 20_000;
-pub(in crate::catalog) const FORGOTTEN_AFTER: Span = Span(365 * 24 * 3_600_000);
+pub const PEOPLE_MAX: u32 = 20_000;
+pub const FORGOTTEN_AFTER: Span = Span(365 * 24 * 3_600_000);
 /// How many people one command forgets.
-pub(in crate::catalog) const FORGOTTEN_MAX: usize = 32;
+pub const FORGOTTEN_MAX: usize = 32;
 
 /// Stores a person. Keeps the choices if there are no new ones.
 pub(in crate::catalog) fn remember(

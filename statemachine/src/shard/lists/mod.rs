@@ -4,7 +4,7 @@ pub mod call_terms;
 pub(crate) mod cases;
 pub mod list;
 pub mod reindex;
-pub(crate) mod run_lists;
+pub mod run_lists;
 pub mod search;
 pub mod search_index;
 pub mod search_terms;

@@ -27,7 +27,7 @@ const ROWS_PER_SCAN_MAX: usize = 1024;
 const HIDDEN_IN_A_ROW_MAX: usize = 12;
 
 /// A run list, with the rows that were read ahead.
-pub(crate) struct RunList {
+pub struct RunList {
     /// `None` if no rows follow those in `ahead`.
     unread: Option<Facet>,
     ahead: VecDeque<RunsKey>,
@@ -36,10 +36,10 @@ pub(crate) struct RunList {
 }
 
 /// A run must be in one of these lists.
-pub(crate) type Condition = Vec<RunList>;
+pub type Condition = Vec<RunList>;
 
 impl RunList {
-    pub(crate) fn stored(facet: Facet) -> Self {
+    pub fn stored(facet: Facet) -> Self {
         Self { unread: Some(facet), ahead: VecDeque::new(), uses: 0 }
     }
 
@@ -60,7 +60,7 @@ struct Readable<'a> {
 }
 
 /// Reads the run lists of an organization for one page.
-pub(crate) struct RunLists<'a> {
+pub struct RunLists<'a> {
     store: &'a dyn Read,
     org: &'a str,
     rows_read: usize,
@@ -69,7 +69,7 @@ pub(crate) struct RunLists<'a> {
 }
 
 impl<'a> RunLists<'a> {
-    pub(crate) fn new(store: &'a dyn Read, org: &'a str) -> Self {
+    pub fn new(store: &'a dyn Read, org: &'a str) -> Self {
         Self { store, org, rows_read: 0, rows_max: ROWS_PER_PAGE_MAX, readable: None }
     }
 
@@ -123,7 +123,7 @@ impl<'a> RunLists<'a> {
     }
 
     /// At most `limit` runs after `after` that meet all conditions and did not start before `since`. `item` can leave a run out.
-    pub(crate) fn page<T>(
+    pub fn page<T>(
         mut self,
         mut conditions: Vec<Condition>,
         (after, since): (Option<RunsKey>, Option<Timestamp>),
@@ -216,63 +216,5 @@ pub(crate) fn place_of(key: &[u8]) -> Result<RunsKey, Fatal> {
     match Key::decode(key) {
         Some(Key::RunList { place, .. }) => Ok(place),
         Some(_) | None => Err(Fatal("a run list row without a run list key".to_owned())),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-
-    use quorate_proto::{RunId, ShardedId};
-
-    use super::*;
-    use crate::store::{MemoryStore, Store as _};
-
-    const RUNS: i64 = 60_000;
-
-    /// Run `n` started at the time `n`.
-    fn store() -> MemoryStore {
-        let (mut store, run) = (MemoryStore::default(), RunId(ShardedId { shard: 0, random: [0; 10] }));
-        for n in 0..RUNS {
-            let lists = [("even", n % 2 == 0), ("odd", n % 2 == 1 || n == 0), ("rare", n % 9001 == 0)];
-            for (word, _) in lists.into_iter().filter(|(_, is_listed)| *is_listed) {
-                let (facet, place) = (Facet::Word(word.to_owned()), RunsKey { started: Timestamp(n), run });
-                store.put(Key::RunList { org: "o".to_owned(), facet, place }.encode(), Vec::new());
-            }
-        }
-        store
-    }
-
-    fn pages(store: &MemoryStore, conditions: &[&[&str]], limit: usize) -> Vec<Vec<i64>> {
-        let (mut pages, mut after) = (Vec::new(), None);
-        loop {
-            let list = |word: &&str| RunList::stored(Facet::Word((*word).to_owned()));
-            let conditions = conditions.iter().map(|words| words.iter().map(list).collect()).collect();
-            let page = RunLists::new(store, "o").page(conditions, (after, None), limit, |_| Ok(Some(()))).unwrap();
-            pages.push(page.rows.iter().map(|(place, ())| place.started.0).collect());
-            assert!(page.more.is_none() || page.more > after, "no progress");
-            after = page.more;
-            if after.is_none() {
-                return pages;
-            }
-        }
-    }
-
-    #[test]
-    fn a_short_list_fills_the_first_page_in_any_order() {
-        let store = store();
-        let both = [54_006, 36_004, 18_002, 0];
-        assert_eq!(pages(&store, &[&["even"], &["rare"]], 4), [both]);
-        assert_eq!(pages(&store, &[&["rare"], &["even"]], 4), [both]);
-        assert_eq!(pages(&store, &[&["even"], &["rare"]], 1), both.map(|n| [n]));
-        assert_eq!(pages(&store, &[&["even", "odd"], &["rare"]], 9).concat().len(), 7);
-        assert_eq!(pages(&store, &[&["even"], &["none"]], 4), [[0_i64; 0]]);
-    }
-
-    #[test]
-    fn long_lists_with_few_common_runs_are_read_in_parts() {
-        let pages = pages(&store(), &[&["even"], &["odd"]], 4);
-        assert!((2..=5).contains(&pages.len()), "{pages:?}");
-        assert_eq!(pages.concat(), [0]);
     }
 }

@@ -21,7 +21,7 @@ use crate::shard::tools::masking::held_call;
 use crate::store::{Fatal, Read, Store};
 
 /// So that a long text does not hide the inputs after it.
-const WORDS_PER_VALUE_MAX: usize = 8;
+pub const WORDS_PER_VALUE_MAX: usize = 8;
 pub const WORDS_PER_RUN_MAX: usize = 32;
 /// Longer words are cut.
 const WORD_BYTES_MAX: usize = 32;
@@ -82,11 +82,6 @@ fn add_words(value: &Value, found: &mut BTreeSet<String>) {
             found.insert(word);
         }
     }
-}
-
-/// The rows for the words of a run's inputs at feature level 1.
-pub fn word_rows(org: &str, place: RunsKey, inputs: &Object) -> impl Iterator<Item = Key> {
-    rows(org, place, input_words(inputs))
 }
 
 /// The rows for the inputs of a run that starts at this feature level.
@@ -162,31 +157,4 @@ fn people(store: &dyn Read, run: RunId) -> Result<Vec<String>, Fatal> {
         Some(_) | None => Err(Fatal("a participant without a key of one".to_owned())),
     };
     rows.into_iter().map(person).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn found(text: &str) -> Vec<String> {
-        words(text).collect()
-    }
-
-    #[test]
-    fn words_are_letters_and_digits_in_lower_case() {
-        assert_eq!(found("Müller & Söhne GmbH, PR-2026.118"), ["müller", "söhne", "gmbh", "pr", "2026", "118"]);
-        assert_eq!(found("ΑΘΗΝΑ Москва “東京”"), ["αθηνα", "москва", "東京"]);
-        assert_eq!(found("– \u{a0} \0"), [""; 0]);
-        assert_eq!(found(&"é".repeat(20)), ["é".repeat(16)]);
-    }
-
-    #[test]
-    fn a_run_has_a_limited_number_of_words() {
-        let mut inputs = Object::new();
-        let long: Vec<_> = (0..100).map(|n| format!("w{n}")).collect();
-        inputs.set("text", long.join(" ")).set("order", "A-17");
-        assert_eq!(input_words(&inputs).len(), WORDS_PER_VALUE_MAX + 2);
-        inputs.set("list", long.into_iter().map(Value::from).collect::<Vec<_>>());
-        assert_eq!(input_words(&inputs).len(), WORDS_PER_RUN_MAX);
-    }
 }

@@ -110,7 +110,7 @@ fn pairs(letters: &[char]) -> impl Iterator<Item = String> {
 }
 
 /// In their order. Each letter of an unspaced script is the first one of a term.
-fn terms(text: &str) -> Vec<String> {
+pub fn terms(text: &str) -> Vec<String> {
     let mut terms = Vec::new();
     for part in parts(text) {
         match part {
@@ -189,39 +189,5 @@ impl Wanted {
             }
         }
         wanted
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn case_accents_and_width_do_not_count() {
-        for (text, folded) in [
-            ("Müller, São José", "muller, sao jose"),
-            ("Mu\u{308}ller", "muller"),
-            ("Großhändler Łódź Ærø", "grosshandler lodz aero"),
-            ("NGUYỄN Đức İzmir Șerban", "nguyen duc izmir serban"),
-            ("ΟΔΌΣ οδός Ёлка", "οδοσ οδοσ елка"),
-            ("ＡＢＣ１２ 2×3", "abc12 2×3"),
-        ] {
-            assert_eq!(fold(text), folded);
-        }
-    }
-
-    #[test]
-    fn scripts_without_spaces_have_pairs_of_letters() {
-        assert_eq!(terms("ABC佐々木、林 Café"), ["abc", "佐々", "々木", "木", "林", "cafe"]);
-    }
-
-    #[test]
-    fn a_long_text_does_not_hide_other_inputs() {
-        let mut inputs = Object::new();
-        let long: Vec<_> = (0..300).map(|n| format!("w{n} the")).collect();
-        inputs.set("text", long.join(" ")).set("order", "A-17");
-        let found = input_terms(&inputs);
-        assert_eq!(found.len(), TERMS_PER_RUN_MAX);
-        assert!(["a", "17", "w96"].iter().all(|term| found.contains(*term)) && !found.contains("w97"), "{found:?}");
     }
 }

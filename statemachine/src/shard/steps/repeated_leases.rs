@@ -105,16 +105,6 @@ pub(crate) fn is_deferred(store: &dyn Read, head: &Head, step: StepIndex, at: Ti
     Ok(false)
 }
 
-fn delay(beyond_limit: u32) -> Span {
+pub fn delay(beyond_limit: u32) -> Span {
     Span(FIRST_DELAY.0.saturating_mul(2u64.saturating_pow(beyond_limit)).min(DELAY_MAX.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_delay_grows_and_is_bounded() {
-        assert_eq!([0, 1, 4, 5, u32::MAX].map(|beyond| delay(beyond).0 / 60_000), [10, 20, 160, 240, 240]);
-    }
 }

@@ -64,7 +64,7 @@ fn steps_by_age(head: &Head) -> Vec<usize> {
 
 /// Removes whole steps until the data fits, oldest first, and the inputs last (CHK-TRUNC). Returns whether it removed
 /// anything.
-fn truncate<'a>(data: &mut Value, oldest_first: impl Iterator<Item = &'a str>, bytes_max: u64) -> bool {
+pub fn truncate<'a>(data: &mut Value, oldest_first: impl Iterator<Item = &'a str>, bytes_max: u64) -> bool {
     let mut bytes = data::value_bytes(data);
     if bytes <= bytes_max {
         return false;
@@ -85,33 +85,4 @@ fn truncate<'a>(data: &mut Value, oldest_first: impl Iterator<Item = &'a str>, b
         data.set("inputs", Object::new());
     }
     true
-}
-
-#[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-
-    /// R/K-14
-    #[test]
-    fn the_oldest_steps_are_removed_first_and_the_inputs_last() {
-        let text = r#"{"inputs":{"n":1},"steps":{"c":{"v":"33"},"a":{"v":"1"},"b":{"v":"2"}}}"#;
-        let truncated = |bytes_max: u64| {
-            let mut data = agentprocess::json::parse(text.as_bytes(), 10).unwrap();
-            let truncated = truncate(&mut data, ["a", "b", "c"].into_iter(), bytes_max);
-            assert!(data::value_bytes(&data) <= bytes_max.max(24), "{data}");
-            (truncated, data.to_string())
-        };
-        let all = text.len() as u64;
-        assert_eq!(truncated(all), (false, text.to_owned()));
-        let without_a = r#"{"inputs":{"n":1},"steps":{"c":{"v":"33"},"b":{"v":"2"}}}"#;
-        assert_eq!(truncated(all - 1), (true, without_a.to_owned()));
-        assert_eq!(truncated(without_a.len() as u64), (true, without_a.to_owned()));
-        let only_c = r#"{"inputs":{"n":1},"steps":{"c":{"v":"33"}}}"#;
-        assert_eq!(truncated(without_a.len() as u64 - 1), (true, only_c.to_owned()));
-        let no_steps = r#"{"inputs":{"n":1},"steps":{}}"#;
-        assert_eq!(truncated(only_c.len() as u64 - 1), (true, no_steps.to_owned()));
-        assert_eq!(truncated(no_steps.len() as u64), (true, no_steps.to_owned()));
-        assert_eq!(truncated(1), (true, r#"{"inputs":{},"steps":{}}"#.to_owned()));
-    }
 }

@@ -230,7 +230,7 @@ impl SecretsByRun {
 }
 
 /// A text as it is, in JSON, in JSON with only ASCII, and in such JSON inside of JSON.
-fn spellings(text: String) -> [String; 5] {
+pub fn spellings(text: String) -> [String; 5] {
     let escape = |text: &str| {
         let quoted = Value::from(text).to_string();
         quoted[1..quoted.len() - 1].to_owned()
@@ -244,7 +244,7 @@ fn spellings(text: String) -> [String; 5] {
     [escape(&json), escape(&ascii), json, ascii, text]
 }
 
-fn mask_echoes<'a>(text: &str, secrets: impl Iterator<Item = &'a String>) -> String {
+pub fn mask_echoes<'a>(text: &str, secrets: impl Iterator<Item = &'a String>) -> String {
     let mut echoes = Vec::new();
     for secret in secrets {
         let head = &secret[..secret.floor_char_boundary(ECHO_START_BYTES)];
@@ -267,22 +267,4 @@ fn mask_echoes<'a>(text: &str, secrets: impl Iterator<Item = &'a String>) -> Str
         copied = copied.max(end);
     }
     masked + &text[copied..]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn echoes_are_masked_also_if_they_are_escaped_or_cut_or_overlap() {
-        let secrets = ["a\"bü", "-----BEGIN PRIVATE KEY-----one", "-----BEGIN PRIVATE KEY-----two", "1234", "3456"];
-        let secrets: Vec<_> = secrets.into_iter().flat_map(|text| spellings(text.to_owned())).collect();
-        for (text, expected) in [
-            (r#"a"bü, a\"bü, a\"b\u00fc, a\\\"bü"#, "[secret], [secret], [secret], [secret]"),
-            ("is -----BEGIN PRIVATE KEY-----tw…", "is [secret]…"),
-            ("0123456 123", "0[secret] 123"),
-        ] {
-            assert_eq!(mask_echoes(text, secrets.iter()), expected);
-        }
-    }
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use quorate_proto::Code;
 use quorate_proto::catalog::{Node, NodeCommand};
+use quorate_statemachine::catalog::rows::AuditAction;
+use quorate_statemachine::catalog::{raise_feature_level, read};
 
 use super::*;
-use crate::catalog::rows::AuditAction;
-use crate::catalog::{raise_feature_level, read};
 
 fn node(number: u8) -> Node {
     Node { address: format!("n{number}:7000"), instance: [number; 16], zone: None }
@@ -82,7 +82,7 @@ fn a_removal_can_be_final_at_once_or_later() {
     assert_eq!(read::final_removals(&world.state).unwrap(), [2, 3].into());
     assert!(list_nodes(&world).iter().all(|(node, _, removed)| *removed == (*node != 1)));
     // A restored cluster uses the numbers again.
-    crate::catalog::restore::forget_nodes(&mut world.state, 1).unwrap();
+    quorate_statemachine::catalog::restore::forget_nodes(&mut world.state, 1).unwrap();
     assert_eq!(read::final_removals(&world.state).unwrap(), [].into());
 }
 
@@ -251,7 +251,7 @@ fn a_restored_catalog_gets_the_nodes_of_the_new_cluster() {
     let placement = vec![BTreeSet::from([2])];
     run(&mut world, NodeCommand::AddShards { from: 2, placement }).unwrap();
     run(&mut world, NodeCommand::Drain { node: 1, by: "u".to_owned(), catalog: [1, 2].into() }).unwrap();
-    crate::catalog::restore::forget_nodes(&mut world.state, 1).unwrap();
+    quorate_statemachine::catalog::restore::forget_nodes(&mut world.state, 1).unwrap();
     assert_eq!((list_nodes(&world), read::shards(&world.state)), (vec![], Ok(Some(3))));
     let only = BTreeSet::from([1]);
     let (nodes, shards) = ([(1, node(7))].into(), [(0, only.clone()), (1, only.clone())].into());

@@ -7,11 +7,10 @@ use std::ops::Range;
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{FeatureLevels, codec};
-
-use crate::catalog::command::people::{FORGOTTEN_AFTER, FORGOTTEN_MAX, PEOPLE_MAX};
-use crate::catalog::keys::{Key, sign_ins};
-use crate::catalog::{apply, raise_feature_level, read};
-use crate::store::{Fatal, MemoryStore, Read, Row, Store};
+use quorate_statemachine::catalog::keys::{Key, sign_ins};
+use quorate_statemachine::catalog::{FORGOTTEN_AFTER, FORGOTTEN_MAX, PEOPLE_MAX};
+use quorate_statemachine::catalog::{apply, raise_feature_level, read};
+use quorate_statemachine::store::{Fatal, MemoryStore, Read, Row, Store};
 
 /// Counts the rows that are read.
 #[derive(Default)]
@@ -62,7 +61,8 @@ impl Catalog {
         let keys: BTreeSet<_> = people.iter().map(|(id, it)| Key::SignIn("o", it.seen_at, id).encode()).collect();
         let index = self.scan(sign_ins("o"), false, usize::MAX).unwrap();
         assert_eq!(index.into_iter().map(|(key, _)| key).collect::<BTreeSet<_>>(), keys);
-        assert_eq!(read::row::<u32>(self, &Key::PersonCount("o")).unwrap(), u32::try_from(people.len()).ok());
+        let count = self.get(&Key::PersonCount("o").encode()).unwrap().map(|row| codec::decode::<u32>(&row).unwrap());
+        assert_eq!(count, u32::try_from(people.len()).ok());
         people.into_iter().map(|(id, _)| id).collect()
     }
 }

@@ -2,11 +2,11 @@ use std::collections::BTreeSet;
 
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::codec;
+use quorate_statemachine::catalog::keys::Key;
+use quorate_statemachine::catalog::names::{CANDIDATES_MAX, NAMES_MAX, by_id, label};
+use quorate_statemachine::store::Store as _;
 
 use super::World;
-use crate::catalog::keys::Key;
-use crate::catalog::names::{CANDIDATES_MAX, NAMES_MAX, by_id, label};
-use crate::store::Store as _;
 
 fn name(world: &mut World, id: &str, name: Option<&str>, address: Option<&str>) {
     let (name, address) = (name.map(str::to_owned), address.map(str::to_owned));

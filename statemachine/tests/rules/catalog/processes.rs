@@ -3,10 +3,10 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply};
+use quorate_statemachine::catalog::rows::AuditAction;
+use quorate_statemachine::catalog::{apply, read};
 
 use super::{World, process, role_map};
-use crate::catalog::rows::AuditAction;
-use crate::catalog::{apply, read};
 
 /// D/B-09
 #[test]

@@ -2,10 +2,10 @@
 
 use quorate_proto::Code;
 use quorate_proto::catalog::KeyChange;
+use quorate_statemachine::catalog::read;
+use quorate_statemachine::catalog::rows::AuditAction;
 
 use super::*;
-use crate::catalog::read;
-use crate::catalog::rows::AuditAction;
 
 fn change(world: &mut World, change: KeyChange) -> Result<CatalogReply, Code> {
     let command = CatalogCommand::ChangeKeys { org: "demo".to_owned(), by: "u_ops".to_owned(), change };

@@ -1,5 +1,6 @@
-#![expect(clippy::unwrap_used, reason = "tests")]
+//! The rules of the catalog, and its rows.
 
+mod key_names;
 mod keys;
 mod names;
 mod nodes;
@@ -14,9 +15,8 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Assignee, Fields, Process, Step, StepKind, Target};
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ImportDraft};
 use quorate_proto::{Refusal, Reply};
-
-use super::apply;
-use crate::store::MemoryStore;
+use quorate_statemachine::catalog::apply;
+use quorate_statemachine::store::MemoryStore;
 
 /// A catalog in memory. Its clock advances with each command.
 #[derive(Default)]

@@ -6,12 +6,12 @@ use agentprocess::time::Timestamp;
 use quorate_proto::Code;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::{InstallVersion, ShardCommand};
+use quorate_statemachine::catalog::read;
+use quorate_statemachine::catalog::restore::add_installed_versions;
+use quorate_statemachine::shard::Definitions;
+use quorate_statemachine::store::MemoryStore;
 
 use super::{World, process, role_map};
-use crate::catalog::read;
-use crate::catalog::restore::add_installed_versions;
-use crate::shard::Definitions;
-use crate::store::MemoryStore;
 
 /// D/B-01: operators see drafts. Nobody can list or start them.
 #[test]
@@ -47,12 +47,12 @@ fn publishing_needs_a_group_for_each_role_and_no_other_role() {
 #[test]
 fn group_names_can_have_spaces_from_feature_level_2() {
     let mut world = World::default();
-    crate::catalog::raise_feature_level(&mut world.state, 1).unwrap();
+    quorate_statemachine::catalog::raise_feature_level(&mut world.state, 1).unwrap();
     world.import("demo", &process("p", &["lead"]), "one");
     let refused = world.publish("demo", "p", &[("lead", "Finance Approvers")]).unwrap_err();
     assert_eq!(refused.issues, ["roles.lead: not a group id; write 1 to 256 bytes without spaces"]);
 
-    crate::catalog::raise_feature_level(&mut world.state, 2).unwrap();
+    quorate_statemachine::catalog::raise_feature_level(&mut world.state, 2).unwrap();
     for group in ["", " ", " Finance", "Finance ", "Finance\tApprovers", "Finance\nApprovers"] {
         assert!(world.publish("demo", "p", &[("lead", group)]).is_err(), "{group:?}");
     }
@@ -147,7 +147,9 @@ fn a_restored_catalog_knows_the_versions_that_shards_use() {
             workflows,
             source: "from the shard".to_owned(),
         };
-        crate::shard::apply(&mut shard, &Definitions::default(), Timestamp(7), &command).unwrap().unwrap();
+        quorate_statemachine::shard::apply(&mut shard, &Definitions::default(), Timestamp(7), &command)
+            .unwrap()
+            .unwrap();
     }
     add_installed_versions(&mut world.state, &shard).unwrap();
     let latest = read::latest(&world.state, "o", "p").unwrap().unwrap();

@@ -2,13 +2,13 @@
 
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::{ClientInfo, Code};
+use quorate_statemachine::catalog::EXECUTED_MAX;
+use quorate_statemachine::catalog::keys::Tag;
+use quorate_statemachine::catalog::keys::all;
+use quorate_statemachine::catalog::read;
+use quorate_statemachine::store::Read;
 
 use super::World;
-use crate::catalog::command::once::EXECUTED_MAX;
-use crate::catalog::keys::Tag;
-use crate::catalog::keys::all;
-use crate::catalog::read;
-use crate::store::Read;
 
 fn retire(request: u16, retired: bool) -> CatalogCommand {
     let (org, process, by) = ("demo".to_owned(), "p".to_owned(), "u_ops".to_owned());
