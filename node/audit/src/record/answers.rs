@@ -35,6 +35,10 @@ impl Answers {
         if answer == "returned_with_others" && changes_calls(event) {
             return Err("together with other runs, without seeing the question");
         }
+        // These leave the question open, so the first of two people still counts.
+        if matches!(answer, "confirmed" | "reassigned") {
+            return Ok(());
+        }
         let asks = |wanted: &str| texts(event, "question").any(|kind| kind == wanted);
         let passes_limit = asks("limit") && answer == "returned";
         let repeats_effect = asks("done_call") && matches!(answer, "again" | "freed");

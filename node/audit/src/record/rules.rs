@@ -391,6 +391,7 @@ mod tests {
         let (protected, four_eyes) = (r#""protected":true"#, r#""fourEyes":{"ok":{"requester":true}}"#);
         let first = answer("kim", "limit", "returned", protected, r#","needsSecondPerson":true"#);
         let second = |by| answer(by, "limit", "returned", protected, "");
+        let confirmed = answer("lee", "restored_run", "confirmed", protected, "");
         for (events, fault) in [
             (vec![answer("mira", "changed_tool", "returned", protected, "")], Some("has requested this run")),
             (
@@ -406,6 +407,11 @@ mod tests {
             (vec![second("kim")], Some("alone")),
             (vec![first.clone(), second("kim")], Some("alone")),
             (vec![first.clone(), second("sam")], None),
+            (vec![first.clone(), confirmed.clone(), second("sam")], None),
+            (vec![first.clone(), confirmed.clone(), second("kim")], Some("alone")),
+            (vec![confirmed, second("sam")], Some("alone")),
+            (vec![first.clone(), answer("lee", "limit", "reassigned", protected, ""), second("sam")], None),
+            (vec![first.clone(), answer("lee", "limit", "failed", protected, ""), second("sam")], Some("alone")),
             (vec![first.clone(), second("sam"), second("lee")], Some("alone")),
         ] {
             let found = check(&events.iter().map(String::as_str).collect::<Vec<_>>()).err();
