@@ -22,6 +22,7 @@ def in_each_state(client: Client) -> Json:
         "notHappened": not_happened(client),
         "paused": paused(client),
         "reassigned": reassigned(client),
+        "wantedAgain": wanted_again(client),
     }
 
 
@@ -54,15 +55,11 @@ def allowed(client: Client) -> str:
 
 def not_happened(client: Client) -> str:
     """The limits no longer count the call of this cancelled run."""
-
-    def counters() -> int:
-        return sum(limit["counters"] for limit in client.admin("GET", "/processes/payout/limits")["items"])
-
-    before = counters()
+    before = payouts.counters(client)
     run = questions.with_outcome(client, "unknown", "not happened")
     payouts.settle(client, run, "not_happened")
     client.write("ops", "cancel", runId=run, reason="It is not needed.")
-    wait_until("the counters", lambda: counters() <= before)
+    wait_until("the counters", lambda: payouts.counters(client) <= before)
     return run
 
 
@@ -84,6 +81,14 @@ def reassigned(client: Client) -> str:
         answer = client.admin("POST", "/work/reassign", body, caller="hana")
         if answer["items"][0]["error"]:
             raise RuntimeError(f"the item was not reassigned: {answer}")
+    return run
+
+
+def wanted_again(client: Client) -> str:
+    """Hana wants a second effect of a done call. The process is protected, so a second owner must want it, too."""
+    payouts.publish(client, "repeated-payout", questions.WITH_TOOL | {"protected": "full"})
+    run = questions.with_done_call(client, "repeated-payout", "again")
+    payouts.settle(client, run, "again")
     return run
 
 

@@ -26,6 +26,7 @@ class Client:
         self.node, self.org, self.callers = node, org, callers
         self.use_issuer(node.work / "issuer")
         self.profiles = ""
+        self.more_headers: dict[str, str] = {}
         self.requests = 0
         self.runs: list[str] = []
         self.writes: list[Json] = []
@@ -50,6 +51,7 @@ class Client:
             "authorization": f"Bearer {self.tokens[caller]}",
             "content-type": "application/json",
             "accept": "application/json, text/event-stream",
+            **self.more_headers,
         } | ({"quorate-profiles": self.profiles} if self.profiles else {})
 
     def request_id(self) -> str:

@@ -9,11 +9,11 @@ import questions
 import runs
 import schedules
 from nodes import FIRST_DAY, SECRET, Json, wait_until
-from sample import Sample
+from sample import BACKUP_URL, Sample
 
 SCHEDULES = ("repeated", "skipped")
-# A restore stores this URL, so it must not have a path of this machine.
-BACKUP_URL = "file:///proc/self/cwd/out/backup"
+# Its calls are not announced. Otherwise, a restore would ask about an unknown outcome instead.
+UNANNOUNCED = "unannounced"
 
 
 class HeldRestore(Sample):
@@ -29,7 +29,8 @@ class HeldRestore(Sample):
         self.settings["backup"] = {"url": BACKUP_URL}
         asked = self.ask_after_earlier_restore()
         self.restart(1)
-        asked |= {kind: payouts.approved(self.paying, kind) for kind in ("restored_check", "restored_waits")}
+        asked["restored_check"] = payouts.approved(self.paying, "restored_check", process=UNANNOUNCED)
+        asked["restored_waits"] = payouts.approved(self.paying, "restored_waits")
         self.publish()
         held: Json = {name: payments.start(client, name) for name in ("paid", "unpaid", "cancelled")}
         held["ready"] = payments.approved(client, "ready")
@@ -66,14 +67,21 @@ class HeldRestore(Sample):
         client, store, kept = self.paying, self.out / "backup", self.work / "kept"
         self.restart(0.5)
         payouts.publish(client, "payout", payouts.BINDINGS)
-        asked = {kind: payouts.approved(client, kind) for kind in ("limit_restored", "announced_and_limit_restored")}
+        unannounced = {payouts.TOOL: payouts.RULE | {"announce": False}}
+        payouts.publish(client, UNANNOUNCED, payouts.BINDINGS | {"actions": unannounced})
+        lost = payouts.approved(client, "lost payment")
+        same_invoice = payouts.transfer("same invoice", invoice="lost payment")
+        asked = {
+            "limit_restored": payouts.approved(client, "limit_restored", process=UNANNOUNCED),
+            "announced_and_limit_restored": payouts.approved(client, "same invoice", same_invoice),
+        }
         self.back_up()
         self.nodes[0].stop()
         shutil.copytree(store, kept)
         self.restart(0.6)
-        payouts.pay(client, asked["announced_and_limit_restored"])
+        payouts.pay(client, lost)
         self.nodes[0].kill()
-        (store / "calls").rename(kept / "calls")
+        shutil.copytree(store / "calls", kept / "calls", dirs_exist_ok=True)
         shutil.rmtree(store)
         kept.rename(store)
         shutil.rmtree(self.out / "data")
@@ -81,11 +89,15 @@ class HeldRestore(Sample):
         self.release.run("restore", "--config", "node.yaml", cwd=self.work)
         self.restart(0.8)
         self.command(self.demo, "cluster", "release", "--yes")
+        announcements = set(store.glob("calls/*/*"))
         for run in asked.values():
             payouts.confirm(client, run)
             wait_until("the release", lambda: client.call("agent", "get_work", {})["answer"]["data"]["items"])
             questions.try_to_pay(client, run)
-        return asked
+        # The second restore would replace the question of a stopped call if it found that call's own announcement.
+        for file in set(store.glob("calls/*/*")) - announcements:
+            file.unlink()
+        return asked | {"announced_before_restore": lost}
 
     def allow_and_pay(self, run: str) -> None:
         """Nobody has confirmed the limits since the earlier restore, so they ask."""

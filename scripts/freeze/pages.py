@@ -1,8 +1,10 @@
 """What people can do only on the pages. `node/tests/released/comments.rs` uses the recording."""
 
+import json
 from urllib.parse import urlencode
 
 import payments
+import policy
 from client import Client, source
 from nodes import Json, request
 
@@ -41,5 +43,7 @@ def use(client: Client) -> Json:
     approvals = {"request": client.request_id(), "pick": picks}
     fin.post("/approvals?process=refund&step=approval", approvals, "You approved 2 items")
     mira.post("/editor", {"do": "hand_over", "text": source("refund") + "Pay at once.\n"}, "It is handed over")
+    files = {"text": source(policy.PROCESS), "bindings": json.dumps(policy.bindings(policy.RULE))}
+    mira.post("/editor", {"do": "hand_over", **files}, "It is handed over")
     client.admin("POST", "/sessions/end", {"person": "mira@example.com"})
-    return runs
+    return runs | {"suggestedWithBindings": policy.PROCESS}

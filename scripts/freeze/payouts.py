@@ -53,9 +53,9 @@ def transfer(name: str, **changes: object) -> Json:
     return {"payee": name, "invoice": name, "amount": 150} | changes
 
 
-def propose(client: Client, token: str, arguments: Json) -> Any:
+def propose(client: Client, token: str, arguments: Json, **more: object) -> Any:
     call = {"tool": TOOL, "arguments": arguments, "try": 1, "schema": SCHEMA}
-    return client.write("agent", "quorate_begin_call", token=token, **call)
+    return client.write("agent", "quorate_begin_call", token=token, **call, **more)
 
 
 def submit(client: Client, token: str, route: str | None = None) -> None:
@@ -94,18 +94,26 @@ def pay(client: Client, run: str) -> str:
     return run
 
 
-def skip_action(client: Client, run: str) -> None:
+def counters(client: Client) -> int:
+    return sum(limit["counters"] for limit in client.admin("GET", "/processes/payout/limits")["items"])
+
+
+def answer(client: Client, run: str, route: str, body: Json) -> None:
+    """Gives Hana's answer to the run's work item, if the tool `decide` does not have that answer."""
     item = client.view(run)["workItems"][0]
-    body = {"snapshot": item["snapshot"], "note": "It is not needed."}
-    client.admin("POST", f"/work/{item['id']}/skip-action", body, caller="hana")
+    client.admin("POST", f"/work/{item['id']}/{route}", body | {"snapshot": item["snapshot"]}, caller="hana")
 
 
-def settle(client: Client, run: str, answer: str) -> None:
-    body = {"step": "pay", "call": 1, "answer": answer, "note": "T-2"}
+def skip_action(client: Client, run: str) -> None:
+    answer(client, run, "skip-action", {"note": "It is not needed."})
+
+
+def settle(client: Client, run: str, outcome: str, call: int = 1) -> None:
+    body = {"step": "pay", "call": call, "answer": outcome, "note": "T-2"}
     client.admin("POST", f"/runs/{run}/settle-call", body, caller="hana")
 
 
 def confirm(client: Client, run: str, caller: str = "hana") -> None:
-    answer = client.admin("POST", "/restored-runs/confirm", {"runs": [run], "note": "Asked Mira."}, caller=caller)
-    if answer["runs"][0]["error"]:
-        raise RuntimeError(f"{run} was not confirmed: {answer}")
+    result = client.admin("POST", "/restored-runs/confirm", {"runs": [run], "note": "Asked Mira."}, caller=caller)
+    if result["runs"][0]["error"]:
+        raise RuntimeError(f"{run} was not confirmed: {result}")

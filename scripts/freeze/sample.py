@@ -10,6 +10,7 @@ import claims
 import gateway
 import pages
 import payouts
+import policy
 import questions
 import repairs
 import runs
@@ -20,6 +21,9 @@ from controls import Controls
 from nodes import HOST, SHARDS, Json, Node, Release, free_address, wait_until
 from services import Relay, Services
 from webhooks import Webhooks
+
+# A cluster remembers the URL of its store, so it must not have a path of this machine.
+BACKUP_URL = "file:///proc/self/cwd/out/backup"
 
 
 class Sample:
@@ -111,10 +115,11 @@ class Sample:
         schedules.wait_for_due_times(self.bound, 1.5)
         repairs.crash(self.acme)
         self.third_day()
+        expiring = policy.approve_for_one_day(self.paying)
         # Refuses connections, so that notices stay in the shards.
         with socket.socket() as mail_server:
             mail_server.bind(("127.0.0.1", 0))
-            self.last_day(mail_server.getsockname()[1])
+            self.last_day(mail_server.getsockname()[1], expiring)
 
     def restart(self, day: float) -> None:
         print(f"{self.work.name}: day {day}", flush=True)
@@ -205,12 +210,12 @@ class Sample:
         is_idle = plan["next"]["kind"] == "nothing" and not status["requestIdMove"]
         return is_placed and is_idle and len(status["nodes"]) == size
 
-    def last_day(self, mail_port: int) -> None:
+    def last_day(self, mail_port: int, expired: list[str]) -> None:
         self.services.accepts_notifications = False
         (self.out / "backup").mkdir()
         key = {"key_env": "SECRET"} if len(self.nodes) > 1 else {}
         mail = {"server": f"smtp://127.0.0.1:{mail_port}", "insecure": True, "from": "quorate@example.com"}
-        self.settings["backup"] = {"url": (self.out / "backup").as_uri()} | key
+        self.settings["backup"] = {"url": BACKUP_URL} | key
         self.settings["upload_store"] = (self.out / "uploads").as_uri()
         self.settings["notices"] = {"email": mail}
         self.restart(5)
@@ -225,7 +230,8 @@ class Sample:
             self.demo.admin("PUT", "/cluster/nodes/2/drain")
             self.nodes[2].kill()
             wait_until("node 1", lambda: all(g["leader"] == 1 for g in self.demo.admin("GET", "/cluster")["groups"]))
-        self.features["questions"] = questions.ask(self.paying, self.out / "backup")
+        self.features["questions"] = questions.ask(self.paying, self.out / "backup", expired[0])
+        self.features["policy"] = policy.in_each_state(self.paying) | {"expired": expired[1]}
         self.features["actions"] = {"held": gateway.hold_call(self.paying)} | actions.in_each_state(self.paying)
         runs.with_timers(self.acme, 5)
         self.operate()
@@ -244,6 +250,7 @@ class Sample:
         self.bindings.read()
         self.controls.read()
         actions.read(self.paying)
+        policy.read(self.paying, self.features["policy"])
         schedules.read(self.bound)
         self.webhooks.read()
         # `quorate dev` adds its examples to this organization, so its processes do not stay the same.
