@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use crate::client::Client;
-use crate::payouts::{self, OWNER, SCHEMA, accept, pay, transfer};
+use crate::payouts::{self, OWNER, SCHEMA, SECOND_OWNER, accept, pay, transfer};
 use crate::sample::{Sample, list, text};
-use crate::work::{attempt, decide, open_item, write};
-use crate::{Start, answers, audit, questions};
+use crate::work::{attempt, decide, open_item, submit, write};
+use crate::{Start, answers, audit, policy, questions};
 
 /// The unprotected processes that have limits with a period.
 const LIMITED: [&str; 4] = ["payout", "paused-payout", "reviewed-payout", "strict-payout"];
@@ -20,15 +20,21 @@ pub async fn continue_to_work(sample: &Sample, client: &Client, start: Start) {
     }
     answers::are_the_same(client, &without_tools(&client.recorded["writes"])).await;
     questions::are_open(client, &sample.recording["questions"]).await;
+    let recorded_policy = sample.recording.get("policy");
     if start == Start::Restored {
         for run in list(&client.recorded["runs"]) {
             payouts::confirm_run(client, run).await;
         }
-        for process in LIMITED {
+        for process in LIMITED.iter().chain(recorded_policy.iter().flat_map(|_| &policy::LIMITED)) {
             payouts::confirm_limits(client, process).await;
         }
     }
     uses_still_count(client, start).await;
+    // Before the answers, since those add to the limits.
+    if let Some(recorded) = recorded_policy {
+        policy::holds(client, recorded, start).await;
+        second_effect_needs_a_second_owner(client, &runs["wantedAgain"]).await;
+    }
     questions::answer_each(client, &sample.recording["questions"]).await;
     proposals_are_made(client, runs, start).await;
     pause_holds(client, &runs["paused"]).await;
@@ -37,7 +43,7 @@ pub async fn continue_to_work(sample: &Sample, client: &Client, start: Start) {
     // She has reassigned this approval, and its process has `second_person`.
     let excluded = decide(client, OWNER, &runs["reassigned"], "approved").await;
     assert_eq!(excluded["error"]["code"], "forbidden", "{excluded}");
-    accept(client, "ida", &runs["reassigned"], "rejected").await;
+    accept(client, SECOND_OWNER, &runs["reassigned"], "rejected").await;
     payouts::all_runs_have_ended(client).await;
     audit::journals_have_all_writes(sample, client).await;
 }
@@ -62,11 +68,7 @@ async fn uses_still_count(client: &Client, start: Start) {
 
 /// Whether a person is asked before a new run makes this transfer.
 async fn is_stopped(client: &Client, arguments: Value) -> bool {
-    let start = json!({ "process": "payout", "inputs": { "item": "new" } });
-    let run = &write(client, "mira", "start_run", start).await["run"]["id"];
-    let token = &payouts::claim(client, run, "prepare").await["token"];
-    payouts::propose(client, token, arguments).await;
-    payouts::submit_for_approval(client, token).await;
+    let run = &payouts::start_and_propose(client, "payout", arguments).await;
     accept(client, "fin", run, "approved").await;
     let token = &payouts::claim(client, run, "pay").await["token"];
     let request = json!({ "token": token, "action": 1, "schema": SCHEMA });
@@ -107,11 +109,32 @@ async fn pause_holds(client: &Client, run: &Value) {
     assert_eq!(list(&client.get("/writes/pauses").await["items"]).len(), 2, "a tool and an agent stay paused");
 }
 
+/// The call is done, and one owner of the protected process has asked for it again.
+async fn second_effect_needs_a_second_owner(client: &Client, run: &Value) {
+    let path = format!("/runs/{}/settle-call", text(run));
+    let again = json!({ "step": "pay", "call": 1, "answer": "again", "note": "T-2" }).to_string();
+    let token = &payouts::claim(client, run, "pay").await["token"];
+    let repeat = payouts::propose(client, token, transfer("again", "again")).await;
+    assert_eq!(repeat["recorded"]["result"], "T-3", "{repeat}");
+    write(client, "agent", "quorate_give_back", json!({ "token": token })).await;
+
+    assert_eq!(client.status(SECOND_OWNER, "POST", &path, &again).await, 200);
+    let token = &payouts::claim(client, run, "pay").await["token"];
+    let second = payouts::propose(client, token, transfer("again", "again")).await;
+    assert_eq!(second["call"], 2, "{second}");
+    write(client, "agent", "quorate_end_call", json!({ "token": token, "call": 2, "outcome": "done" })).await;
+    submit(client, &json!("pay"), token).await;
+}
+
 /// The release's gateway has held the call. The test makes it with the identity of that gateway.
 async fn held_call_is_made(client: &Client, held: &Value) {
     accept(client, "fin", &held["run"], "approved").await;
-    let token = &write(client, "gateway", "claim", json!({ "runId": held["run"], "stepId": "make" })).await["token"];
-    let request = json!({ "token": token, "action": 1, "schema": held["schema"] });
+    let claim = write(client, "gateway", "claim", json!({ "runId": held["run"], "stepId": "make" })).await;
+    let token = &claim["token"];
+    // Since feature level 6, a gateway records the definition of the tool, and must confirm it.
+    let has_definition = claim.pointer("/extensions/tools/actions/definitions/post~1send").is_some();
+    let prefix = if has_definition { "same:" } else { "" };
+    let request = json!({ "token": token, "action": 1, "schema": format!("{prefix}{}", text(&held["schema"])) });
     assert_eq!(payouts::make_once(client, "gateway", &request).await, held["arguments"]);
     let work =
         json!({ "token": token, "output": {}, "summary": "Sent.", "next": "done", "reason": "It has happened." });

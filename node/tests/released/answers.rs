@@ -68,11 +68,17 @@ pub async fn are_the_same(client: &Client, calls: &Value) {
             let had_calls = list(&call["answer"]["causes"]).iter().any(is_call);
             causes.retain(|cause| had_calls || !is_call(cause));
         }
-        // A restore and its release add entries to the record.
+        // Of two steps with as many runs, this names the one with the older work. So it depends on the time of the call.
+        if answer["mostWaiting"].is_string() && has_tie(&call["answer"]["steps"]) {
+            answer["mostWaiting"] = call["answer"]["mostWaiting"].clone();
+        }
+        // A restore, its release and the waiver of a store add entries to the record.
         if call["path"] == "/record"
             && let Some(Value::Array(items)) = answer.get_mut("items")
         {
-            items.retain(|item| item["what"] != "cluster_restored" && item["what"] != "cluster_released");
+            items.retain(|item| {
+                !matches!(text(&item["what"]), "cluster_restored" | "cluster_released" | "store_waived")
+            });
         }
         // It also adds a signing key. The keys of the release come first.
         if call["path"] == "/audit/keys"
@@ -83,6 +89,12 @@ pub async fn are_the_same(client: &Client, calls: &Value) {
         found.extend(differences(&name(call), &call["answer"], &answer));
     }
     assert!(found.is_empty(), "answers for {} differ:\n{}", client.org, found.join("\n"));
+}
+
+/// Whether several steps of a process's figures have the highest number of runs.
+fn has_tie(steps: &Value) -> bool {
+    let runs: Vec<_> = list(steps).iter().filter_map(|step| step["now"].as_u64()).collect();
+    runs.iter().filter(|count| Some(*count) == runs.iter().max()).count() > 1
 }
 
 /// Each recorded list fits on one page. A cursor means that a slow shard was left out.

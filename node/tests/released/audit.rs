@@ -14,10 +14,10 @@ fn verify(file: &Path, more_arguments: &[&str]) {
     assert_eq!(status, 0, "{}: {output}{error}", file.display());
 }
 
-/// The lines of an export, without the hashes and signatures that a new field would change.
+/// The lines of an export, without the hashes and signatures that a new field would change. Only the tests waive a store.
 fn content(export: &str) -> Value {
     let mut lines: Vec<Value> = export.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    lines.retain(|line| line["type"] != "signature");
+    lines.retain(|line| line["type"] != "signature" && line["what"] != "store_waived");
     for line in &mut lines {
         line["prev"].take();
     }

@@ -66,6 +66,9 @@ impl Client {
             if let Some(profiles) = self.recorded["profiles"].as_str().filter(|profiles| !profiles.is_empty()) {
                 request = request.header("quorate-profiles", profiles);
             }
+            for (name, value) in call["headers"].as_object().into_iter().flatten() {
+                request = request.header(name, text(value));
+            }
             return request
                 .bearer_auth(&self.tokens[text(&call["caller"])])
                 .header("accept", "application/json, text/event-stream")
@@ -99,6 +102,15 @@ impl Client {
 
     pub async fn get(&self, path: &str) -> Value {
         self.send(&json!({ "method": "GET", "path": path })).await
+    }
+
+    pub async fn get_as(&self, caller: &str, path: &str) -> Value {
+        let url = format!("{}/admin/v1{path}", self.admin_url);
+        eventually(async || match http("GET", &url, &self.tokens[caller], "").await {
+            (200, answer) => Ok(answer),
+            (status, answer) => Err(format!("{path}: {status} {answer}")),
+        })
+        .await
     }
 
     /// Returns the status of a call of the administration API that may be refused.

@@ -16,6 +16,11 @@ pub async fn are_kept(client: &Client, runs: &Value) {
     wait_for_page(client, "fin", &path("together"), |page| page.contains("One of several: 2 at once")).await;
     let suggestion = "/editor?suggestion=refund&by=mira%40example.com";
     wait_for_page(client, "ops", suggestion, |page| page.contains("Pay at once.")).await;
+    // Since feature level 6, a suggestion can have bindings.
+    if let Some(process) = runs["suggestedWithBindings"].as_str() {
+        let suggestion = format!("/editor?suggestion={process}&by=mira%40example.com");
+        wait_for_page(client, "ops", &suggestion, |page| page.contains("correctable")).await;
+    }
 
     let comments = format!("{}/comments", path("asked"));
     wait_for_page(client, "mira", "/", |page| page.contains(OPEN_QUESTION) && page.contains(&comments)).await;

@@ -24,6 +24,11 @@ async fn release_5427eaf() {
     waits_for_its_release(&Sample::unpack("5427eaf", "held-restore")).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn release_5ba5ae0() {
+    waits_for_its_release(&Sample::unpack("5ba5ae0", "held-restore")).await;
+}
+
 async fn waits_for_its_release(sample: &Sample) {
     let (services, data) = (Services::start().await, sample.path("data"));
     let held = &sample.recording["held"];

@@ -16,10 +16,12 @@ mod files;
 mod held_restore;
 mod payments;
 mod payouts;
+mod policy;
 mod purged_log;
 mod questions;
 mod sample;
 mod services;
+mod stores;
 mod webhooks;
 mod work;
 
@@ -62,6 +64,7 @@ releases! {
     release_237999e "237999e": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_32dd042 "32dd042": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_5427eaf "5427eaf": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+    release_5ba5ae0 "5ba5ae0": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
 }
 
 /// How a test has started the nodes of a sample.
@@ -111,6 +114,7 @@ async fn continues_where_it_stopped(sample: &Sample) {
     answers::runs_are_deleted(&client("brief"), &sample.recording["deletedRuns"]).await;
     answers::are_the_same(&client("late"), &sample.recording["afterBackup"]).await;
     let start = if sample.recording.get("isRestored").is_some() { Start::Restored } else { Start::WhereItStopped };
+    stores::waive_earlier_store(sample, &demo).await;
     if start == Start::Restored {
         demo.send(&json!({ "method": "POST", "path": "/retention/resume", "body": "" })).await;
         // The recording is continued as without a backup. Otherwise each call that the release has only announced would go to a person.
@@ -162,6 +166,7 @@ async fn continues_years_later(sample: &Sample) {
         }
         cluster.start(index);
     }
+    let client = |org: &str| Client::new(sample, &cluster.folder.0, org, &cluster.mcp_url(0), &cluster.admin_url(0));
     // The record starts with its newest item.
     let mut record = list(&sample.recording["clusterRecord"]).iter().map(|item| text(&item["what"]));
     if record.find(|what| what.starts_with("deletion_")) == Some("deletion_paused") {
@@ -171,13 +176,13 @@ async fn continues_years_later(sample: &Sample) {
         answer.unwrap_or_else(|error| panic!("{error}: {}", cluster.log(0)));
         cluster.admin(0, "POST", "/retention/resume", "").await;
     }
+    stores::waive_earlier_store(sample, &client("demo")).await;
     cluster.wait_until_ready(0).await;
     if folders.len() > 1 {
         cluster.wait_for_readiness(1, &["drained"]).await;
         cluster.admin(0, "DELETE", "/cluster/nodes/2/drain", "").await;
         cluster.wait_until_settled(0, &[1, 2, 3]).await;
     }
-    let client = |org: &str| Client::new(sample, &cluster.folder.0, org, &cluster.mcp_url(0), &cluster.admin_url(0));
     audit::exports_are_the_same(sample, &client("external")).await;
     if let Some(recorded) = sample.recording.get("bindings") {
         let bound = client(bindings::ORGANIZATION);
@@ -203,6 +208,13 @@ async fn continues_years_later(sample: &Sample) {
 
 /// The backup of one node is plain, that of three is encrypted.
 async fn is_restored_from_its_backup(sample: &mut Sample) {
+    stores::remove_announcements(sample);
+    restore(sample);
+    continues_where_it_stopped(sample).await;
+}
+
+/// Replaces the data of the sample with a single restored node.
+fn restore(sample: &mut Sample) {
     let cluster = Cluster::new(1);
     configure(&cluster, 0, sample);
     cluster.set(0, "data_dir", &json!(sample.path("data")));
@@ -213,7 +225,8 @@ async fn is_restored_from_its_backup(sample: &mut Sample) {
     std::fs::remove_dir_all(sample.path("data")).unwrap();
     let settings = cluster.folder.0.join("node-0.yaml");
     let (status, output, error) = run(&["restore", "--config", settings.to_str().unwrap()]);
-    assert!(status == 0 && !output.contains("PROBLEM"), "{output}{error}");
+    let has_problem = output.lines().any(|line| line.contains("PROBLEM") && !line.contains(stores::EARLIER_STORE));
+    assert!(status == 0 && !has_problem, "{output}{error}");
     // Releases up to 0.2.0 had no rules for tools, so the command cannot promise that their steps wait.
     let knows_writes = sample.recording.get("controls").is_some();
     assert_eq!(output.contains("steps with writing tools wait"), knows_writes, "{output}");
@@ -221,7 +234,6 @@ async fn is_restored_from_its_backup(sample: &mut Sample) {
     sample.recording["nodes"] = json!(1);
     sample.recording["afterBackup"] = json!([]);
     sample.recording["isRestored"] = json!(true);
-    continues_where_it_stopped(sample).await;
 }
 
 fn configure(cluster: &Cluster, index: usize, sample: &Sample) {

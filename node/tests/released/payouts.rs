@@ -10,6 +10,8 @@ use crate::work::{attempt, decide, submit, write};
 pub const ORGANIZATION: &str = "paying";
 /// She owns the processes, may approve, and is in the group that gets the questions. She has requested no run.
 pub const OWNER: &str = "hana";
+/// She has the same rights.
+pub const SECOND_OWNER: &str = "ida";
 pub const TOOL: &str = "bank/transfer";
 pub const SCHEMA: &str = "schema-1";
 
@@ -56,6 +58,16 @@ pub async fn submit_for_approval(client: &Client, token: &Value) {
     write(client, "agent", "submit", work).await;
 }
 
+/// Returns a new run that waits for the approval of this transfer.
+pub async fn start_and_propose(client: &Client, process: &str, arguments: Value) -> Value {
+    let start = json!({ "process": process, "inputs": { "item": "new" } });
+    let run = write(client, "mira", "start_run", start).await["run"]["id"].take();
+    let token = &claim(client, &run, "prepare").await["token"];
+    propose(client, token, arguments).await;
+    submit_for_approval(client, token).await;
+    run
+}
+
 /// Makes the open actions of the step `pay`, and submits it. None can begin twice. Returns their numbers.
 pub async fn pay(client: &Client, run: &Value, schema: &str) -> Vec<Value> {
     let (claim, mut made) = (claim(client, run, "pay").await, Vec::new());
@@ -66,6 +78,14 @@ pub async fn pay(client: &Client, run: &Value, schema: &str) -> Vec<Value> {
     }
     submit(client, &json!("pay"), &claim["token"]).await;
     made
+}
+
+/// An agent tries the first action, and a person gets the step instead.
+pub async fn assert_call_is_stopped(client: &Client, run: &Value) {
+    let token = &claim(client, run, "pay").await["token"];
+    let request = json!({ "token": token, "action": 1, "schema": SCHEMA });
+    let begun = write(client, "agent", "quorate_begin_action", request).await;
+    assert_eq!(begun["escalated"], true, "{begun}");
 }
 
 /// `request` has the arguments of `quorate_begin_action`. Returns those of the call.

@@ -75,4 +75,5 @@ purged_logs! {
     release_237999e "237999e";
     release_32dd042 "32dd042";
     release_5427eaf "5427eaf";
+    release_5ba5ae0 "5ba5ae0";
 }
