@@ -11,6 +11,7 @@ from pathlib import Path
 
 import gateway
 import payouts
+import policy
 import questions
 from nodes import Json, Release, wait_until
 from sample import Sample
@@ -20,17 +21,28 @@ UPGRADE_AFTER_S = 5
 ANSWERS = {
     "unknown_call": ("happened", [], ["done"]),
     "failed_action": ("not_happened", [1], ["done"]),
+    "escalated_actions": ("returned", [1], ["done"]),
     "limit_at_most": ("returned", [1], ["done"]),
     "limit_once_for": ("skipped", [2], ["skipped", "done"]),
     "limit_cannot_judge": ("returned", [1], ["done"]),
     "limit_protected": ("cancelled", [], ["not_made"]),
-    "announced": ("returned", [1], ["done"]),
+    "limit_second_person": ("returned", [1], ["done"]),
+    "limit_calendar": ("returned", [1], ["done"]),
+    "limit_allowed_by": ("returned", [1], ["done"]),
+    "limit_hard": ("made_by_hand", [], ["made_by_hand"]),
+    "announced_call": ("not_happened", [1], ["done"]),
+    "announced_value": ("returned", [1], ["done"]),
     "changed_tool": ("returned", [1], ["done"]),
+    "changed_definition": ("returned", [1], ["done"]),
+    "unconfirmed_definition": ("returned", [1], ["done"]),
     "made_by_hand": ("returned", [1], ["done"]),
     "missing_result": ("skipped", [], ["done", "skipped"]),
     "stricter_rule": ("returned", [1], ["done"]),
+    "expired_approval": ("returned", [1], ["done"]),
     "reopened_gate": ("returned", [], []),
 }
+# The schema that the agent sends, where it is not that of the proposal.
+SCHEMAS = {"changed_tool": questions.CHANGED_SCHEMA, "changed_definition": questions.OTHER_DEFINITION}
 
 
 def expect(what: str, found: object, expected: object) -> None:
@@ -46,13 +58,15 @@ class Proof(Sample):
         for node in self.nodes:
             node.settings["cluster"]["upgrade_after_s"] = UPGRADE_AFTER_S
         self.restart(1)
-        asked, held = questions.ask(client, store), gateway.hold_call(client)
+        expired = policy.approve_for_one_day(client)[0]
+        self.restart(2.5)
+        asked = questions.ask(client, store, expired)
+        held = gateway.hold_call(client)
+        old_level = self.status()["featureLevel"]["level"]
         self.release.binary = str(new_binary.resolve())
         self.restart_each_node()
-        wait_until(f"feature level {level}", lambda: self.status()["featureLevel"]["level"] == level)
-        # A node follows the status a moment later. An answer at the old level could be asked for again.
-        level_line = f'"the cluster uses a new feature level","level":{level},'
-        wait_until("that level on all nodes", lambda: all(node.count_in_log(level_line) for node in self.nodes))
+        if level != old_level:
+            self.wait_for_level(level)
         for question in asked:
             item = client.view(question["run"])["workItems"][0]
             expect(f"the work item of {question['kind']}", item["id"], question["workItem"])
@@ -64,6 +78,12 @@ class Proof(Sample):
 
     def status(self) -> Json:
         return dict(self.demo.admin("GET", "/cluster"))
+
+    def wait_for_level(self, level: int) -> None:
+        wait_until(f"feature level {level}", lambda: self.status()["featureLevel"]["level"] == level)
+        # A node follows the status a moment later. An answer at the old level could be asked for again.
+        level_line = f'"the cluster uses a new feature level","level":{level},'
+        wait_until("that level on all nodes", lambda: all(node.count_in_log(level_line) for node in self.nodes))
 
     def restart_each_node(self) -> None:
         for node in self.nodes:
@@ -89,10 +109,15 @@ class Proof(Sample):
             client.write("ops", "cancel", runId=run, reason="It is not needed.")
         elif answer == "skipped":
             payouts.skip_action(client, run)
+        elif answer == "made_by_hand":
+            payouts.answer(client, run, "made-by-hand", {"reference": "T-4712"})
         elif answer == "returned":
-            client.decide("hana", run, answer, note="Checked.")
+            client.decide("fin" if kind == "limit_allowed_by" else "hana", run, answer, note="Checked.")
         else:
-            payouts.settle(client, run, answer)
+            payouts.settle(client, run, answer, call=2 if kind == "announced_call" else 1)
+        if kind == "made_by_hand":
+            # The step that a person has completed counts in the limits, so they ask, too.
+            client.decide("hana", questions.try_to_pay(client, run), "returned", note="Checked.")
         if answer != "cancelled":
             expect(f"the actions that are made after {kind}", self.pay(kind, run), to_make)
         if kind == "made_by_hand":
@@ -111,7 +136,7 @@ class Proof(Sample):
             expect("the result of the repeated call", repeat.get("recorded", {}).get("result"), "T-3")
         else:
             made = [action["action"] for action in claim["extensions"]["tools"]["actions"]["make"]]
-        schema = questions.CHANGED_SCHEMA if kind == "changed_tool" else payouts.SCHEMA
+        schema = SCHEMAS.get(kind, payouts.SCHEMA)
         for action in made:
             payouts.make(client, token, action, schema=schema)
             client.refuse("conflict", "agent", "quorate_begin_action", token=token, action=action, schema=schema)

@@ -16,23 +16,6 @@ from workstation import DAY, ENVIRONMENT, EVIDENCE, HERE, WORK, background, kube
 CLUSTER = HERE.parent / "cluster"
 HELM = command("helm upgrade")
 STORE_OUTAGE_S = 60
-# What `podIdentity` adds to the settings. See last-release.yaml.
-POD_ISSUER = {
-    "issuer": "https://kubernetes.default.svc.cluster.local",
-    "audience": ["acme-quorate.quorate.svc"],
-    "algorithms": ["ES256"],
-    "jwks_url": "https://kubernetes.default.svc/openid/v1/jwks",
-    "ca_file": "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt",
-    "jwks_token_file": "/var/run/secrets/kubernetes.io/serviceaccount/token",
-    "identities": [
-        {
-            "name": "pods",
-            "kind": "agent",
-            "organization": {"value": "acme"},
-            "id": {"pointer": "/kubernetes.io/serviceaccount/name", "prefix": "pod:"},
-        }
-    ],
-}
 
 
 def wait_until_settled() -> None:
@@ -106,10 +89,8 @@ def last_release(people: People) -> None:
     shell(command("gateway init"), PATH=old_path)
     shell(command("push-images").replace("quorate:1", "quorate:0"), PATH=old_path)
     create_secrets()
-    kubectl("create configmap tools --from-file=tools/mcp.json --from-file=tools/mcp.lock.json")
     install = HELM.replace("~/quorate/", "~/last-release/tree/")
-    issuer = f"settings.auth.issuers[1]={json.dumps(POD_ISSUER)}"
-    shell(f"{install} --skip-schema-validation --values {HERE}/last-release.yaml --set-json '{issuer}'")
+    shell(f"{install} --values {HERE}/last-release.yaml")
     shell(command("process apply"), PATH=old_path)
     people.decide(people.ask(), "rejected")
     people.refund()
