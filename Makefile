@@ -159,7 +159,7 @@ bench-crowd: ## Measure 5,000 waiting and 200 working agents, then an overload (
 	@$(call harness,bench) crowd --seconds $(LIMIT_S) $(ARGS)
 
 bench-peers: setup ## Compare the loop of agents with Restate (ARGS="--runs 5 --seconds 8 --limits 1,20")
-	@restate=$$(tests/harness/restate/setup) && $(call harness,bench) peers --restate "$$restate" $(ARGS)
+	@restate=$$(tests/bench/restate/setup) && $(call harness,bench) peers --restate "$$restate" $(ARGS)
 
 bench-calls: setup ## Measure the first page of the list of calls with 10,000 and 100,000 calls in RocksDB
 	@. scripts/env && cargo nextest run --locked --workspace --lib --run-ignored only --no-capture -E 'test(bench_first_page_of_calls)'
@@ -180,10 +180,10 @@ bench-actions: setup ## Measure the time and the log entries of an action, in ru
 	@tests/services/worker-proof actions
 
 bench-approval: ## Measure the CPU time for the page of 1,000 actions, and of a large diff (BINARY=, ARGS=OTHER_BINARY)
-	@$(with_server) node tests/browser/pages/bench_approval.mjs "$$BINARY" $(ARGS)
+	@$(with_server) node tests/bench/approval.mjs "$$BINARY" $(ARGS)
 
 bench-gateway: ## Compare the time that the gateway adds with FastMCP and ContextForge, measure its memory, and let 200 agents read at once (ARGS="--rounds 8", BINARY=)
-	@$(optimized) $(with_server) timeout --foreground 3600 python3 -B tests/services/gateway/bench.py --binary "$$BINARY" $(ARGS)
+	@$(optimized) $(with_server) PYTHONPATH=tests/services/gateway timeout --foreground 3600 python3 -B tests/bench/gateway/bench.py --binary "$$BINARY" $(ARGS)
 
 bench-reconcile: setup ## Measure `audit reconcile` with a million lines and as many calls (CALLS=1000000, BINARY=)
 	@$(optimized) $(with_server) QUORATE_BINARY="$$BINARY" \
@@ -194,7 +194,7 @@ bench-backtest: setup ## Measure the time and the memory of a backtest with 1,00
 
 bench-restore: ## Measure the loss and the duration of a restore (ARGS="--gib 10")
 	@$(optimized) $(with_server) \
-	  PYTHONPATH=tests/services/monitoring timeout 3600 python3 tests/services/bench_restore.py "$$BINARY" $(ARGS)
+	  PYTHONPATH=tests/services/monitoring timeout 3600 python3 tests/bench/restore.py "$$BINARY" $(ARGS)
 
 ##@ Browsers
 

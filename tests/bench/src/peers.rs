@@ -35,7 +35,7 @@ const STEADY_GOALS: [(&str, f64); 2] = [("cpu_to_restate", 0.5), ("p99_to_restat
 
 #[derive(clap::Args)]
 pub(super) struct Options {
-    /// The folder that tests/harness/restate/setup prints; without it, Restate is skipped
+    /// The folder that tests/bench/restate/setup prints; without it, Restate is skipped
     #[arg(long, value_name = "FOLDER")]
     restate: Option<PathBuf>,
     /// Only these servers, separated by commas

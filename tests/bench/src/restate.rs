@@ -36,7 +36,7 @@ pub(super) struct RestateCluster<'a> {
 }
 
 impl Restate {
-    /// `installation` is the folder that `tests/harness/restate/setup` prints.
+    /// `installation` is the folder that `tests/bench/restate/setup` prints.
     pub(super) fn start_service(installation: &Path, data: &Path) -> Result<Self, Error> {
         let service_port = free_ports(1)?[0];
         let command = [installation.join("node"), installation.join("service.mjs"), service_port.to_string().into()];
