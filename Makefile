@@ -94,11 +94,11 @@ sim-mutants: setup ## Count how many of 40 random mutants the simulation finds (
 faults-long: ## Inject faults into a loaded cluster for half an hour (LIMIT_S=1800)
 	@$(call harness,faults) --nodes 3 --seconds $(FAULTS_LONG_S) --agents 12 --pause-ms 100
 
-faults-proof: setup ## Check that the fault tests detect the bugs in tests/faults/bugs
-	@tests/faults/faults-proof
+faults-proof: setup ## Check that the fault tests detect the bugs in tests/system/faults/bugs
+	@tests/system/faults/faults-proof
 
 upgrade-proof: setup ## Upgrade a loaded cluster from the last release without a failed call (RELEASE_BINARY=, BINARY=, NEXT=1)
-	@tests/faults/upgrade-proof
+	@tests/system/faults/upgrade-proof
 
 failover: ## Measure how long writes stop when a leader is killed or frozen, and compare with etcd
 	@$(call harness,faults) --failover 10
@@ -110,32 +110,32 @@ week: ## Operate a loaded cluster through a busy week, and check all writes (LIM
 	@$(call harness,week) --seconds $(WEEK_S) $(ARGS)
 
 worker-faults: setup ## Let eight workers do 2,000 steps while workers and nodes are killed
-	@tests/services/worker-proof faults
+	@tests/system/worker/run faults
 
 worker-outages: setup ## Let 200 steps wait through outages of two minutes, and stop a worker ten times in mid-step
-	@tests/services/worker-proof outages
+	@tests/system/worker/run outages
 
 refund-proof: setup ## Compare the approval pages of 1,000 refunds with the ledger, while workers, gateways and leaders fail (ARGS=200, BINARY=)
-	@LIMIT_S=3000 tests/services/actions/run refunds $(ARGS)
-	@LIMIT_S=2400 tests/services/actions/run gateway_refunds $(ARGS)
+	@LIMIT_S=3000 tests/system/actions/run refunds $(ARGS)
+	@LIMIT_S=2400 tests/system/gateway/run gateway_refunds $(ARGS)
 
 retail-proof: setup ## Pass the 104 retail tasks of ../shared through a gateway, in a process and as held calls (BINARY=)
-	@tests/services/actions/run gateway_retail
+	@tests/system/gateway/run gateway_retail
 
 differential-proof: setup ## Compare seeded work on files, git and PostgreSQL with and without gateways (ARGS="--rounds 8 1 2", BINARY=)
-	@tests/services/actions/run differential $(ARGS)
+	@tests/system/gateway/run differential $(ARGS)
 
 bound-refund-proof: setup ## Let a model that obeys an attacker do 1,000 refunds with bound arguments under the same faults
-	@LIMIT_S=1800 tests/services/worker-proof refunds
+	@LIMIT_S=1800 tests/system/worker/run refunds
 
 actions-proof: setup ## Do eleven jobs with the MCP servers of Stripe, PayPal, Square, Xero and Resend, without a network (BINARY=)
-	@tests/services/actions/run jobs $(ARGS)
+	@tests/system/actions/run jobs $(ARGS)
 
 cuts-proof: setup ## Cut a payment at each point, also with the TypeScript SDK and FastMCP's proxy, and compare record and ledger
-	@tests/services/worker-proof cuts
+	@tests/system/worker/run cuts
 
 tool-outage-proof: setup ## Let 200 approved payments wait two minutes for their tool server, and check that each is paid once
-	@tests/services/worker-proof tool-outage
+	@tests/system/worker/run tool-outage
 
 ##@ Benchmarks
 
@@ -171,111 +171,111 @@ bench-gates: setup ## Measure what gates add to an entry, and their proof, in th
 	@. scripts/env && cargo run --locked --release -p quorate-statemachine --example bench_gates
 
 bench-worker: setup ## Measure the worker's time for a step, and its idle memory
-	@tests/services/worker-proof bench
+	@tests/system/worker/run bench
 
 bench-journal: setup ## Measure the time and the log entries that the journal adds to a tool call on three nodes
-	@tests/services/worker-proof journal
+	@tests/system/worker/run journal
 
 bench-actions: setup ## Measure the time and the log entries of an action, in runs with 100 and 1,000 of them
-	@tests/services/worker-proof actions
+	@tests/system/worker/run actions
 
 bench-approval: ## Measure the CPU time for the page of 1,000 actions, and of a large diff (BINARY=, ARGS=OTHER_BINARY)
 	@$(with_server) node tests/bench/approval.mjs "$$BINARY" $(ARGS)
 
 bench-gateway: ## Compare the time that the gateway adds with FastMCP and ContextForge, measure its memory, and let 200 agents read at once (ARGS="--rounds 8", BINARY=)
-	@$(optimized) $(with_server) PYTHONPATH=tests/services/gateway timeout --foreground 3600 python3 -B tests/bench/gateway/bench.py --binary "$$BINARY" $(ARGS)
+	@$(optimized) $(with_server) PYTHONPATH=tests/system/gateway timeout --foreground 3600 python3 -B tests/bench/gateway/bench.py --binary "$$BINARY" $(ARGS)
 
 bench-reconcile: setup ## Measure `audit reconcile` with a million lines and as many calls (CALLS=1000000, BINARY=)
 	@$(optimized) $(with_server) QUORATE_BINARY="$$BINARY" \
 	  cargo test --locked --workspace --test cli a_million_lines -- --ignored --nocapture
 
 bench-backtest: setup ## Measure the time and the memory of a backtest with 1,000 cases
-	@tests/services/worker-proof backtest
+	@tests/system/worker/run backtest
 
 bench-restore: ## Measure the loss and the duration of a restore (ARGS="--gib 10")
 	@$(optimized) $(with_server) \
-	  PYTHONPATH=tests/services/monitoring timeout 3600 python3 tests/bench/restore.py "$$BINARY" $(ARGS)
+	  PYTHONPATH=tests/system/monitoring timeout 3600 python3 tests/bench/restore.py "$$BINARY" $(ARGS)
 
 ##@ Browsers
 
 pages-proof: setup ## Use the pages with a real browser, as three people do (SCREENSHOTS=folder)
-	@$(with_server) tests/browser/pages/run --binary "$$BINARY" $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
+	@$(with_server) tests/system/browser/pages/run --binary "$$BINARY" $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
 
 repair-proof: setup ## Reassign the work of an approver who has left, with a real browser (SCREENSHOTS=folder)
-	@$(with_server) tests/browser/pages/repair --binary "$$BINARY" $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
+	@$(with_server) tests/system/browser/pages/repair --binary "$$BINARY" $(if $(SCREENSHOTS),--screenshots $(SCREENSHOTS))
 
 sign-in-proof: setup ## Check access tokens and sign-in with a real OpenID provider, oidc-provider
-	@$(with_server) tests/browser/sign_in/run --binary "$$BINARY" && tests/browser/sign_in/login --binary "$$BINARY"
+	@$(with_server) tests/system/browser/sign_in/run --binary "$$BINARY" && tests/system/browser/sign_in/login --binary "$$BINARY"
 
 proxy-proof: setup ## Use the pages, a worker and an OAuth client through real nginx with TLS and a path prefix
-	@$(with_server) tests/browser/proxy/test --binary "$$BINARY" $(ARGS)
+	@$(with_server) tests/system/browser/proxy/test --binary "$$BINARY" $(ARGS)
 
 ##@ Other programs and services
 
 backup-proof: setup ## Back up to a real S3-compatible server, and restore from it
-	@tests/services/backup-proof
+	@tests/system/services/backup-proof
 
 two-clusters-proof: setup ## Let an old and a restored cluster race for 200 approved payments, with a real S3 server (BINARY=)
-	@tests/services/backup-proof tests/services/actions/run two_clusters
+	@tests/system/services/backup-proof tests/system/actions/run two_clusters
 
 restore-proof: setup ## Restore 500 open runs, of which 40 were paid in the lost time, with a real S3 server (BINARY=)
-	@tests/services/backup-proof tests/services/actions/run restore
+	@tests/system/services/backup-proof tests/system/actions/run restore
 
 azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, and restore from it
 	@. scripts/env && cargo test --workspace --locked --test cluster --no-run && \
-	  tests/services/azurite/run cargo test --workspace --locked --test cluster -- backup::
+	  tests/system/services/azurite/run cargo test --workspace --locked --test cluster -- backup::
 
 egress-proof: setup ## Send all outgoing calls through a real forward proxy, tinyproxy, with a private CA (BINARY=)
-	@tests/services/egress-proof
+	@tests/system/services/egress-proof
 
 mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
-	@tests/services/mail-proof
+	@tests/system/services/mail-proof
 
 openai-proof: setup ## Check submitted work with a real model server, llama.cpp
-	@tests/services/openai-proof
+	@tests/system/services/openai-proof
 
 workflow-proof: setup ## Compare the workflow validator with real agentd (ARGS="--count 1000 --seed 1")
 	@. scripts/env && agentd=$$(scripts/agentd) && cargo build --locked --workspace --example verdicts && \
 	  python3 -B process/cel/proof/compare.py "$$agentd" "$$CARGO_TARGET_DIR/debug/examples/verdicts" $(ARGS)
 
 worker-model-proof: setup ## Let a real model on llama.cpp do a step and a backtest
-	@tests/services/worker-proof model
+	@tests/system/worker/run model
 
 frameworks-proof: setup ## Let four real agent frameworks and the official SDKs work through a gateway, with a model that tries to steal (ARGS=langchain, BINARY=)
-	@tests/clients/frameworks/run $(ARGS)
+	@tests/system/clients/frameworks/run $(ARGS)
 
 assistants-proof: setup ## Let the real Claude Code and Codex do 30 writes each through a gateway, without a network (ARGS="--wait 300", BINARY=)
-	@tests/services/actions/run gateway_readme
-	@tests/services/actions/run assistants $(ARGS)
+	@tests/system/gateway/run gateway_readme
+	@tests/system/gateway/run assistants $(ARGS)
 
 gateway-login-proof: setup ## Sign two gateways in at a real OpenID provider, and refresh and revoke their tokens (BINARY=)
-	@tests/services/actions/run gateway_login
+	@tests/system/gateway/run gateway_login
 
 gateway-conformance-proof: setup ## Compare the official conformance suite of MCP with and without a gateway (BINARY=)
-	@tests/services/actions/run gateway_conformance $(ARGS)
+	@tests/system/gateway/run gateway_conformance $(ARGS)
 
 worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart, confinement, tools
-	@tests/services/worker-proof agentd
+	@tests/system/worker/run agentd
 
 ##@ Packages
 
 install-proof: ## Install from the package and with cargo, and run the README's example and the gateway's guide (ONLY=package or cargo, BINARY=)
 	@scripts/setup --install
-	@tests/packages/install-proof $(ONLY)
+	@tests/system/packages/install-proof $(ONLY)
 
 arm64-proof: ## Build the packages for arm64, and run the README's example under QEMU (FULL=1, BINARY=)
 	@scripts/setup --arm64
-	@tests/packages/test-arm64
+	@tests/system/packages/test-arm64
 
 publish-proof: setup ## Run the steps of a tag, with a registry on loopback (BINARY=)
 	@scripts/setup --publish
-	@$(with_server) tests/packages/publish-proof "$$BINARY"
+	@$(with_server) tests/system/packages/publish-proof "$$BINARY"
 
 test-kubernetes: ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
-	@LIMIT_S=$(KUBERNETES_S) tests/kubernetes/test $(ARGS)
+	@LIMIT_S=$(KUBERNETES_S) tests/system/kubernetes/test $(ARGS)
 
 day-proof: setup ## Play the Kubernetes guide with real services, then an upgrade, faults, a restore and an audit (BINARY=, RELEASE_BINARY=)
-	@$(with_server) old=$$(scripts/program last-release) && RELEASE_BINARY=$$old tests/kubernetes/day/run
+	@$(with_server) old=$$(scripts/program last-release) && RELEASE_BINARY=$$old tests/system/kubernetes/day/run
 
 ##@ Other checks
 

@@ -1,6 +1,6 @@
 """Lets a cluster of the last release ask its questions, upgrades it node by node, and answers them.
 
-`tests/faults/upgrade-proof` runs this. The questions of a restore are only in the sample `held-restore`.
+`tests/system/faults/upgrade-proof` runs this. The questions of a restore are only in the sample `held-restore`.
 """
 
 import argparse

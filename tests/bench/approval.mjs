@@ -9,7 +9,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { Proposals } from "../browser/pages/proposals.mjs";
+import { Proposals } from "../system/browser/pages/proposals.mjs";
 
 const ROUNDS = 5;
 const PAGES = 4;
@@ -29,7 +29,7 @@ const text = seed => Array.from({ length: 21_500 }, () => 10 + (seed = seed * 48
 /** Returns the paths of the pages by their names. @param {Proposals} server */
 async function prepare(server) {
   server.publish("bench", "name: string", RULES);
-  /** @type {import("../browser/pages/proposals.mjs").Call[]} */
+  /** @type {import("../system/browser/pages/proposals.mjs").Call[]} */
   const payments = Array.from({ length: 1000 }, (_, index) => ["bank/pay", { amount: 100 + index, payee: `Supplier ${index}`, invoice: `INV-${index}` }]);
   const many = await server.propose(await server.start("bench", { name: "Payroll" }), payments, "Ready.");
   const runId = await server.start("bench", { name: "Note" });

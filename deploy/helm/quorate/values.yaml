@@ -1,4 +1,4 @@
-# The comments that begin with `--` are the reference in README.md. After a change, run `tests/kubernetes/check-chart --write`.
+# The comments that begin with `--` are the reference in README.md. After a change, run `tests/system/kubernetes/check-chart --write`.
 
 # -- For the `condition` of a parent chart. This chart does not read it.
 enabled: true

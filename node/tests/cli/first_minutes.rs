@@ -19,7 +19,7 @@ async fn the_scripted_agent_works_only_on_the_tour_and_continues_after_a_restart
     assert!(!call(&dev, "agent-1", "list_processes", json!({})).await.to_string().contains("refund-tour"));
     // A data folder of 0.3.0 can have the tour with `tools` instead of `actions`.
     for name in ["PROCESS.md", "bindings.yaml"] {
-        let text = std::fs::read_to_string(format!("../tests/fixtures/order-refund/{name}")).unwrap();
+        let text = std::fs::read_to_string(format!("testing/fixtures/order-refund/{name}")).unwrap();
         folder.file(&format!("refund-tour/{name}"), &text.replace("order-refund", "refund-tour"));
     }
     let earlier = folder.0.join("refund-tour");

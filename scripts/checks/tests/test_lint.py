@@ -31,16 +31,16 @@ class Lint(unittest.TestCase):
         self.assertEqual(result.returncode, 1)
 
     def test_ruff(self):
-        self.expect("ruff", PYTHON, ".py", "tests/clients/run", reads_tests=True)
+        self.expect("ruff", PYTHON, ".py", "tests/system/clients/run", reads_tests=True)
 
     def test_mypy(self):
-        self.expect("mypy", PYTHON, ".py", "tests/clients/run", reads_tests=False)
+        self.expect("mypy", PYTHON, ".py", "tests/system/clients/run", reads_tests=False)
 
     def test_shellcheck(self):
         self.expect("shellcheck", SHELL, ".sh", "scripts/setup", reads_tests=True)
 
     def test_eslint(self):
-        self.expect("eslint", JAVASCRIPT, ".mjs", "tests/browser/pages/walk.mjs", reads_tests=True)
+        self.expect("eslint", JAVASCRIPT, ".mjs", "tests/system/browser/pages/walk.mjs", reads_tests=True)
 
     def test_tsc(self):
-        self.expect("tsc", JAVASCRIPT, ".mjs", "tests/browser/pages/walk.mjs", reads_tests=False)
+        self.expect("tsc", JAVASCRIPT, ".mjs", "tests/system/browser/pages/walk.mjs", reads_tests=False)

@@ -1,4 +1,4 @@
-//! `quorate process backtest`. `tests/docs/test` follows its guide with the sample month.
+//! `quorate process backtest`. `tests/system/docs/test` follows its guide with the sample month.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -27,7 +27,7 @@ pub struct Bank {
 }
 
 pub fn variable(name: &str) -> String {
-    std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set; use tests/services/worker-proof"))
+    std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set; use tests/system/worker/run"))
 }
 
 impl Bank {

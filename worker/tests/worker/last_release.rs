@@ -1,4 +1,4 @@
-//! Workers and servers of the last release, with those of this tree. tests/faults/upgrade-proof runs these tests.
+//! Workers and servers of the last release, with those of this tree. tests/system/faults/upgrade-proof runs these tests.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
 //! Runs `quorate worker` against real servers. Both are the `quorate` of this build, or the one in `QUORATE_BINARY`.
-//! `tests/services/worker-proof` runs the ignored tests.
+//! `tests/system/worker/run` runs the ignored tests.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod action_cost;

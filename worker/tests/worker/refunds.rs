@@ -16,7 +16,7 @@ use crate::chat::{Chat, Request, Response, answers, calls, converse, error};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, eventually};
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
-const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/testing/fixtures");
 const PROCESS: &str = "order-refund";
 pub const CONFIG: &str = "--mcp-config=mcp.json";
 pub const ACCOUNT: &str = "DE02 1203";

@@ -295,7 +295,7 @@ async fn the_script_answers_as_the_summary_says() {
     assert_eq!(answers[2], [yes_no("0"), choice("states", "0"), level(1, "0")]);
 }
 
-/// The model of `tests/services/openai-proof` answers `yes` or `no` to everything, and prefers `yes`.
+/// The model of `tests/system/services/openai-proof` answers `yes` or `no` to everything, and prefers `yes`.
 #[tokio::test]
 #[ignore = "make openai-proof starts the server"]
 async fn a_real_server_answers_with_log_probabilities() {

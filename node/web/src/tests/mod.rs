@@ -1,4 +1,4 @@
-//! Signing in, sessions, and attacks on both. The identity provider is a small one of these tests; `tests/browser/sign_in` uses a
+//! Signing in, sessions, and attacks on both. The identity provider is a small one of these tests; `tests/system/browser/sign_in` uses a
 //! real one.
 #![expect(clippy::unwrap_used, reason = "tests")]
 

@@ -379,7 +379,7 @@ async fn without_receivers_notices_are_only_logged() {
     assert!(read::notices(&world.groups.store(SHARD), 0, 9).unwrap().is_empty());
 }
 
-/// `tests/services/mail-proof` starts the mail server. It wants STARTTLS and a password, and refuses the address of `nobody`.
+/// `tests/system/services/mail-proof` starts the mail server. It wants STARTTLS and a password, and refuses the address of `nobody`.
 #[tokio::test]
 #[ignore = "needs a mail server"]
 async fn a_real_mail_server_accepts_letters() {

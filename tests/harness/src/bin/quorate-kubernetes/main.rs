@@ -23,7 +23,7 @@ use test::Test;
 /// checks that every acknowledged write survived.
 ///
 /// Run it in the network of the test cluster, with the endpoint and credentials of an S3-compatible server in the usual variables;
-/// `tests/kubernetes/test` does that. The last line of the output is JSON. The exit
+/// `tests/system/kubernetes/test` does that. The last line of the output is JSON. The exit
 /// status is 0 only without violations.
 #[derive(Parser)]
 struct Options {

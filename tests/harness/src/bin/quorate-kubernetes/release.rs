@@ -107,7 +107,8 @@ impl Release {
             .to_vec();
         secret.push("--from-literal=BACKUP_KEY=a key for tests with 32 characters".to_owned());
         for name in S3_VARIABLES {
-            let value = std::env::var(name).map_err(|_| format!("{name} is not set; run tests/kubernetes/test"))?;
+            let value =
+                std::env::var(name).map_err(|_| format!("{name} is not set; run tests/system/kubernetes/test"))?;
             secret.push(format!("--from-literal={name}={value}"));
         }
         command::run(&self.cluster, &secret).map(drop)

@@ -1,4 +1,4 @@
-//! Runs the official conformance suite of MCP against the public routes. `tests/clients/conformance/run` installs it.
+//! Runs the official conformance suite of MCP against the public routes. `tests/system/clients/conformance/run` installs it.
 
 mod dialogs;
 mod fixtures;
@@ -16,13 +16,13 @@ use crate::http::public_with;
 use fixtures::Fixtures;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "tests/clients/conformance/run installs the suite and runs this"]
+#[ignore = "tests/system/clients/conformance/run installs the suite and runs this"]
 async fn the_official_suite_passes() {
     let (suite, node) = (std::env::var("MCP_CONFORMANCE").unwrap(), std::env::var("MCP_CONFORMANCE_NODE").unwrap());
     let server =
         Server::start_router(ConnectionLimits::default(), Guard::loopback(), UPLOAD_BYTES_MAX, fixture_router).await;
     for revision in ["2025-11-25", "2026-07-28"] {
-        let baseline = format!("{}/../../tests/clients/conformance/{revision}.yaml", env!("CARGO_MANIFEST_DIR"));
+        let baseline = format!("{}/../../tests/system/clients/conformance/{revision}.yaml", env!("CARGO_MANIFEST_DIR"));
         let mut command = Command::new(&node);
         command
             .arg(format!("{suite}/node_modules/@modelcontextprotocol/conformance/dist/index.js"))
