@@ -81,7 +81,7 @@ sim-large: setup ## Simulate 50 nodes with 100 shards, and count the messages fo
 	@PROFILE=$(or $(PROFILE),sim-long) LIMIT_S=3600 simtests/run --large $(ARGS)
 
 sim-proof: setup ## Check that the simulation finds the bugs in simtests/bugs (ARGS=stale-read)
-	@simtests/proof $(ARGS)
+	@simtests/mutants/bugs $(ARGS)
 
 sim-guards: setup ## Turn off each guard of gates, tool calls and takes, and check that the simulation notices (SEEDS=200, ARGS=enforce)
 	@SEEDS=$(SEEDS) LIMIT_S=7200 simtests/mutants/guards $(ARGS)
@@ -132,7 +132,7 @@ actions-proof: setup ## Do eleven jobs with the MCP servers of Stripe, PayPal, S
 	@tests/system/actions/run jobs $(ARGS)
 
 cuts-proof: setup ## Cut a payment at each point, also with the TypeScript SDK and FastMCP's proxy, and compare record and ledger
-	@tests/system/worker/run cuts
+	@tests/system/worker/run interrupted-payments
 
 tool-outage-proof: setup ## Let 200 approved payments wait two minutes for their tool server, and check that each is paid once
 	@tests/system/worker/run tool-outage
@@ -226,7 +226,7 @@ azure-proof: setup ## Back up to Azurite, the emulator of Azure Blob Storage, an
 	  tests/system/services/azurite/run cargo test --workspace --locked --test cluster -- backup::
 
 egress-proof: setup ## Send all outgoing calls through a real forward proxy, tinyproxy, with a private CA (BINARY=)
-	@tests/system/services/egress-proof
+	@tests/system/services/egress/run
 
 mail-proof: setup ## Send a notice to a real mail server, aiosmtpd
 	@tests/system/services/mail-proof
@@ -261,7 +261,7 @@ worker-agentd-proof: setup ## Let real agentd do steps: rework, cancel, restart,
 
 install-proof: ## Install from the package and with cargo, and run the README's example and the gateway's guide (ONLY=package or cargo, BINARY=)
 	@scripts/setup --install
-	@tests/system/packages/install-proof $(ONLY)
+	@tests/system/packages/test-install $(ONLY)
 
 arm64-proof: ## Build the packages for arm64, and run the README's example under QEMU (FULL=1, BINARY=)
 	@scripts/setup --arm64
@@ -269,7 +269,7 @@ arm64-proof: ## Build the packages for arm64, and run the README's example under
 
 publish-proof: setup ## Run the steps of a tag, with a registry on loopback (BINARY=)
 	@scripts/setup --publish
-	@$(with_server) tests/system/packages/publish-proof "$$BINARY"
+	@$(with_server) tests/system/packages/test-publish "$$BINARY"
 
 test-kubernetes: ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
 	@LIMIT_S=$(KUBERNETES_S) tests/system/kubernetes/test $(ARGS)

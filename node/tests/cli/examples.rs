@@ -1,4 +1,4 @@
-//! `quorate examples`. `tests/system/packages/install-proof` runs the scripts that it writes.
+//! `quorate examples`. `tests/system/packages/test-install` runs the scripts that it writes.
 
 use std::os::unix::fs::PermissionsExt;
 

@@ -1,4 +1,4 @@
-"""Stand-ins for the outside services of egress-proof: one TLS server with a private CA, and several names."""
+"""Stand-ins for the outside services of these checks: one TLS server with a private CA, and several names."""
 
 import base64
 import contextlib

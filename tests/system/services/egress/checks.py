@@ -1,4 +1,4 @@
-"""The checks of tests/system/services/egress-proof, which starts this program in namespaces of its own."""
+"""The checks of tests/system/services/egress/run, which starts this program in namespaces of its own."""
 
 import base64
 import json
@@ -161,7 +161,7 @@ def prove(binary: str, folder: Path) -> bool:
 
 def main() -> int:
     if os.getpid() != 1:
-        sys.exit("run tests/system/services/egress-proof, which keeps the mounts and the network of this program apart")
+        sys.exit("run tests/system/services/egress/run, which keeps the mounts and the network of this program apart")
     with tempfile.TemporaryDirectory(prefix="quorate-egress.", ignore_cleanup_errors=True) as name:
         if prove(sys.argv[1], Path(name)):
             return 0

@@ -1,4 +1,4 @@
-"""Runs each client with a scripted model: proof.py BINARY [CLIENT...]
+"""Runs each client with a scripted model: checks.py BINARY [CLIENT...]
 
 The frameworks do a step at the server. Then all clients work through a gateway, in a process and with held calls.
 """
