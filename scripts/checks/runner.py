@@ -19,15 +19,19 @@ import time
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import NoReturn
 
 from parts import print_parts
 from progress import Progress
-from table import PART_ALIASES, Check, read_table
+from table import PART_ALIASES, Check, current_name, read_table
 
 SKIPPED = re.compile(r"^skipped: (.+)$", re.MULTILINE)
 # Lower case only: the "Total:" of the MCP suite includes scenarios that do not apply. Its exit status judges the rest.
 OWN_COUNTS = re.compile(r"^[a-z-]+: (\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 CARGO_COUNTS = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+) ignored", re.MULTILINE)
+SHELL = ("bash", "-euo", "pipefail", "-c")
+# Counted checks share the optimized build (scripts/program), and the seeds share the simulator of CI (simtests/env).
+SHARED_BUILDS = {"OPTIMIZE": "yes", "LINTS": "1"}
 # After SIGTERM, the fault tests remove their networks and disks.
 STOP_LIMIT_S = 20
 POLL_S = 0.05
@@ -121,7 +125,7 @@ def execute(check: Check, *, is_background: bool) -> tuple[str, int | None, floa
     deadline = time.monotonic() + check.limit_s
     # A file, since a process that is left behind would keep a pipe open.
     with tempfile.NamedTemporaryFile("ab", prefix="quorate-test.") as log, open(log.name, errors="replace") as reader:
-        command = ["nice", "-n", "19" if is_background else "0", "bash", "-euo", "pipefail", "-c", check.command]
+        command = ["nice", "-n", "19" if is_background else "0", *SHELL, check.command]
         # Not a session of its own: Linux shares the CPU equally between sessions, whatever their priority.
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
         ended = None
@@ -186,6 +190,13 @@ def run(checks: list[Check], progress: Progress | None) -> list[Result]:
             pool.shutdown(cancel_futures=True)
 
 
+def run_directly(check: Check, arguments: list[str]) -> NoReturn:
+    """Replaces this process with the command, so that the caller gets its last line and its exit status."""
+    # Python ignores this signal, and the command would inherit that.
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+    os.execvpe(SHELL[0], [*SHELL, check.command, check.name, *arguments], os.environ | {"DIRECT": "1"})
+
+
 def report(results: list[Result]) -> Counts:
     if len(results) > 1:
         for result in results:
@@ -222,7 +233,17 @@ def parse_options(checks: list[Check]) -> argparse.Namespace:
     parser.add_argument("--report", action="store_true", help="only print the results that --progress has recorded")
     parser.add_argument("--list", action="store_true", help="print the names of the checks")
     parser.add_argument("--list-parts", action="store_true", help="print the names of the parts")
+    parser.add_argument(
+        "--direct",
+        nargs=argparse.REMAINDER,
+        help="run one check as make check does: its name follows, and then its arguments",
+    )
     options = parser.parse_args()
+    if options.direct is not None:
+        if options.names or not any(options.direct[:1]):
+            parser.error("name one check, as in make check NAME=backup-s3; scripts/test --release --list names all")
+        options.names = options.direct[:1]
+    options.names = [current_name(name, checks) for name in options.names]
     if options.report and not options.progress:
         parser.error("--report needs --progress")
     options.level = options.level or ("release" if options.names or options.part or options.list_parts else "all")
@@ -252,6 +273,9 @@ def main() -> int:
     if options.list or options.list_parts:
         print(*dict.fromkeys(check.heading.part if options.list_parts else check.name for check in checks), sep="\n")
         return 0
+    if options.direct:
+        run_directly(checks[0], options.direct[1:])
+    os.environ.update(SHARED_BUILDS, DIRECT="")
     progress = Progress(options.progress) if options.progress else None
     if progress and options.report:
         print_parts(table, progress)

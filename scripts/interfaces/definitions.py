@@ -117,4 +117,5 @@ def peers(source: Path) -> set[str]:
 
 
 def make_targets(source: Path) -> set[str]:
-    return set(re.findall(r"^([a-z0-9-]+):", (source / "Makefile").read_text(), re.MULTILINE))
+    text = "".join(file.read_text() for file in [source / "Makefile", *source.glob("scripts/*.mk")])
+    return set(re.findall(r"^([a-z0-9-]+):", text, re.MULTILINE))

@@ -10,16 +10,9 @@ from pathlib import Path
 from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[3]
-# Targets that check nothing, or whose checks scripts/test runs without make.
-OTHER_TARGETS = r"bench.*|help.*|dev|setup|agentd|package|site|test|test-all|test-release|lint|sim|scenario-gaps"
 
 
 class Completeness(unittest.TestCase):
-    def test_each_proof_target_is_a_check(self):
-        targets = re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
-        called = re.findall(r"^[a-z].* make ([a-z0-9-]+)", (ROOT / "scripts/test").read_text(), re.MULTILINE)
-        self.assertEqual({target for target in targets if not re.fullmatch(OTHER_TARGETS, target)}, set(called))
-
     def test_the_readme_describes_each_part(self):
         parts = subprocess.check_output([ROOT / "scripts/test", "--list-parts"], text=True, timeout=60).split()
         section = (ROOT / "tests/README.md").read_text().partition("## Which part to run")[2].partition("\n## ")[0]
