@@ -1,5 +1,5 @@
 # Publishes a tag such as v1.2.3 to the repository in which it runs (docs/contributors/adr/releases.md#publishing).
-# The steps are scripts, so that `make publish-proof` can run them without GitHub.
+# The steps are scripts, so that `make check NAME=publish` can run them without GitHub.
 name: Release
 
 on:

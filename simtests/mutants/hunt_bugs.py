@@ -50,7 +50,7 @@ def main() -> int:
     if os.environ.get("UPDATE_GOLDENFILES"):
         SEEDS_FILE.write_text("".join(f"{bug} {seed}\n" for bug, seed in sorted(seeds.items())))
     elif seeds != last_seeds:
-        print("To try these seeds first next time, run: make sim-proof UPDATE_GOLDENFILES=1")
+        print("To try these seeds first next time, run: make check NAME=sim-bugs UPDATE_GOLDENFILES=1")
     missed = sum(bug not in found for bug in bugs)
     if missed and not simulation.has_time():
         print("The time is up. The same command continues from here.")

@@ -1,4 +1,4 @@
-//! `make sim-large`: a cluster grows from one shard to 50 nodes and 100 shards, without faults. Counts the messages between nodes.
+//! `make check NAME=sim-large`: a cluster grows from one shard to 50 nodes and 100 shards, without faults. Counts the messages between nodes.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Measures the CPU time of gates in the largest processes that can be published (`make bench-gates`). It needs Linux.
+//! Measures the CPU time of gates in the largest processes that can be published (`make bench NAME=gates`). It needs Linux.
 #![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a benchmark")]
 
 use std::process::ExitCode;

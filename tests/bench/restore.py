@@ -1,4 +1,4 @@
-"""Measures the loss and the duration of a restore. Run it with `make bench-restore`.
+"""Measures the loss and the duration of a restore. Run it with `make bench NAME=restore`.
 
 One node takes uploads until it has the wanted size, and then runs at a steady rate. It is killed at a random moment,
 and restored from its backup, which has the default interval.

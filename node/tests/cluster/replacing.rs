@@ -1,4 +1,4 @@
-//! An operator acts at once on what the cluster says. `make replace-proof` does the same with snapshots and under load.
+//! An operator acts at once on what the cluster says. `make check NAME=replace-machines` does the same with snapshots and under load.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! For `make workflow-proof`: reads one JSON document per line, and prints `valid` or its issues. It builds much faster than
+//! For `make check NAME=workflow-validator`: reads one JSON document per line, and prints `valid` or its issues. It builds much faster than
 //! `quorate workflow check`, which calls the same function.
 
 fn main() -> std::io::Result<()> {

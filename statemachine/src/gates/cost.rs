@@ -1,4 +1,4 @@
-//! Counts the work of gates before any of it is done. `make bench-gates` measures processes at these limits.
+//! Counts the work of gates before any of it is done. `make bench NAME=gates` measures processes at these limits.
 //!
 //! The proof follows each route at most once for each combination of needs, so the limits of steps and routes bound it. An entry also
 //! judges the needs of its run. That work is counted in **units**, each about as long as following one route.

@@ -1,4 +1,4 @@
-// The service that Restate calls in `make bench-peers`: one handler with three journaled steps.
+// The service that Restate calls in `make bench NAME=peers`: one handler with three journaled steps.
 // Usage: node service.mjs PORT
 
 import { createServer } from "node:http2";

@@ -1,6 +1,6 @@
 //! Rewrites the input schema of a tool, so that agent frameworks can pass it on to their models.
 //!
-//! One schema that a framework cannot read costs its agent all tools. `make frameworks-proof` tries the real ones. Calls are
+//! One schema that a framework cannot read costs its agent all tools. `make check NAME=frameworks` tries the real ones. Calls are
 //! checked with the original schema, so a rewritten one may allow more.
 
 use serde_json::{Map, Value, json};

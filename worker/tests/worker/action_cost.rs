@@ -45,7 +45,7 @@ async fn measure(fixture: &Fixture, count: u32) -> [f64; 3] {
 }
 
 #[tokio::test]
-#[ignore = "a benchmark: make bench-actions"]
+#[ignore = "a benchmark: make bench NAME=actions"]
 async fn an_action_costs_the_same_in_a_long_list() {
     let fixture = Fixture::new(3, LONG_LEASE_S).await;
     Bank::new(&fixture, Route::Stdio).await;

@@ -51,7 +51,7 @@ pub async fn service(fixture: &Fixture) -> String {
 pub const LIVE: &str = "--agentd-config=live.yaml --agentd-allow-private";
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_workflow_gets_inputs_as_text_and_runs_again_for_rework() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture.publish("flow", &workflow(&[finish(TEXT)]));
@@ -67,7 +67,7 @@ async fn a_workflow_gets_inputs_as_text_and_runs_again_for_rework() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_question_goes_to_a_person_and_the_answer_comes_back() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let answered = "inputs.handoff != null && has(inputs.handoff.returned)";
@@ -85,7 +85,7 @@ async fn a_question_goes_to_a_person_and_the_answer_comes_back() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_cancellation_stops_the_workflow() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let url = service(&fixture).await;
@@ -100,7 +100,7 @@ async fn a_cancellation_stops_the_workflow() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn after_sigkill_finished_steps_are_not_repeated() {
     let fixture = Fixture::new(1, 6).await;
     let url = service(&fixture).await;
@@ -116,7 +116,7 @@ async fn after_sigkill_finished_steps_are_not_repeated() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_workflow_gets_only_what_the_operator_grants() {
     let mut fixture = Fixture::new(1, LONG_LEASE_S).await;
     let url = service(&fixture).await;
@@ -153,7 +153,7 @@ async fn a_workflow_gets_only_what_the_operator_grants() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn failures_are_explained_and_steps_without_a_workflow_stay_for_other_agents() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture
@@ -182,7 +182,7 @@ async fn failures_are_explained_and_steps_without_a_workflow_stay_for_other_agen
 
 /// agentd asks models from further processes, which the sandbox must allow.
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_workflow_uses_the_operators_model_and_mcp_server() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let response =

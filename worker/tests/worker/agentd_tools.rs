@@ -100,7 +100,7 @@ async fn kill_at(fixture: &Fixture, file: &str, line: &str) -> ServerProcess {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_workflow_reads_and_pays_by_the_rules() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let sequence = [
@@ -130,7 +130,7 @@ async fn a_workflow_reads_and_pays_by_the_rules() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn the_tool_gets_the_receipt_and_the_workflow_does_not() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let pay = agent_step("pay", &[call("refund", "A", 48), finish("got {{inputs.extensions}}")]);
@@ -146,7 +146,7 @@ async fn the_tool_gets_the_receipt_and_the_workflow_does_not() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_killed_workflow_pays_once_whether_it_resumes_or_starts_over() {
     let (fixture, _bank) = shop(SHORT_LEASE_S, Route::Stdio).await;
     // The journal keeps the structured content as a line of the text.
@@ -174,7 +174,7 @@ async fn a_killed_workflow_pays_once_whether_it_resumes_or_starts_over() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn after_a_kill_during_a_payment_a_person_says_whether_it_happened() {
     let (fixture, _bank) = shop(SHORT_LEASE_S, Route::Stdio).await;
     let run = start(&fixture, &[call("refund", "A", 48), finish("{{steps.s1.output}}")], RULES).await;
@@ -188,7 +188,7 @@ async fn after_a_kill_during_a_payment_a_person_says_whether_it_happened() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn no_retry_has_a_second_effect() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let (options, pay) = (agentd(CONFIG), call("refund", "A", 48));
@@ -233,7 +233,7 @@ async fn no_retry_has_a_second_effect() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_workflow_proposes_and_a_later_one_gets_the_results() {
     let (fixture, _bank) = shop(SHORT_LEASE_S, Route::Stdio).await;
     let proposes =
@@ -255,7 +255,7 @@ async fn a_workflow_proposes_and_a_later_one_gets_the_results() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn with_rules_a_workflow_reaches_no_service_of_its_own_configuration() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let url = service(&fixture).await;
@@ -290,7 +290,7 @@ async fn with_rules_a_workflow_reaches_no_service_of_its_own_configuration() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_workflow_does_not_go_on_after_a_call_that_was_not_made_or_has_no_outcome() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Http).await;
     let url = service(&fixture).await;
@@ -311,7 +311,7 @@ async fn a_workflow_does_not_go_on_after_a_call_that_was_not_made_or_has_no_outc
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_step_waits_for_its_tool_server() {
     let (fixture, mut bank) = shop(LONG_LEASE_S, Route::Http).await;
     let _worker = fixture.worker(&agentd(CONFIG));
@@ -329,7 +329,7 @@ async fn a_step_waits_for_its_tool_server() {
 
 /// agentd asks models from further processes, which need the secret too.
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn a_model_in_a_workflow_gets_the_tools_of_its_step() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let chat = Chat::start((404, json!("")), |request| {
@@ -353,7 +353,7 @@ async fn a_model_in_a_workflow_gets_the_tools_of_its_step() {
 }
 
 #[tokio::test]
-#[ignore = "needs agentd: make worker-agentd-proof"]
+#[ignore = "needs agentd: make check NAME=worker-agentd"]
 async fn the_endpoint_needs_the_secret_and_ends_with_its_step() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let run = start(&fixture, &[pause(), finish("slept")], RULES).await;

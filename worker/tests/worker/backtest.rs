@@ -307,7 +307,7 @@ async fn it_continues_after_its_budget_and_a_broken_model() {
 }
 
 #[tokio::test]
-#[ignore = "needs llama.cpp: make worker-model-proof"]
+#[ignore = "needs llama.cpp: make check NAME=worker-model"]
 async fn a_real_model_does_a_backtest() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let output = json!({ "mood": { "type": "string", "one_of": ["happy", "angry"] } });
@@ -331,7 +331,7 @@ async fn a_real_model_does_a_backtest() {
 
 /// The time includes the export, the report, and the stand-in for the model.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "a benchmark: make bench-backtest"]
+#[ignore = "a benchmark: make bench NAME=backtest"]
 async fn speed_and_memory() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let chat = past_runs(&fixture, 1000).await;

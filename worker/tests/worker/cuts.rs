@@ -221,7 +221,7 @@ async fn a_model_pays_once_over_http() {
 }
 
 #[tokio::test]
-#[ignore = "takes minutes: make cuts-proof"]
+#[ignore = "takes minutes: make check NAME=interrupted-payments"]
 async fn the_whole_matrix_with_our_bank() {
     for route in [Route::Script, Route::Stdio, Route::Http] {
         cut_everywhere(route, SEQUELS.len()).await;
@@ -229,13 +229,13 @@ async fn the_whole_matrix_with_our_bank() {
 }
 
 #[tokio::test]
-#[ignore = "needs the TypeScript SDK: make cuts-proof"]
+#[ignore = "needs the TypeScript SDK: make check NAME=interrupted-payments"]
 async fn the_whole_matrix_with_the_official_sdk() {
     cut_everywhere(Route::Sdk, SEQUELS.len()).await;
 }
 
 #[tokio::test]
-#[ignore = "needs FastMCP: make cuts-proof"]
+#[ignore = "needs FastMCP: make check NAME=interrupted-payments"]
 async fn the_whole_matrix_behind_a_proxy() {
     cut_everywhere(Route::SdkBehindProxy, SEQUELS.len()).await;
 }

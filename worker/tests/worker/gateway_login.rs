@@ -1,4 +1,4 @@
-//! Sign-in: of a gateway at a tool server, and of an agent at a gateway. `make gateway-login-proof` uses a real provider.
+//! Sign-in: of a gateway at a tool server, and of an agent at a gateway. `make check NAME=gateway-login` uses a real provider.
 
 use std::collections::HashMap;
 use std::os::unix::fs::PermissionsExt as _;

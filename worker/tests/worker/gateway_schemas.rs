@@ -1,4 +1,4 @@
-//! The schemas that a gateway lists. `make frameworks-proof` gives them to real frameworks.
+//! The schemas that a gateway lists. `make check NAME=frameworks` gives them to real frameworks.
 
 #[path = "../../src/gateway/portable.rs"]
 mod portable;

@@ -30,7 +30,7 @@ async fn pays_once(fixture: &Fixture) {
 }
 
 #[tokio::test]
-#[ignore = "needs the last release: make upgrade-proof"]
+#[ignore = "needs the last release: make check NAME=upgrade"]
 async fn its_worker_pays_once() {
     let mut fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture.worker_binary = release();
@@ -38,7 +38,7 @@ async fn its_worker_pays_once() {
 }
 
 #[tokio::test]
-#[ignore = "needs the last release: make upgrade-proof"]
+#[ignore = "needs the last release: make check NAME=upgrade"]
 async fn a_worker_uses_its_server_before_and_after_the_upgrade() {
     let mut fixture = Fixture::with_server(&release(), 3, LONG_LEASE_S).await;
     pays_once(&fixture).await;

@@ -30,7 +30,7 @@ esac
 echo "{\"output\": {\"text\": \"$id\"}, \"summary\": \"Done.\"}""#;
 
 #[tokio::test]
-#[ignore = "takes minutes: make worker-faults"]
+#[ignore = "takes minutes: make check NAME=worker-faults"]
 async fn each_step_is_accepted_once_despite_faults() {
     let mut fixture = Fixture::new(3, LEASE_S).await;
     fixture.script(SCRIPT);
@@ -100,7 +100,7 @@ async fn each_step_is_accepted_once_despite_faults() {
 
 /// With one slot, the time between the starts of two scripts includes everything: the list, the calls, and the shell.
 #[tokio::test]
-#[ignore = "a benchmark: make bench-worker"]
+#[ignore = "a benchmark: make bench NAME=worker"]
 async fn overhead_and_idle_memory() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture.write("script", &format!("echo ${{EPOCHREALTIME/[.,]/}} >>starts; {DONE}"));

@@ -184,7 +184,7 @@ async fn a_step_is_never_dropped_from_a_small_context_unnoticed() {
 }
 
 #[tokio::test]
-#[ignore = "needs llama.cpp: make worker-model-proof"]
+#[ignore = "needs llama.cpp: make check NAME=worker-model"]
 async fn a_real_model_completes_a_step() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let output = json!({ "mood": { "type": "string", "one_of": ["happy", "angry"] } });

@@ -157,7 +157,7 @@ async fn a_stopped_worker_hands_its_step_over_and_that_is_no_crash() {
 }
 
 #[tokio::test]
-#[ignore = "takes minutes: make worker-outages"]
+#[ignore = "takes minutes: make check NAME=worker-outages"]
 async fn full_size() {
     let longest = hand_over(10).await;
     let run = |outage| survive(outage, 200, Duration::from_mins(2));

@@ -342,14 +342,14 @@ async fn no_payment_is_unapproved_or_made_twice_under_faults() {
 }
 
 #[tokio::test]
-#[ignore = "takes minutes: make bound-refund-proof"]
+#[ignore = "takes minutes: make check NAME=bound-refunds"]
 async fn a_thousand_refunds() {
     prove(1000, 40).await;
 }
 
 /// Without limits, the journal accepts each call.
 #[tokio::test]
-#[ignore = "belongs to make bound-refund-proof"]
+#[ignore = "belongs to make check NAME=bound-refunds"]
 async fn a_thousand_refunds_can_fail() {
     let mut fixture = shop(3, 5, "0.3").await;
     bind(&fixture, "");
@@ -360,7 +360,7 @@ async fn a_thousand_refunds_can_fail() {
 }
 
 #[tokio::test]
-#[ignore = "takes minutes: make tool-outage-proof"]
+#[ignore = "takes minutes: make check NAME=tool-outage"]
 async fn two_hundred_payments_wait_for_their_tool_server() {
     const RUNS: usize = 200;
     const SLOTS: usize = 4;
@@ -408,7 +408,7 @@ async fn two_hundred_payments_wait_for_their_tool_server() {
 
 /// One step alternates turns of 50 reads and of 50 checked writes, which the same shop answers.
 #[tokio::test]
-#[ignore = "a benchmark: make bench-journal"]
+#[ignore = "a benchmark: make bench NAME=journal"]
 async fn overhead_of_the_journal() {
     const CALLS: usize = 50;
     const TURNS: usize = 18;

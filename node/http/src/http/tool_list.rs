@@ -1,6 +1,6 @@
 //! The answer to `tools/list`, in a form that agent frameworks can pass on to their models.
 //!
-//! Frameworks rewrite the schemas, and each has its limits. `make frameworks-proof` tries the real ones. The server validates
+//! Frameworks rewrite the schemas, and each has its limits. `make check NAME=frameworks` tries the real ones. The server validates
 //! calls with the original schemas, so it still refuses unknown arguments.
 
 use std::sync::Arc;

@@ -297,7 +297,7 @@ async fn the_script_answers_as_the_summary_says() {
 
 /// The model of `tests/system/services/openai-proof` answers `yes` or `no` to everything, and prefers `yes`.
 #[tokio::test]
-#[ignore = "make openai-proof starts the server"]
+#[ignore = "make check NAME=openai-evaluator starts the server"]
 async fn a_real_server_answers_with_log_probabilities() {
     let url = std::env::var("QUORATE_OPENAI_URL").unwrap();
     let openai = OpenAi::new(client(Duration::from_secs(10)).unwrap(), &url, "tiny".to_owned(), None);

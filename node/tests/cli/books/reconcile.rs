@@ -150,7 +150,7 @@ fn the_calls_that_are_payments_must_be_clear() {
 }
 
 #[test]
-#[ignore = "a benchmark: make bench-reconcile"]
+#[ignore = "a benchmark: make bench NAME=reconcile"]
 fn a_million_lines() {
     let count: u32 = std::env::var("CALLS").map_or(1_000_000, |text| text.parse().unwrap());
     let (day, cents) = (|number: u32| 1 + number % 25, |number: u32| 100 + number % 249_989);

@@ -18,7 +18,7 @@ const AZURITE_VARIABLES: &[&str] = &[
     "AZURE_STORAGE_ACCOUNT_KEY",
 ];
 
-/// A new prefix in the store of `make backup-proof` or `make azure-proof`, or else `backup` in the folder.
+/// A new prefix in the store of `make check NAME=backup-s3` or `make check NAME=backup-azure`, or else `backup` in the folder.
 ///
 /// Panics unless the environment has exactly a loopback endpoint and static credentials. With fewer or other variables, a client
 /// could ask a metadata service or a real cloud.

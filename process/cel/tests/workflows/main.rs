@@ -1,4 +1,4 @@
-//! Workflow documents, alone and in a process. `make workflow-proof` compares many more with real agentd.
+//! Workflow documents, alone and in a process. `make check NAME=workflow-validator` compares many more with real agentd.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod documents;

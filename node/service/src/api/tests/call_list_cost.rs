@@ -160,7 +160,7 @@ fn on_disk(folder: &Folder, rows: &MemoryStore, calls: usize) -> OnDisk {
 }
 
 #[test]
-#[ignore = "a benchmark: make bench-calls"]
+#[ignore = "a benchmark: make bench NAME=calls"]
 fn bench_first_page_of_calls() {
     const ROUNDS: usize = 101;
     let rows = one_run();

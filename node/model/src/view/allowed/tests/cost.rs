@@ -59,7 +59,7 @@ fn all_diffs_of_a_view_share_one_bound() {
 }
 
 #[test]
-#[ignore = "a benchmark: make bench-views"]
+#[ignore = "a benchmark: make bench NAME=views"]
 fn bench_views() {
     for (name, actions) in cases() {
         let measure = |_| {
