@@ -4,6 +4,7 @@
 pub mod drafts;
 pub mod engine;
 pub mod issuer;
+pub mod reference_data;
 pub mod results;
 pub mod samples;
 pub mod shard;

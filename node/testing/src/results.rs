@@ -7,6 +7,10 @@ use std::sync::OnceLock;
 use agentprocess::json::Value;
 use jsonschema::{Registry, Validator};
 
+use crate::reference_data::{self, repository};
+
+const UPSTREAM_SCHEMAS: &str = "upstream/schemas/core-2";
+
 /// By the name of the tool. Each validator comes with a description of its schema.
 type Validators = BTreeMap<String, Vec<(&'static str, Validator)>>;
 
@@ -22,27 +26,14 @@ pub fn check_result(tool: &str, data: &Value) -> Result<(), String> {
     if errors.is_empty() { Ok(()) } else { Err(format!("{tool}: {}\n{data}", errors.join("; "))) }
 }
 
-fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|folder| folder.join("Cargo.lock").exists()).unwrap()
-}
-
 /// The folder of our schemas.
 pub fn ours() -> PathBuf {
     repository().join("schemas")
 }
 
-fn upstream_folder() -> PathBuf {
-    repository().join("../shared/upstream/schemas/core-2")
-}
-
 /// The folder of the protocol's schemas. If it does not exist, the calling test counts as skipped.
 pub fn upstream() -> Option<PathBuf> {
-    let folder = upstream_folder();
-    if folder.is_dir() {
-        return Some(folder);
-    }
-    eprintln!("skipped: comparison with the protocol's schemas, {} does not exist", folder.display());
-    None
+    reference_data::find_or_skip(UPSTREAM_SCHEMAS)
 }
 
 pub fn read(file: &Path) -> serde_json::Value {
@@ -70,8 +61,7 @@ fn load() -> Validators {
         if let Some(tool) = name.strip_suffix(".result.json") {
             let mut all = vec![("our schema", validator(&read(&file)))];
             // No skip without the protocol's schemas: the test still checks its scenario, and our schema.
-            let folder = upstream_folder();
-            if folder.is_dir() {
+            if let Some(folder) = reference_data::find(UPSTREAM_SCHEMAS) {
                 let theirs = read(&folder.join("tools").join(&name));
                 all.push(("the protocol's schema", jsonschema::validator_for(&theirs).unwrap()));
             }

@@ -1,10 +1,10 @@
-//! Publishes the fixtures of the specification, and runs each to its end. Skipped if the specification is not beside
-//! the project.
+//! Publishes the fixtures of the specification, and runs each to its end. Skipped without the reference data.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use agentprocess::Document;
+use quorate_testing::reference_data;
 
 use crate::json::text;
 use crate::player::{Player, RouteChoice};
@@ -12,11 +12,8 @@ use crate::server::TestServer;
 
 /// Name, path and text of each fixture. Empty if the specification is missing.
 fn fixtures() -> Vec<(String, PathBuf, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/upstream/conformance/fixtures");
-    let Ok(entries) = std::fs::read_dir(&folder) else {
-        eprintln!("skipped: {} does not exist", folder.display());
-        return Vec::new();
-    };
+    let Some(folder) = reference_data::find_or_skip("upstream/conformance/fixtures") else { return Vec::new() };
+    let entries = std::fs::read_dir(folder).unwrap();
     let mut all: Vec<_> = entries
         .map(|entry| {
             let entry = entry.unwrap();

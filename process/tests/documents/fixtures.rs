@@ -5,14 +5,13 @@ use std::path::Path;
 
 use agentprocess::Document;
 
+use crate::reference_data;
+
 #[test]
 fn specification_fixtures_are_valid() {
     // D/V-34
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/upstream/conformance/fixtures");
-    let Ok(entries) = std::fs::read_dir(&folder) else {
-        println!("skipped: no fixtures at {}", folder.display());
-        return;
-    };
+    let Some(folder) = reference_data::find_or_skip("upstream/conformance/fixtures") else { return };
+    let entries = std::fs::read_dir(folder).unwrap();
     let mut count = 0;
     for entry in entries {
         let path = entry.unwrap().path();

@@ -10,6 +10,8 @@ mod hash;
 mod json;
 mod parallel;
 mod performance;
+#[path = "../../../node/testing/src/reference_data.rs"]
+mod reference_data;
 mod released_names;
 mod robustness;
 mod saved;

@@ -11,10 +11,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import bank
-from bed import ROOT, Bed, Json, wait_for
+from bed import Bed, Json, wait_for
 from gateway import Agent, Gateway, approve, prepare, token_of
+from reference_data import find_or_skip
 
-TASKS = ROOT.parent / "shared/actions/retail.jsonl"
 PROCESS = """
 inputs: {}
 steps:
@@ -110,10 +110,9 @@ def prove(bed: Bed, tasks: list[Task]) -> None:
 
 
 def main() -> None:
-    if not TASKS.exists():
-        print("skipped: the retail tasks are not in ../shared/actions")
+    if not (file := find_or_skip("actions/retail.jsonl")):
         return
-    tasks = [json.loads(line)["calls"] for line in TASKS.read_text().splitlines()]
+    tasks = [json.loads(line)["calls"] for line in file.read_text().splitlines()]
     assert (len(tasks), sum(map(len, tasks))) == (104, 176)
     with bank.with_cluster(Path(sys.argv[1]).resolve(), tools_of(tasks), nodes=1, lease_s=300) as bed:
         prove(bed, tasks)

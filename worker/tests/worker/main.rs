@@ -40,6 +40,8 @@ mod outage;
 mod outcomes;
 mod pauses;
 mod providers;
+#[path = "../../../node/testing/src/reference_data.rs"]
+mod reference_data;
 mod refunds;
 mod relay;
 mod results;

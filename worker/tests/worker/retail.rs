@@ -8,9 +8,8 @@ use crate::actions::{STEPS, all_at_once, finishes, publish};
 use crate::bank::{Bank, Route};
 use crate::chat::{Chat, Request, Response, answers, calls};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains};
+use crate::reference_data;
 use crate::refunds::{CONFIG, ledger};
-
-const TASKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/actions/retail.jsonl");
 
 /// Each tool has the arguments that any task gives it.
 fn tools(tasks: &[Vec<Value>]) -> BTreeMap<&str, Value> {
@@ -55,10 +54,8 @@ fn model(tasks: &[Vec<Value>], request: &Request) -> Response {
 
 #[tokio::test]
 async fn the_tool_gets_exactly_the_approved_calls_of_each_retail_task() {
-    let Ok(text) = std::fs::read_to_string(TASKS) else {
-        println!("skipped: the retail tasks are not in ../shared/actions");
-        return;
-    };
+    let Some(file) = reference_data::find_or_skip("actions/retail.jsonl") else { return };
+    let text = std::fs::read_to_string(file).unwrap();
     let calls_of = |line| serde_json::from_value(serde_json::from_str::<Value>(line).unwrap()["calls"].take()).unwrap();
     let tasks: Vec<Vec<Value>> = text.lines().map(calls_of).collect();
     assert_eq!((tasks.len(), tasks.concat().len()), (104, 176));

@@ -15,9 +15,8 @@ fn wide(steps: usize) -> String {
 
 #[test]
 fn verdicts_agree_with_the_recorded_ones_of_agentd() {
-    let Ok(files) = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/agentd/cases")) else {
-        return println!("skipped: agentd's recorded verdicts are not beside the repository");
-    };
+    let Some(folder) = crate::reference_data::find_or_skip("agentd/cases") else { return };
+    let files = std::fs::read_dir(folder).unwrap();
     let mut count = 0;
     for file in files {
         let case = json::parse(&std::fs::read(file.unwrap().path()).unwrap(), 100).unwrap();

@@ -3,6 +3,8 @@
 
 mod documents;
 mod profile;
+#[path = "../../../../node/testing/src/reference_data.rs"]
+mod reference_data;
 
 use agentprocess::Issue;
 

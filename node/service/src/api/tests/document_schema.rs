@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use agentprocess::Document;
 use jsonschema::ValidationError;
 use jsonschema::error::ValidationErrorKind;
+use quorate_testing::reference_data;
 use quorate_testing::results::{ours, read, upstream, validator};
 use serde_json::{Value, json};
 
 /// The parsed frontmatter of all processes in this repository, and of the protocol's if they are available.
 fn frontmatters() -> Vec<Value> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let folders = ["examples", "tests/scenarios/processes", "../shared/upstream/conformance/fixtures"];
-    let entries = folders.iter().filter_map(|folder| std::fs::read_dir(root.join(folder)).ok()).flatten();
+    let own = ["examples", "tests/scenarios/processes"].map(|folder| reference_data::repository().join(folder));
+    let folders = own.into_iter().chain(reference_data::find("upstream/conformance/fixtures"));
+    let entries = folders.flat_map(|folder| std::fs::read_dir(folder).unwrap());
     let file = |path: PathBuf| if path.is_dir() { path.join("PROCESS.md") } else { path };
     let mut files: Vec<PathBuf> = entries.map(|entry| file(entry.unwrap().path())).collect();
     files.sort();
