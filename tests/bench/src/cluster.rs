@@ -71,7 +71,7 @@ pub(super) async fn measure(options: &Options, data: &Path, figures: &mut Figure
         }
         cluster.start().await?;
         cluster.cli.publish(&cluster.nodes[0].admin_url, &AGENTS_ONLY)?;
-        super::scale::settle(&cluster).await?;
+        super::settling::settle(&cluster).await?;
         let agents = cluster.cli.agents(&http(CLIENTS[1])?, &cluster.mcp_urls(), CLIENTS[1])?;
         clusters.push((name, cluster, agents));
     }

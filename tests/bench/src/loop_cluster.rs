@@ -36,7 +36,7 @@ impl LoopCluster {
         cluster.start().await?;
         cluster.cli.publish(&cluster.nodes[0].admin_url, &THREE_STEPS)?;
         if size > 1 {
-            super::scale::settle(&cluster).await?;
+            super::settling::settle(&cluster).await?;
         }
         let http = http(IDLE_CONNECTIONS_MAX)?;
         let agent = Client::new(http.clone(), cluster.mcp_urls(), 0, cluster.cli.agent_token("load")?);

@@ -23,6 +23,7 @@ mod restate;
 mod scale;
 mod schedules;
 mod series;
+mod settling;
 mod single_node;
 mod steady;
 mod train;

@@ -12,19 +12,16 @@ use quorate_load::quorate_cluster::QuorateCluster;
 use quorate_load::stats::median;
 use quorate_load::test_process::AGENTS_ONLY;
 use quorate_load::testbed::Testbed;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Figures;
 use super::agent_loop::{STEPS, Source, THREE_STEPS, work};
 use super::phase::{Pace, Phase};
+use super::settling::settle;
 use super::steady::FixedRate;
 
 const CLIENTS_FOR_THREE_NODES: usize = 64;
 const WARM_UP: Duration = Duration::from_secs(1);
-/// How long a cluster may take to add its shards, and to spread replicas and leaders.
-const SETTLE_TIMEOUT: Duration = Duration::from_mins(5);
-/// A cluster has settled when its plan and its leaders have not changed for this long.
-const SETTLED: Duration = Duration::from_secs(3);
 
 #[derive(clap::Args)]
 pub(super) struct Options {
@@ -207,25 +204,4 @@ async fn stop(cluster: &mut QuorateCluster) -> Result<(), Error> {
         node.process.kill().await?;
     }
     Ok(())
-}
-
-/// Waits until nothing moves any more. Returns the number of shards.
-pub(super) async fn settle(cluster: &QuorateCluster) -> Result<usize, Error> {
-    let (start, mut changed, mut last) = (Instant::now(), Instant::now(), Vec::new());
-    loop {
-        let (plan, status) = (cluster.plan(0).await?, cluster.status(0).await?);
-        let groups = status["groups"].as_array().ok_or("the cluster status lacks `groups`")?;
-        let leaders: Vec<Value> = groups.iter().map(|group| group["leader"].clone()).collect();
-        let moves = plan["next"]["kind"] != "nothing" || !status["requestIdMove"].is_null();
-        if moves || leaders.contains(&Value::Null) || leaders != last {
-            (changed, last) = (Instant::now(), leaders);
-        }
-        if changed.elapsed() >= SETTLED {
-            return Ok(groups.len() - 1);
-        }
-        if start.elapsed() >= SETTLE_TIMEOUT {
-            return Err(format!("the cluster has not settled within {SETTLE_TIMEOUT:?}: {}", plan["next"]).into());
-        }
-        tokio::time::sleep(SETTLED / 10).await;
-    }
 }
