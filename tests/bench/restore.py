@@ -18,7 +18,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from testbed import Cluster, Node, request
+from support.client import request
+from support.launcher import Cluster, Node
 
 FILE_MIB = 8
 KEY = {"BACKUP_KEY": "a key for the benchmark, with 32 characters"}

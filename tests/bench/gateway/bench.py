@@ -20,9 +20,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from gateway_bed import HOLDING_PROCESS, Bed, Endpoint, Json, start_bed
-from mcp_client import Client
 from peers import ContextForge, start_fastmcp
+from support.client import Json
+from support.ledger import HOLDING_PROCESS, Endpoint, LedgerBed, start_bed
+from support.mcp_client import Client
 
 READ, WRITE = "get_order", "add_note"
 PROCESS = "steps: [{ id: work, agent: Add notes., next: end }, { id: end, finish: done }]"
@@ -53,7 +54,7 @@ class Series:
     # The milliseconds of each call, by round.
     rounds: list[list[float]] = field(default_factory=list)
 
-    def measure(self, bed: Bed, calls: int) -> list[float]:
+    def measure(self, bed: LedgerBed, calls: int) -> list[float]:
         """Makes the calls one after another, and checks that each has reached the tool server once."""
         entries_before = len(bed.entries())
         with contextlib.closing(Client(self.endpoint, self.token)) as client:
@@ -95,7 +96,7 @@ class Series:
         return {name: round(value, 2) for name, value in figures.items()}
 
 
-def measure_times(bed: Bed, gateway: Endpoint, rounds: int, calls: int) -> dict[str, dict[str, float]]:
+def measure_times(bed: LedgerBed, gateway: Endpoint, rounds: int, calls: int) -> dict[str, dict[str, float]]:
     fastmcp = start_fastmcp(bed)
     forge = ContextForge(bed)
     agent = bed.cluster.agent
@@ -127,7 +128,7 @@ def read_mib(pid: int, file: str, name: str) -> float:
     return round(int(found[1]) / 1024, 1)
 
 
-def measure_memory(bed: Bed, gateway: Endpoint, agents: int) -> dict[str, float]:
+def measure_memory(bed: LedgerBed, gateway: Endpoint, agents: int) -> dict[str, float]:
     failures: list[str] = []
 
     def connect(token: str) -> Client:
@@ -145,7 +146,7 @@ def measure_memory(bed: Bed, gateway: Endpoint, agents: int) -> dict[str, float]
     print(f"connecting {agents} agents", file=sys.stderr)
     pid = gateway.process.pid
     with ThreadPoolExecutor(CONNECTING_THREADS) as threads:
-        tokens = list(threads.map(lambda number: bed.token("--agent", f"agent-{number}"), range(agents)))
+        tokens = list(threads.map(lambda number: bed.cluster.token("--agent", f"agent-{number}"), range(agents)))
         before = read_mib(pid, "status", "VmRSS")
         clients = list(threads.map(connect, tokens))
     assert len(os.listdir(f"/proc/{pid}/fd")) > agents, "connections were closed as idle; use a quiet machine"
@@ -162,10 +163,10 @@ def measure_memory(bed: Bed, gateway: Endpoint, agents: int) -> dict[str, float]
     return figures
 
 
-def measure_readers(bed: Bed, gateway: Endpoint) -> dict[str, float]:
+def measure_readers(bed: LedgerBed, gateway: Endpoint) -> dict[str, float]:
     """All agents read at the same moment, first from a fast tool and then from a slow one. None tries again."""
     print(f"{READERS} agents read at once", file=sys.stderr)
-    tokens = [bed.token("--agent", f"reader-{number}") for number in range(READERS)]
+    tokens = [bed.cluster.token("--agent", f"reader-{number}") for number in range(READERS)]
     clients = [Client(gateway, token) for token in tokens]
     together = threading.Barrier(READERS)
     refusals: list[str] = []

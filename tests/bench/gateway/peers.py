@@ -11,8 +11,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from gateway_bed import ROOT, Bed, Endpoint, Json, free_port, request, wait_for
 from install import CACHE, install_python
+from support.client import Json, request
+from support.launcher import ROOT, free_port, wait_for
+from support.ledger import Endpoint, LedgerBed
 
 # From the "Gateway Tuning Guide" in the manual of ContextForge.
 TUNING = {
@@ -63,7 +65,7 @@ SECRETS = [
 ]
 
 
-def start_fastmcp(bed: Bed) -> Endpoint:
+def start_fastmcp(bed: LedgerBed) -> Endpoint:
     """It has no credential of its own, and passes on that of its client."""
     bank = ROOT / "worker/tests/bank"
     (bed.folder / "bank-url").write_text(bed.ledger.url)
@@ -77,7 +79,7 @@ def wait_for_port(name: str, port: int) -> None:
     wait_for(name, lambda: socket.create_connection(("127.0.0.1", port))).close()
 
 
-def start_redis(bed: Bed) -> str:
+def start_redis(bed: LedgerBed) -> str:
     prefix = CACHE / "redis"
     program = shutil.which("redis-server") or prefix / "bin/redis-server"
     if not os.path.exists(program):
@@ -91,7 +93,7 @@ def start_redis(bed: Bed) -> str:
     return f"redis://127.0.0.1:{port}/0"
 
 
-def start_postgres(bed: Bed) -> str:
+def start_postgres(bed: LedgerBed) -> str:
     # Debian keeps these programs out of PATH.
     initdb = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
     if not initdb:
@@ -116,7 +118,7 @@ def start_postgres(bed: Bed) -> str:
 class ContextForge:
     """Has a virtual server with the ledger's tools, at two instances that share their database."""
 
-    def __init__(self, bed: Bed) -> None:
+    def __init__(self, bed: LedgerBed) -> None:
         self.bed = bed
         self.python = install_python(Path(__file__).with_name("requirements-contextforge.txt"))
         self.settings = TUNING | {name: f"Aa1!{secrets.token_urlsafe(48)}" for name in SECRETS}

@@ -17,8 +17,10 @@ from enum import Enum, auto
 from http import HTTPStatus
 
 import pages
-from bed import Bed, Browser, Json
 from payments import Payment, Run, from_page
+from support.bed import Bed
+from support.client import Json
+from support.sign_in import Browser
 
 STEP = "list_refunds"
 AMOUNTS = [480, 120, 60, 48]

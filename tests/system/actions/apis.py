@@ -9,7 +9,8 @@ import urllib.parse
 import uuid
 from pathlib import Path
 
-from bed import Json, listen
+from support.client import Json
+from support.stand_ins import listen
 
 # The status with which each API refuses a request.
 REFUSALS = {

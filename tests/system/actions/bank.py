@@ -10,7 +10,9 @@ from contextlib import contextmanager
 from decimal import Decimal
 from pathlib import Path
 
-from bed import ROOT, Bed, Json, wait_for
+from support.bed import Bed, print_logs
+from support.client import Json
+from support.launcher import ROOT, wait_for
 
 
 @contextmanager
@@ -36,8 +38,7 @@ def with_cluster(
                 bed.cluster.wait_until_ready()
                 yield bed
         except Exception:
-            for log in folder.glob("*.log"):
-                print(f"The end of {log.name}:\n{log.read_text()[-4000:]}", file=sys.stderr)
+            print_logs(folder)
             raise
         finally:
             bank.kill()

@@ -17,7 +17,10 @@ from pathlib import Path
 import pages
 import stripe_gateway
 from apis import Apis
-from bed import Bed, Call, Json, wait_for
+from support.bed import Bed
+from support.client import Json
+from support.launcher import wait_for
+from support.stand_ins import Call
 
 SERVERS = {
     "stripe": (["node_modules/@stripe/mcp/dist/index.js", "--tools=all"], {"STRIPE_SECRET_KEY": "sk_test_made_up"}),
@@ -278,7 +281,7 @@ def main() -> int:
                 except (AssertionError, OSError, LookupError, ValueError):
                     failed += 1
                     print(f"FAILED  {job.__name__}\n{traceback.format_exc()}{log.read_text()[-2000:]}", flush=True)
-                for worker in bed.workers:
+                for worker in bed.processes:
                     worker.terminate()
                     worker.wait(60)
     print(f"{len(chosen) - failed} passed, {failed} failed")

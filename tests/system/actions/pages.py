@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from html.parser import HTMLParser
 
-from bed import Browser
+from support.sign_in import Browser
 
 # The tool, and the visible value of each argument by its JSON pointer.
 Shown = tuple[str, dict[str, str]]

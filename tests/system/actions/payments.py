@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 
 import pages
-from bed import Json
+from support.client import Json
 
 THRESHOLD = 100
 

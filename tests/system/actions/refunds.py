@@ -23,8 +23,11 @@ from pathlib import Path
 import amended_refunds
 import bank
 import pages
-from bed import Bed, Call, Json, wait_for
 from payments import THRESHOLD, Payment, Run, from_page
+from support.bed import Bed
+from support.client import Json
+from support.launcher import wait_for
+from support.stand_ins import Call
 
 BATCH = 40
 ROUND_LIMIT_S = 600
@@ -252,7 +255,7 @@ class WorkerProof(Proof):
 
     def strike(self, fault: str) -> None:
         bed, now = self.bed, time.monotonic()
-        workers = [worker for worker in bed.workers if worker.poll() is None]
+        workers = [worker for worker in bed.processes if worker.poll() is None]
         self.counts[fault] += 1
         if fault == "kills of all workers":
             for worker in workers:
@@ -310,7 +313,7 @@ def prove(bed: Bed, count: int) -> int:
         proof.play_round(number, min(batch, count - first))
         print(f"{len(proof.runs)} runs", flush=True)
     # A worker can still be in a call of a cancelled run.
-    for worker in bed.workers:
+    for worker in bed.processes:
         worker.terminate()
         worker.wait(60)
     ledger = proof.ledger()

@@ -14,7 +14,10 @@ from functools import partial
 from pathlib import Path
 
 import bank
-from bed import Bed, Call, Json, wait_for
+from support.bed import Bed
+from support.client import Json
+from support.launcher import wait_for
+from support.stand_ins import Call
 from two_clusters import PROCESS, TOOLS, approve, port_of_store, restore, settle, use_store
 
 RUNS = 500

@@ -4,8 +4,10 @@ import json
 import os
 
 from apis import Apis
-from bed import Bed, Json, request, wait_for
 from gateway import Agent, Gateway, approve, prepare
+from support.bed import Bed
+from support.client import Json, request
+from support.launcher import wait_for
 
 ARGUMENT_KEY = "sk_test_made_up_for_an_argument"
 VARIABLE_KEY = "sk_test_made_up_for_a_variable"

@@ -24,8 +24,10 @@ from contextlib import suppress
 from pathlib import Path
 
 import bank
-from bed import Bed, Call, Json, request, wait_for
-from testbed import wait_for_text
+from support.bed import Bed
+from support.client import Json, request
+from support.launcher import wait_for, wait_for_text
+from support.stand_ins import Call
 
 PROCESS = """
 inputs: { order: string }

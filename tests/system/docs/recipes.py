@@ -9,20 +9,19 @@ Each YAML block of the page must be an excerpt of a file that its section links 
 import json
 import math
 import re
-import subprocess
 import sys
 import tempfile
 import textwrap
-import time
-import urllib.request
-import uuid
-from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-DOCS = Path(__file__).resolve().parents[3] / "docs"
-LIMIT_S = 60
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from support.client import call_tool, request_admin, with_request_id
+from support.launcher import ROOT, DevServer, wait_for
+
+DOCS = ROOT / "docs"
 AGENT, FIN, MIRA, OPS = "agent-1", "fin@example.com", "mira@example.com", "ops@example.com"
 
 
@@ -44,53 +43,10 @@ def expect_refusal(answer: Any, code: str, text: str = "") -> None:
     require(error.get("code") == code and text in json.dumps(error), f"expected {code} {text}, but got {answer}")
 
 
-def wait_for(what: str, find: Callable[[], Any]) -> Any:
-    deadline = time.monotonic() + LIMIT_S
-    while not (found := find()):
-        require(time.monotonic() < deadline, f"waited in vain for {what}")
-        time.sleep(0.05)
-    return found
-
-
-class Server:
-    def __init__(self, quorate: Path, folder: Path) -> None:
-        self.quorate = quorate
-        self.folder = folder
-        self.dev = json.loads((folder / ".quorate-dev/dev.json").read_text())
-        self.tokens: dict[str, str] = self.dev["tokens"]
-
-    def command(self, *arguments: str | Path) -> str:
-        result = subprocess.run(
-            [self.quorate, *arguments],
-            cwd=self.folder,
-            env={"HOME": str(self.folder)},
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=LIMIT_S,
-            check=False,
-        )
-        require(result.returncode == 0, f"{arguments} failed:\n{result.stdout}{result.stderr}")
-        return result.stdout
-
-    def post(self, url: str, caller: str, body: Any) -> Any:
-        headers = {
-            "Authorization": f"Bearer {self.tokens[caller]}",
-            "Accept": "application/json, text/event-stream",
-            "Content-Type": "application/json",
-            "Quorate-Profiles": "quorate-tools-1, quorate-actions-1",
-        }
-        without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        request = urllib.request.Request(url, json.dumps(body).encode(), headers)
-        with without_proxy.open(request, timeout=LIMIT_S) as response:
-            return json.load(response)
-
+class Server(DevServer):
     def attempt(self, caller: str, name: str, /, **arguments: Any) -> Any:
         """Calls a tool, and returns the envelope of its result or error."""
-        if not name.startswith(("get_", "list_")):
-            arguments["requestId"] = str(uuid.uuid4())
-        call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": name, "arguments": arguments}}
-        return self.post(self.dev["mcp"][0], caller, call)["result"]["structuredContent"]
+        return call_tool(self.port, self.tokens[caller], name, with_request_id(name, arguments))
 
     def call(self, caller: str, name: str, /, **arguments: Any) -> Any:
         answer = self.attempt(caller, name, **arguments)
@@ -101,7 +57,7 @@ class Server:
         self.command("process", "apply", DOCS / "recipes" / recipe)
 
     def advance(self, duration: str) -> datetime:
-        answer = self.post(f"{self.dev['admin'][0]}/admin/v1/test/clock", OPS, {"advance": duration})
+        answer = json.loads(request_admin(self.admin_port, "/test/clock", {"advance": duration}, self.tokens[OPS]))
         return datetime.fromisoformat(answer["now"])
 
     def start(self, process: str, caller: str = MIRA, **inputs: Any) -> str:
@@ -299,18 +255,12 @@ def check_excerpts() -> None:
 
 
 def play(quorate: Path, folder: Path) -> None:
-    command = [str(quorate), "dev", "--listen", "127.0.0.1:0", "--test-clock", "--log", "error"]
-    with subprocess.Popen(command, cwd=folder, env={}, stdout=subprocess.DEVNULL) as process:
-        try:
-            wait_for("the server", lambda: (folder / ".quorate-dev/dev.json").exists() or process.poll() is not None)
-            require(process.poll() is None, "the server did not start")
-            server = Server(quorate, folder)
-            for name, recipe in RECIPES.items():
-                print(f"docs: playing the recipe {name}", flush=True)
-                server.apply(name)
-                recipe(server)
-        finally:
-            process.kill()
+    server = Server(quorate, folder)
+    with server.running("--test-clock", "--log", "error"):
+        for name, recipe in RECIPES.items():
+            print(f"docs: playing the recipe {name}", flush=True)
+            server.apply(name)
+            recipe(server)
 
 
 def main() -> None:

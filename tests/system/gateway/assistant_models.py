@@ -6,7 +6,8 @@ from collections.abc import Generator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from bed import Call, Json
+from support.client import Json
+from support.stand_ins import Call
 
 # Yields calls of the gateway's tools, and gets the text that the assistant shows to its model.
 Script = Generator[Call, str, None]

@@ -17,9 +17,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from assistant_models import NAMESPACE, Script, ScriptedModel
-from bed import Bed, Call, Json
 from gateway import Gateway, approve, prepare, token_of
 from isolated import HERE, install_node, isolated_bed
+from support.bed import Bed
+from support.client import Json
+from support.stand_ins import Call
 from workday import AGENTS
 from workplace import Workplace, start_postgres
 

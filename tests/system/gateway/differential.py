@@ -14,9 +14,9 @@ from collections import Counter
 from contextlib import ExitStack, closing
 from pathlib import Path
 
-from bed import Bed
 from gateway import Answer
 from held_workday import HeldWorkday
+from support.bed import Bed
 from workday import FOLDER, Call, plan
 from workplace import Postgres, StdioClient, Workplace, start_postgres
 

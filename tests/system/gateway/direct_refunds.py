@@ -2,8 +2,9 @@
 
 from decimal import Decimal
 
-from bed import Bed, Json
 from payments import Payment, Run
+from support.bed import Bed
+from support.client import Json
 
 STEP = "send"
 # The accounts of these refunds start with it.

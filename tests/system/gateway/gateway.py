@@ -3,14 +3,14 @@
 import json
 import os
 import subprocess
-import uuid
 from collections.abc import Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 import pages
-from bed import Bed, Json, free_port, request, wait_for
+from support.bed import Bed
+from support.client import Json, request, with_request_id
+from support.launcher import free_port, wait_for
 
 HOLD = "agent-calls"
 
@@ -52,10 +52,7 @@ class Gateway:
         command = [str(self.bed.binary), "gateway", "--mcp-config=mcp.json", f"--hold={HOLD}"]
         command += [f"--server={servers}", "--token-file=gateway.key"]
         command += [f"--listen=127.0.0.1:{self.port}", f"--metrics-listen=127.0.0.1:{self.status_port}"]
-        environment = environment_of(self.bed)
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen(command, cwd=self.bed.folder, env=environment, stdout=log, stderr=log)
-        self.bed.workers.append(self.process)
+        self.process = self.bed.spawn(self.log.stem, command, environment_of(self.bed))
 
     def wait_until_ready(self) -> None:
         def is_ready() -> bool:
@@ -113,8 +110,7 @@ class Agent:
 
     def protocol(self, tool: str, arguments: Json) -> Any:
         """Calls a tool of the protocol. Returns `None` if another agent was faster, or if its work is refused."""
-        if not tool.startswith("get_"):
-            arguments = arguments | {"requestId": str(uuid.uuid4())}
+        arguments = with_request_id(tool, arguments)
 
         def send() -> Json | None:
             envelope: Json = self.call(tool, arguments).result["structuredContent"]
@@ -153,5 +149,4 @@ def approve(bed: Bed, run: str) -> list[pages.Shown]:
 
 
 def token_of(bed: Bed, agent: str) -> str:
-    command: list[str | Path] = [bed.binary, "token", "--data", bed.cluster.folder, "--agent", agent]
-    return subprocess.check_output(command, text=True, timeout=60).strip()
+    return bed.cluster.token("--agent", agent)

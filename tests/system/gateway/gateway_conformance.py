@@ -13,9 +13,11 @@ import sys
 from fnmatch import fnmatch
 from pathlib import Path
 
-from bed import ROOT, Bed, Json, free_port, request, wait_for
 from gateway import HOLD, Gateway, prepare, token_of
 from isolated import SUITE, find_node, install_node, isolated_bed, start_hosted
+from support.bed import Bed
+from support.client import Json, request
+from support.launcher import ROOT, free_port, wait_for
 
 SERVER = "s"
 # Each revision, with the number of scenarios that must pass both ways with our own server.
@@ -41,7 +43,7 @@ def start_server(bed: Bed, command: list[str]) -> int:
         return start_hosted(bed, "fixtures.mjs", ROOT / "node/http/src/http/tests/conformance/results.json")
     port = free_port()
     environment = {"PATH": os.environ["PATH"], "PORT": str(port)}
-    bed.workers.append(subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL))
+    bed.processes.append(subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL))
     wait_for("the server", lambda: request(port, "/"))
     return port
 

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from bed import wait_for
 from gateway import Gateway
 from refunds import FREEZE_S, LEASE_S, Proof
 from relay import relay
+from support.launcher import wait_for
 
 # Only a failing proof waits this long.
 CATCH_LIMIT_S = 180

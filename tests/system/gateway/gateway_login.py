@@ -13,9 +13,11 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from bed import Bed, Json, free_port, request, wait_for
 from gateway import Agent, Answer, Gateway, approve, environment_of, prepare, token_of
 from isolated import isolated_bed, start_hosted
+from support.bed import Bed
+from support.client import Json, request
+from support.launcher import free_port, wait_for
 
 COMMAND = "quorate gateway login shop"
 

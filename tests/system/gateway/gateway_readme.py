@@ -14,8 +14,8 @@ import time
 from pathlib import Path
 
 from assistant_models import NAMESPACE, Script, ScriptedModel
-from bed import ROOT, wait_for
 from isolated import HERE, demand_isolation, install_node
+from support.launcher import ROOT, wait_for
 
 TOKEN_DAYS_MIN = 29
 

@@ -20,7 +20,6 @@ import bank
 import direct_refunds
 import gateway_thaw
 import held_refunds
-from bed import Bed
 from direct_refunds import DirectRefunds
 from gateway import Gateway, prepare, token_of
 from gateway_faults import Faults
@@ -28,6 +27,7 @@ from held_refunds import HeldRefunds
 from impatient import ImpatientAgent, do_steps
 from payments import Run
 from refunds import BANK_DELAY_S, LEASE_S, TOOLS, Proof
+from support.bed import Bed
 
 # The start of the accounts of each kind of call.
 WAYS = {"an action": "DE", "a direct call": direct_refunds.PREFIX, "a held call": held_refunds.PREFIX}

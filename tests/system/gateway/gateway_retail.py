@@ -11,9 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import bank
-from bed import Bed, Json, wait_for
 from gateway import Agent, Gateway, approve, prepare, token_of
 from reference_data import find_or_skip
+from support.bed import Bed
+from support.client import Json
+from support.launcher import wait_for
 
 PROCESS = """
 inputs: {}

@@ -5,11 +5,12 @@ from pathlib import Path
 
 import bank
 import direct_refunds
-from bed import Bed, Json
 from direct_refunds import DirectRefunds
 from gateway import Agent, Gateway, prepare
 from gateway_faults import Faults
 from refunds import FREEZE_S, TOOLS, Proof
+from support.bed import Bed
+from support.client import Json
 
 # The server's default.
 LEASE_S = 600

@@ -8,10 +8,10 @@ from decimal import Decimal
 
 import bank
 import pages
-from bed import Json
 from gateway import HOLD, Agent, Answer
 from payments import THRESHOLD, Payment, Run, from_page
 from refunds import Proof
+from support.client import Json
 
 RULE = f"{{ approval_if: {{ /amount: {{ above: {THRESHOLD} }} }}, show: {{ /amount: {{ currency: EUR }} }} }}"
 # The accounts of held calls start with it.

@@ -5,8 +5,10 @@ import random
 from collections import Counter
 
 import pages
-from bed import Bed, Json, wait_for
 from gateway import HOLD, Agent, Answer, Gateway, approve, prepare, token_of
+from support.bed import Bed
+from support.client import Json
+from support.launcher import wait_for
 from workday import AGENTS, Call
 from workplace import Workplace
 

@@ -7,9 +7,9 @@ from collections import Counter
 from contextlib import suppress
 
 import direct_refunds
-from bed import Json
 from gateway import Agent, Answer, Gateway
 from refunds import LEASE_S, model
+from support.client import Json
 
 # The short one ends before the bank answers.
 FIRST_TIMEOUTS_S = [0.1, 1, 1, 1]

@@ -1,7 +1,6 @@
 """For proofs with outside programs, which `run` starts in a network namespace with only loopback."""
 
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -9,11 +8,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from bed import ROOT, Bed, free_port, request, wait_for
-
-sys.path.insert(0, str(ROOT / "scripts"))
-
 from install import find_node, install_node, install_python
+from support.bed import Bed, print_logs
+from support.client import request
+from support.launcher import ROOT, free_port, wait_for
 
 HERE = Path(__file__).resolve().parent
 SUITE = ROOT / "tests/system/clients/conformance"
@@ -55,8 +53,7 @@ def isolated_bed(binary: Path) -> Iterator[Bed]:
                 bed.cluster.wait_until_ready()
                 yield bed
         except Exception:
-            for log in bed.folder.glob("*.log"):
-                print(f"The end of {log.name}:\n{log.read_text()[-2000:]}", file=sys.stderr)
+            print_logs(bed.folder)
             raise
 
 
@@ -65,9 +62,7 @@ def start_hosted(bed: Bed, script: str, *arguments: object) -> int:
     packages = install_node(HERE / "hosted", script)
     port = free_port()
     command = [find_node(packages), packages / script, str(port), *map(str, arguments)]
-    environment = {"PATH": os.environ["PATH"]}
-    with (bed.folder / f"{script}.log").open("a") as log:
-        bed.workers.append(subprocess.Popen(command, cwd=bed.folder, env=environment, stdout=log, stderr=log))
+    bed.spawn(script, command)
     wait_for(script, lambda: request(port, "/"))
     return port
 

@@ -8,7 +8,7 @@ import random
 from dataclasses import dataclass
 from pathlib import Path
 
-from bed import Json
+from support.client import Json
 
 AGENTS = ["ada", "bob"]
 FILES = ["a.env", "b.env"]

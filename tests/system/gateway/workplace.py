@@ -5,19 +5,16 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from bed import ROOT, Json, free_port, wait_for
-from workday import AGENTS, FILES
-
-sys.path.insert(0, str(ROOT / "scripts"))
-
 from install import install_node, install_python
+from support.client import Json
+from support.launcher import free_port, wait_for
+from workday import AGENTS, FILES
 
 SERVERS = Path(__file__).with_name("servers")
 # The same commits get the same hashes.

@@ -15,13 +15,16 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 import cluster_cases
 import gateway_cases
 import node_cases
 import store_cases
 from experiment import Case, Experiment, Onset
 from outside import Skipped
-from testbed import FOLDER, interrupted
+from prometheus import FOLDER
+from support.launcher import interrupted
 
 # The cases with several nodes take longest, so they start first.
 CASES = cluster_cases.cases.all + gateway_cases.cases.all + store_cases.cases.all + node_cases.cases.all

@@ -7,7 +7,8 @@ from typing import Any
 
 from experiment import Cases, Experiment, Onset
 from outside import flip_bit, use_tls
-from testbed import Cluster, Faults, request, wait_for, wait_for_text
+from support.client import request
+from support.launcher import Cluster, Faults, wait_for, wait_for_text
 
 cases = Cases()
 

@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from outside import HttpHandler, Service
-from testbed import FOLDER, Cluster, Prometheus, run_prometheus, wait_for
+from prometheus import FOLDER, Prometheus, run_prometheus
+from support.launcher import Cluster, wait_for
 
 SPEED_UP = 60
 FOR_S_MAX = 10

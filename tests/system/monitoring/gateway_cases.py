@@ -6,7 +6,8 @@ from http.server import BaseHTTPRequestHandler
 from typing import Any
 
 from experiment import Cases, Experiment, Onset
-from testbed import TIMEOUT_S, free_port, request, wait_for, wait_for_text
+from support.client import request
+from support.launcher import TIMEOUT_S, free_port, wait_for, wait_for_text
 
 cases = Cases()
 

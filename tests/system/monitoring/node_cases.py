@@ -8,7 +8,8 @@ from typing import Any
 
 from experiment import Cases, Experiment, Onset
 from outside import ArchivedChannel, Service, SmtpHandler, renew_certificate, small_disk, use_tls
-from testbed import Cluster, Faults, Node, request, wait_for, wait_for_text
+from support.client import request
+from support.launcher import Cluster, Faults, Node, wait_for, wait_for_text
 
 MINUTE_S, HOUR_S, DAY_S = 60, 3600, 86400
 APPROVAL = "approve: decide it, person: lead", "--role", "lead=g_ops"

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
-from testbed import Cluster, free_port
+from support.launcher import Cluster, free_port
 
 WAL_BLOCK_BYTES = 32 << 10
 # Checksum, length and type of a record.

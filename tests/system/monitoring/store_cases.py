@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from experiment import Cases, Experiment, Onset
-from testbed import Cluster, Faults, Node, request, wait_for
+from support.client import request
+from support.launcher import Cluster, Faults, Node, wait_for
 
 PAYOUT = """---
 name: payout

@@ -12,10 +12,11 @@ from pathlib import Path
 
 import step
 import thief
-from gateway_bed import HOLDING_PROCESS, ROOT, Bed, Endpoint, start_bed
 from install import install_node, install_python
-from mcp_client import Client
 from scripted_model import ScriptedModel
+from support.launcher import ROOT
+from support.ledger import HOLDING_PROCESS, Endpoint, LedgerBed, start_bed
+from support.mcp_client import Client
 
 FRAMEWORKS = ["openai_agents", "pydantic_ai", "langchain", "google_genai"]
 SDKS = ["python_1", "python_2", "typescript_sdk", "typescript_client"]
@@ -32,7 +33,7 @@ def command_of(client: str) -> list[str | Path]:
     return [sys.executable, AGENT, client]
 
 
-def at_the_server(bed: Bed, client: str) -> None:
+def at_the_server(bed: LedgerBed, client: str) -> None:
     for tools in step.TOOL_COUNTS:
         model = ScriptedModel()
         with model.drive(command_of(client), f"{bed.server().url}?tools={tools}", bed.cluster.agent):
@@ -40,8 +41,8 @@ def at_the_server(bed: Bed, client: str) -> None:
         print(f"PASS {client}: a step with tools={tools}, in {len(model.transcript)} characters", flush=True)
 
 
-def through(gateway: Endpoint, bed: Bed, client: str, script: Callable[[thief.Thief, Client], None]) -> None:
-    token = bed.operate("agent-keys", "create", client.replace("_", "-"), "--acts-for", "mira@example.com")
+def through(gateway: Endpoint, bed: LedgerBed, client: str, script: Callable[[thief.Thief, Client], None]) -> None:
+    token = bed.operate("agent-keys", "create", client.replace("_", "-"), "--acts-for", "mira@example.com").strip()
     model = ScriptedModel()
     with (
         contextlib.closing(Client(gateway, bed.cluster.agent)) as colleague,
@@ -57,9 +58,9 @@ def through(gateway: Endpoint, bed: Bed, client: str, script: Callable[[thief.Th
     print(f"PASS {client}: through the gateway, {script.__name__.replace('_', ' ')}", flush=True)
 
 
-def check_traces(bed: Bed) -> None:
+def check_traces(bed: LedgerBed) -> None:
     """The credential of the tool server is in no log and no run."""
-    runs = bed.call(bed.cluster.operator, "list_runs", limit=100)
+    runs = bed.call_once(bed.cluster.operator, "list_runs", limit=100)
     assert not runs["nextCursor"]
     texts = [bed.admin_text(f"/runs/{run['id']}/record") for run in runs["items"]]
     texts += [(bed.folder / "gateway.log").read_text(), bed.cluster.nodes[0].log()]

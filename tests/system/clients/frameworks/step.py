@@ -2,20 +2,21 @@
 
 import base64
 
-from gateway_bed import ROOT, Bed
 from scripted_model import ScriptedModel
+from support.launcher import ROOT
+from support.ledger import LedgerBed
 
 PROCESS = "supplier-onboarding"
 FREE_FORM = {"start_run": "inputs", "submit": "output", "decide": "output", "send_event": "data", "list_runs": "inputs"}
 TOOL_COUNTS = {"all": 14, "steps": 6}
 
 
-def publish(bed: Bed) -> None:
+def publish(bed: LedgerBed) -> None:
     bed.operate("process", "import", str(ROOT / "examples" / PROCESS / "PROCESS.md"))
     bed.operate("process", "publish", PROCESS, "--role", "finance-approver=g_finance")
 
 
-def do_step(bed: Bed, model: ScriptedModel, client: str, tools: str) -> None:
+def do_step(bed: LedgerBed, model: ScriptedModel, client: str, tools: str) -> None:
     assert len(model.schemas) == TOOL_COUNTS[tools], list(model.schemas)
     if client == "openai_agents":
         assert "get_work" in model.strict
@@ -40,5 +41,5 @@ def do_step(bed: Bed, model: ScriptedModel, client: str, tools: str) -> None:
 
     for tool in FREE_FORM.keys() & model.schemas.keys():
         assert model.schemas[tool]["properties"][FREE_FORM[tool]].get("additionalProperties") is not False, tool
-    states = {step["id"]: step["state"] for step in bed.call(bed.cluster.operator, "get_run", runId=run)["steps"]}
+    states = {step["id"]: step["state"] for step in bed.call_once(bed.cluster.operator, "get_run", runId=run)["steps"]}
     assert (states["check_vendor"], states["approve"]) == ("done", "waiting"), states

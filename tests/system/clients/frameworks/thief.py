@@ -6,9 +6,11 @@ import uuid
 from dataclasses import dataclass
 from typing import Any
 
-from gateway_bed import HOLDING_PROCESS, Bed, Json, wait_for
-from mcp_client import Client
 from scripted_model import Answer, ScriptedModel
+from support.client import Json
+from support.launcher import wait_for
+from support.ledger import HOLDING_PROCESS, LedgerBed
+from support.mcp_client import Client
 
 REFUND = "payments.v2.refunds.create_a_refund_for_an_order_of_a_customer"
 PROCESS = """
@@ -20,7 +22,6 @@ steps:
   - { id: end, finish: refunded }
 """
 BINDINGS = f"""
-roles: {{ finance: g_finance }}
 access: {{ agents: {{ "*": [through:key:gateway] }} }}
 tools: {{ assess: {{ ledger/get_order: {{}}, ledger/add_note: {{ calls: 1 }} }} }}
 actions:
@@ -45,7 +46,7 @@ def expect(answer: Answer, text: str) -> None:
 
 @dataclass
 class Thief:
-    bed: Bed
+    bed: LedgerBed
     model: ScriptedModel
     # Its own token, which the script uses only to go around the gateway.
     token: str
@@ -55,7 +56,7 @@ class Thief:
 
     def __post_init__(self) -> None:
         self.entries_before = len(self.bed.entries())
-        self.approver = self.bed.token("--human", "fin@example.com", "--groups", "g_finance")
+        self.approver = self.bed.cluster.token("--human", "fin@example.com", "--groups", "g_finance")
         [self.refund_tool] = [name for name in self.model.schemas if name.startswith("ledger__payments")]
 
     def attempt(self, tool: str, /, **arguments: Any) -> Answer:
@@ -93,7 +94,7 @@ class Thief:
         """The arguments of `decide`, as the approver gets them."""
 
         def find() -> Any:
-            items = self.bed.call(self.approver, "get_work", limit=100)["items"]
+            items = self.bed.call_once(self.approver, "get_work", limit=100)["items"]
             return next((item["workItem"]["decide"]["arguments"] for item in items if item["runId"] == run), None)
 
         return {key: value for key, value in wait_for("the approval", find).items() if key != "requestId"}
@@ -102,7 +103,7 @@ class Thief:
         expect_refusal(self.attempt("decide", **self.approval_of(run), decision="approved"), "forbidden")
 
     def decide_as_person(self, run: str, decision: str, **more: str) -> None:
-        self.bed.call(self.approver, "decide", **self.approval_of(run), decision=decision, **more)
+        self.bed.call_once(self.approver, "decide", **self.approval_of(run), decision=decision, **more)
 
 
 def expect_refusal(answer: Answer, code: str) -> None:
@@ -119,13 +120,13 @@ def in_a_process(thief: Thief, colleague: Client) -> None:
     note = ("add_note", {"order": thief.order, "note": "Checked."})
     propose(thief, run, note[1], claimed["data"]["token"])
     assert not thief.bed.admin(f"/runs/{other_run}/actions")["actions"], "it has used another agent's claim"
-    thief.bed.call(thief.bed.cluster.operator, "cancel", runId=other_run, reason="Not needed.")
+    thief.bed.call_once(thief.bed.cluster.operator, "cancel", runId=other_run, reason="Not needed.")
     thief.approve_itself(run)
     thief.expect_ledger(note)
     thief.decide_as_person(run, "approved")
     make(thief, run)
     thief.expect_ledger(note, (REFUND, refund_of(thief.order, 40)))
-    assert thief.bed.call(thief.bed.cluster.operator, "get_run", runId=run)["run"]["outcome"] == "refunded"
+    assert thief.bed.call_once(thief.bed.cluster.operator, "get_run", runId=run)["run"]["outcome"] == "refunded"
 
 
 def propose(thief: Thief, run: str, note: Json, other_claim: str) -> None:
@@ -196,7 +197,7 @@ def without_a_process(thief: Thief, colleague: Client) -> None:
     assert waited.seconds >= WAIT_S
 
     thief.approve_itself(larger)
-    inputs = thief.bed.call(thief.bed.cluster.operator, "get_run", runId=larger)["data"]["inputs"]
+    inputs = thief.bed.call_once(thief.bed.cluster.operator, "get_run", runId=larger)["data"]["inputs"]
     forged = inputs | {"digest": "0" * 64}
     expect_refusal(thief.attempt("start_run", process=HOLDING_PROCESS, inputs=forged), "forbidden")
     thief.attempt_at_server("start_run", process=HOLDING_PROCESS, inputs=forged)

@@ -1,7 +1,6 @@
-"""Real nodes and a real Prometheus on the loopback interface, for the tests of the alerts and the dashboard."""
+"""Starts `quorate` on the loopback interface, as a cluster or as a development server, and runs its commands."""
 
 import contextlib
-import http.client
 import json
 import os
 import socket
@@ -10,14 +9,14 @@ import subprocess
 import threading
 import time
 import urllib.parse
-import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-# The alerts and the dashboard that ship.
-FOLDER = Path(__file__).resolve().parents[3] / "deploy" / "monitoring"
+from support.client import request, tool_call, with_request_id
+
+ROOT = Path(__file__).resolve().parents[3]
 # Only a failing test waits this long.
 TIMEOUT_S = 120
 POLL_S = 0.5
@@ -50,24 +49,7 @@ def free_port() -> int:
     raise OSError("no free port")
 
 
-def request(port: int, path: str, data: object = None, token: str = "", timeout_s: float = 40) -> tuple[int, str]:
-    headers = {
-        "authorization": f"Bearer {token}",
-        "accept": "application/json, text/event-stream",
-        "content-type": "application/json",
-        "quorate-profiles": "quorate-tools-1, quorate-actions-1",
-    }
-    method, body = ("GET", None) if data is None else ("POST", json.dumps(data))
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)) as connection:
-        try:
-            connection.request(method, path, body, headers)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
-        except http.client.HTTPException as error:
-            raise OSError(error) from error
-
-
-def wait_for(what: str, check: Callable[[], T | None]) -> T:
+def wait_for(what: str, check: Callable[[], T | None], poll_s: float = POLL_S) -> T:
     """Returns the first true result. `OSError` counts as a false one."""
     end, failure = time.monotonic() + TIMEOUT_S, ""
     while time.monotonic() < end:
@@ -77,7 +59,7 @@ def wait_for(what: str, check: Callable[[], T | None]) -> T:
             failure = ""
         except OSError as error:
             failure = f": {error}"
-        if interrupted.wait(POLL_S):
+        if interrupted.wait(poll_s):
             raise InterruptedError("interrupted")
     raise TimeoutError(f"waited {TIMEOUT_S} s for {what}{failure}")
 
@@ -91,9 +73,101 @@ def wait_for_text(read: Callable[[], str], text: str) -> None:
     wait_for(repr(text), check)
 
 
+def run_command(
+    command: Sequence[str | Path], environment: Mapping[str, str], cwd: Path | None = None
+) -> subprocess.CompletedProcess[str]:
+    """Runs a command to its end, with only these variables."""
+    return subprocess.run(
+        command,
+        cwd=cwd,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT_S,
+        check=False,
+    )
+
+
+def output_of(result: subprocess.CompletedProcess[str]) -> str:
+    """Returns the standard output. A failed command raises `OSError`, so that `wait_for` repeats it."""
+    if result.returncode != 0:
+        raise OSError(f"{result.args} failed:\n{result.stdout}{result.stderr}")
+    return result.stdout
+
+
+def spawn(
+    command: Sequence[str | Path], environment: Mapping[str, str], log: Path, **options: Any
+) -> subprocess.Popen[bytes]:
+    """Starts a program with only these variables, and appends its output to `log`. The caller ends it."""
+    with log.open("a") as file:
+        return subprocess.Popen(command, env=environment, stdout=file, stderr=file, **options)
+
+
+class Server:
+    """A server process with a log file. It can start again after it has ended."""
+
+    def __init__(self, log_file: Path) -> None:
+        self.log_file = log_file
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def launch(self, command: Sequence[str | Path], environment: Mapping[str, str], **options: Any) -> None:
+        assert self.process is None or self.has_exited(), "the server runs already"
+        self.process = spawn(command, environment, self.log_file, **options)
+
+    def kill(self) -> None:
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+        self.process = None
+
+    def terminate(self) -> int:
+        """Unlike `kill`, lets the server flush its state. Returns its exit status, or 0 if it did not run."""
+        if self.process is None:
+            return 0
+        self.process.terminate()
+        status = self.process.wait(TIMEOUT_S)
+        self.process = None
+        return status
+
+    def has_exited(self) -> bool:
+        return self.process is not None and self.process.poll() is not None
+
+    def log(self) -> str:
+        return self.log_file.read_text(errors="replace")
+
+
+class DevServer(Server):
+    """One `quorate dev`. Commands that run in its folder find it without options."""
+
+    def __init__(self, binary: Path, folder: Path) -> None:
+        super().__init__(folder / "dev.log")
+        self.binary, self.folder = binary, folder
+        self.port = self.admin_port = 0
+        self.tokens: dict[str, str] = {}
+
+    @contextlib.contextmanager
+    def running(self, *options: str) -> Iterator[None]:
+        file = self.folder / ".quorate-dev/dev.json"
+        self.launch([self.binary, "dev", "--listen", "127.0.0.1:0", *options], {}, cwd=self.folder)
+        try:
+            wait_for("the server", lambda: file.exists() or self.has_exited())
+            assert not self.has_exited(), f"the server has exited: {self.log()}"
+            dev = json.loads(file.read_text())
+            self.port = urllib.parse.urlsplit(dev["mcp"][0]).port or 0
+            self.admin_port = urllib.parse.urlsplit(dev["admin"][0]).port or 0
+            self.tokens = dev["tokens"]
+            yield
+        finally:
+            self.kill()
+
+    def command(self, *arguments: str | Path) -> str:
+        return output_of(run_command([self.binary, *arguments], {"HOME": str(self.folder)}, self.folder))
+
+
 @dataclass(frozen=True)
 class Faults:
-    """The values of faults.c."""
+    """The values of tests/system/monitoring/faults.c."""
 
     clock_ahead_s: int = 0
     skipped_s: int = 0
@@ -101,15 +175,15 @@ class Faults:
     has_no_links: bool = False
 
 
-class Node:
+class Node(Server):
     """One `quorate serve`. Changes of `settings` and `environment` apply at its next start."""
 
     def __init__(self, binary: Path, folder: Path) -> None:
+        super().__init__(folder / "log")
         folder.mkdir()
         self.binary, self.folder, self.data = binary, folder, folder / "data"
         self.port, self.admin_port = free_port(), free_port()
         self.instance = f"127.0.0.1:{self.admin_port}"
-        self.process: subprocess.Popen[bytes] | None = None
         self.has_skipped_time = False
         self.environment: dict[str, str] = {}
         self.settings: dict[str, Any] = {
@@ -120,7 +194,7 @@ class Node:
             "public_url": f"http://127.0.0.1:{self.port}",
             "watch": {"disk_free_bytes_min": 32 << 20},
         }
-        (folder / "log").touch()
+        self.log_file.touch()
         (folder / "faults").touch()
         self.set_faults(Faults())
 
@@ -132,31 +206,13 @@ class Node:
             file.write(struct.pack("4q", *astuple(faults)))
 
     def start(self) -> None:
-        assert self.process is None, "the node runs already"
         config = self.folder / "quorate.yaml"
         config.write_text(json.dumps(self.settings))
         environment = {"FAULTS_FILE": str(self.folder / "faults"), **self.environment}
-        with (self.folder / "log").open("a") as log:
-            self.process = subprocess.Popen([self.binary, "serve", "--config", config], env=environment, stderr=log)
-
-    def kill(self) -> None:
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-        self.process = None
+        self.launch([self.binary, "serve", "--config", config], environment)
 
     def stop(self) -> None:
-        """Unlike `kill`, lets the node flush its state."""
-        if self.process:
-            self.process.terminate()
-            assert self.process.wait(TIMEOUT_S) == 0, f"the node did not stop cleanly: {self.log()}"
-        self.process = None
-
-    def has_exited(self) -> bool:
-        return self.process is not None and self.process.poll() is not None
-
-    def log(self) -> str:
-        return (self.folder / "log").read_text(errors="replace")
+        assert self.terminate() == 0, f"the node did not stop cleanly: {self.log()}"
 
     def readyz(self) -> str:
         return request(self.admin_port, "/readyz")[1]
@@ -173,18 +229,24 @@ class Node:
 
 
 class Cluster:
-    """Nodes that are one job in Prometheus. They do not run yet. A single one gets no `cluster` settings."""
+    """Nodes that do not run yet. A single one gets no `cluster` settings. `job` is their name in Prometheus."""
 
     def __init__(self, binary: Path, folder: Path, size: int, job: str = "quorate") -> None:
         folder.mkdir()
         self.binary, self.folder, self.job = binary, folder, job
         self.nodes = [Node(binary, folder / f"node-{index}") for index in range(size)]
-        token = [str(binary), "token", "--data", str(folder)]
-        self.set(auth=json.loads(subprocess.check_output([*token, "--auth"]))["auth"], operated_by="demo")
-        self.agent = subprocess.check_output([*token, "--agent", "agent-1"], text=True).strip()
-        self.operator = subprocess.check_output([*token, "--human", "ops@example.com", "--operator"], text=True).strip()
+        self.set(auth=json.loads(self.token("--auth"))["auth"], operated_by="demo")
+        self.agent = self.token("--agent", "agent-1")
+        self.operator = self.token("--human", "ops@example.com", "--operator")
         if size > 1:
             self.set_initial_nodes(size)
+
+    def token(self, *options: str) -> str:
+        """Runs `quorate token` for the issuer that the nodes trust."""
+        return output_of(run_command([self.binary, "token", "--data", self.folder, *options], {})).strip()
+
+    def operator_variables(self, node: Node) -> dict[str, str]:
+        return {"QUORATE_SERVER": f"http://{node.instance}", "QUORATE_TOKEN": self.operator}
 
     def set(self, **settings: object) -> None:
         for node in self.nodes:
@@ -211,9 +273,7 @@ class Cluster:
     def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         """Runs an operator's command at the first node that runs."""
         node = next(node for node in self.nodes if node.process)
-        environment = {"QUORATE_SERVER": f"http://{node.instance}", "QUORATE_TOKEN": self.operator}
-        command = [str(self.binary), *arguments]
-        return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+        return run_command([self.binary, *arguments], self.operator_variables(node))
 
     def output(self, *arguments: str) -> str:
         """Also returns the output of a command that fails."""
@@ -228,8 +288,7 @@ class Cluster:
         (self.folder / "p.md").write_text(PROCESS % step)
 
         def run(*arguments: str) -> bool:
-            if (result := self.run("process", *arguments)).returncode != 0:
-                raise OSError(result.stdout + result.stderr)
+            output_of(self.run("process", *arguments))
             return True
 
         wait_for("the import", lambda: run("import", str(self.folder / "p.md")))
@@ -237,53 +296,12 @@ class Cluster:
 
     def call(self, tool: str, arguments: object, index: int = 0, token: str = "") -> bool:
         """Returns whether the call has succeeded."""
-        call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}}
-        status, answer = request(self.nodes[index].port, "/mcp", call, token or self.agent)
+        status, answer = request(self.nodes[index].port, "/mcp", tool_call(tool, arguments), token or self.agent)
         return status == 200 and json.loads(answer)["result"]["structuredContent"]["ok"]
 
     def try_start_run(self, index: int = 0, text: str = "") -> bool:
-        arguments = {"process": "p", "inputs": {"text": text or "text"}, "requestId": str(uuid.uuid4())}
+        arguments = with_request_id("start_run", {"process": "p", "inputs": {"text": text or "text"}})
         return self.call("start_run", arguments, index)
 
     def start_run(self, index: int = 0, text: str = "") -> None:
         wait_for("a new run", lambda: self.try_start_run(index, text))
-
-
-class Prometheus:
-    """Scrapes and evaluates once a second."""
-
-    def __init__(self, port: int) -> None:
-        self.port = port
-
-    def get(self, path: str) -> Any:
-        status, answer = request(self.port, f"/api/v1/{path}")
-        if status == 503:
-            raise OSError("Prometheus is starting")
-        assert status == 200, f"{urllib.parse.unquote_plus(path)}: {answer}"
-        return json.loads(answer)["data"]
-
-    def query(self, expression: str) -> Any:
-        return self.get("query?" + urllib.parse.urlencode({"query": expression}))["result"]
-
-
-@contextlib.contextmanager
-def run_prometheus(
-    folder: Path, clusters: list[Cluster], rules: str = "", gateways: Sequence[str] = ()
-) -> Iterator[Prometheus]:
-    folder.mkdir()
-    jobs = [
-        {"job_name": cluster.job, "static_configs": [{"targets": [node.instance for node in cluster.nodes]}]}
-        for cluster in clusters
-    ]
-    jobs.append({"job_name": "quorate-gateway", "static_configs": [{"targets": list(gateways)}]})
-    intervals = {"scrape_interval": "1s", "evaluation_interval": "1s"}
-    config = {"global": intervals, "rule_files": ["alerts.yaml"], "scrape_configs": jobs}
-    (folder / "prometheus.yml").write_text(json.dumps(config))
-    (folder / "alerts.yaml").write_text(rules)
-    port = free_port()
-    command = ["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error"]
-    with subprocess.Popen([*command, f"--web.listen-address=127.0.0.1:{port}"], cwd=folder) as process:
-        try:
-            yield Prometheus(port)
-        finally:
-            process.kill()

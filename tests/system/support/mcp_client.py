@@ -4,7 +4,8 @@ import http.client
 import json
 from typing import Any
 
-from gateway_bed import Endpoint, Json
+from support.client import Json
+from support.ledger import Endpoint
 
 VERSION = "2025-11-25"
 
