@@ -13,6 +13,14 @@ ROOT = Path(__file__).resolve().parents[3]
 
 
 class Completeness(unittest.TestCase):
+    def test_the_readme_describes_each_release_check(self):
+        def names(*options):
+            command = [ROOT / "scripts/test", "--list", *options]
+            return set(subprocess.check_output(command, text=True, timeout=60).split())
+
+        described = re.findall(r"`([a-z0-9-]+)`", (ROOT / "tests/README.md").read_text())
+        self.assertEqual(names("--release") - names() - set(described), set())
+
     def test_the_readme_describes_each_part(self):
         parts = subprocess.check_output([ROOT / "scripts/test", "--list-parts"], text=True, timeout=60).split()
         section = (ROOT / "tests/README.md").read_text().partition("## Which part to run")[2].partition("\n## ")[0]
