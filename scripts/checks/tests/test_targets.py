@@ -41,7 +41,7 @@ class ReleasedTargets(unittest.TestCase):
 
     def test_the_table_names_only_scripts_that_exist(self) -> None:
         text = (ROOT / "scripts/test").read_text() + (ROOT / "tests/bench/run").read_text()
-        for path in re.findall(r"\b(?:scripts|simtests|tests)/[\w./-]*\w", text):
+        for path in re.findall(r"(?<![\w/])(?:node|scripts|simtests|tests)/[\w./-]*\w", text):
             self.assertTrue((ROOT / path).exists(), path)
 
 
