@@ -50,7 +50,7 @@ class LedgerBed(Bed):
 
         server = {"url": self.ledger.url, "headers": {"Authorization": "Bearer ${LEDGER_KEY}"}}
         (self.folder / "mcp.json").write_text(json.dumps({"mcpServers": {"ledger": server}}))
-        (self.folder / "gateway.key").write_text(self.operate("agent-keys", "create", "gateway"))
+        (self.folder / "gateway.key").write_text(self.operate("agent-keys", "create", "gateway").strip())
         self.operate("gateway", "init", "--mcp-config", "mcp.json", LEDGER_KEY=self.ledger_key)
         self.operate("process", "apply", HOLDING_PROCESS)
 
