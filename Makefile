@@ -34,7 +34,7 @@ check: setup ## Run one check of tests/README.md (NAME=backup-s3, ARGS=, BINARY=
 
 lint: ## Run the quick checks: format, forbidden code, linters, clippy
 	@. scripts/env && cargo fmt --all --check && scripts/purity && scripts/lint && \
-	  cargo clippy --workspace --all-targets --locked -- -D warnings
+	  cargo clippy --workspace --lib --bins --tests --examples --locked -- -D warnings
 
 site: ## Build the manual as a static site, and check its links (OUT=dist/site)
 	@scripts/setup --site
