@@ -16,7 +16,7 @@ pub struct FeatureLevels {
 
 impl FeatureLevels {
     /// Those of this release.
-    pub const SUPPORTED: Self = Self { oldest: 1, newest: 6 };
+    pub const SUPPORTED: Self = Self { oldest: 1, newest: 7 };
     /// The first level with the profile `workflow-1`.
     pub const WORKFLOWS: u32 = 2;
     /// The first level at which shards count runs for the figures of processes.
@@ -96,6 +96,8 @@ impl FeatureLevels {
     pub const AMENDMENTS: u32 = 6;
     /// The first level at which runs start from a node's own replica of the catalog, and changes of processes wait for all nodes.
     pub const CATALOG_LEASES: u32 = 6;
+    /// The first level at which an effect keeps its state across corrections, reworks and restores, and a call names all its consents.
+    pub const EFFECTS: u32 = 7;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 
