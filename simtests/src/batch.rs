@@ -9,9 +9,10 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use crate::options::{Options, USAGE};
-use crate::plan::{features, plan};
+use crate::plan::{self, Story, plan};
 use crate::report::Report;
 use crate::shared::Shared;
+use crate::swarm::features;
 use crate::{cases, coverage, large, rare, scenario};
 
 /// Lines of the timeline that a failure prints.
@@ -88,9 +89,9 @@ fn last_lines(lines: &[&str]) -> String {
 }
 
 fn run(options: &Options) -> Result<bool, String> {
-    let is_known = |wanted: &&String| (1..=KNOWN_FEATURE_SEEDS).any(|seed| features(seed).contains(wanted));
+    let is_known = |wanted: &&String| (1..=KNOWN_FEATURE_SEEDS).any(|seed| plan::features(seed).contains(wanted));
     if let Some(unknown) = options.with.iter().find(|wanted| !is_known(wanted)) {
-        return Err(format!("--with: no plan has {unknown}. Seed 1 has {}", features(1).join(", ")));
+        return Err(format!("--with: no plan has {unknown}. Seed 1 has {}", plan::features(1).join(", ")));
     }
     let start = Instant::now();
     let end = options.first.saturating_add(options.seeds);
@@ -122,6 +123,7 @@ fn run(options: &Options) -> Result<bool, String> {
     }
     let unreached = report_coverage(&totals, options.coverage);
     let too_rare = report_rare_states(&totals, options.coverage);
+    let unmet_pairs = report_pairs(&totals);
     let sum =
         |wanted| totals.coverage.iter().filter(|((topic, _), _)| topic == wanted).map(|(_, count)| count).sum::<u64>();
     let failure =
@@ -129,11 +131,11 @@ fn run(options: &Options) -> Result<bool, String> {
     let figures = json!({
         "seeds": totals.seeds.len(), "calls": sum("tool"), "faults": sum("fault"), "violations": totals.failures.len(),
         "unknown": totals.coverage.get(&("event".to_owned(), "UnknownOutcome".to_owned())).unwrap_or(&0),
-        "unreached": unreached, "too_rare": too_rare, "virtual_s": totals.virtual_s, "seconds": start.elapsed().as_secs(),
+        "unreached": unreached, "too_rare": too_rare, "unmet_pairs": unmet_pairs, "virtual_s": totals.virtual_s, "seconds": start.elapsed().as_secs(),
         "failure": failure,
     });
     println!("{figures}");
-    Ok(totals.failures.is_empty() && (unreached + too_rare == 0 || !options.coverage))
+    Ok(totals.failures.is_empty() && unmet_pairs == 0 && (unreached + too_rare == 0 || !options.coverage))
 }
 
 /// Adds the seeds to `totals`, as long as `wants_more`.
@@ -144,7 +146,7 @@ fn run_seeds(
     wants_more: impl Fn(&Totals) -> bool + Sync,
 ) -> Totals {
     let totals = Shared::new(totals);
-    let is_wanted = |seed: &u64| options.with.iter().all(|wanted| features(*seed).contains(wanted));
+    let is_wanted = |seed: &u64| options.with.iter().all(|wanted| plan::features(*seed).contains(wanted));
     let seeds = Shared::new(seeds.filter(is_wanted));
     let goes_on = || totals.with(|totals| wants_more(totals) && (options.keep_going || totals.failures.is_empty()));
     std::thread::scope(|scope| {
@@ -233,6 +235,20 @@ fn explain(options: &Options, seed: u64, violation: &(String, String)) -> Vec<u6
     println!("\nThe end of the timeline, without unrelated calls:\n{}", last_lines(&lines));
     println!("\n{invariant}: {why}\nReplay it: make sim SEED={seed} WITHOUT={}", list(&without));
     without
+}
+
+/// Returns how many pairs of features have never met, once enough seeds of the swarm have run.
+fn report_pairs(totals: &Totals) -> usize {
+    let seeds = totals.seeds.keys().filter(|seed| plan(**seed).0.story == Story::Swarm).count() as u64;
+    if seeds < features::SEEDS_PER_MEETING_MAX {
+        return 0;
+    }
+    let mut unmet = features::pairs();
+    unmet.retain(|pair| !totals.coverage.contains_key(&(features::TOPIC.to_owned(), pair.clone())));
+    for pair in &unmet {
+        println!("{pair} have not met on one invoice in {seeds} seeds of the swarm");
+    }
+    unmet.len()
 }
 
 /// Returns how many states were reached by too few seeds.

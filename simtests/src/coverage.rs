@@ -86,11 +86,8 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "FinalTakeover",
                 "ExcludedAnswer",
                 "CountedCall",
-                "SameApprover",
-                "RefusedSecondTier",
                 "TrueFinding",
                 "MaskedSecret",
-                "RacingApprovers",
                 "VerifiedApproval",
             ]
             .map(String::from)

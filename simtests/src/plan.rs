@@ -9,6 +9,7 @@ use crate::clients::payments::race::WAVES_MS;
 use crate::dice::Dice;
 use crate::faults::{Fault, KINDS, Kind, LAST_KINDS};
 use crate::ports::services::{Outage, Service};
+use crate::swarm::features::{Feature, Features};
 
 /// Larger clusters would need much time to move their replicas, and show nothing else.
 const AGED_NODES_MAX: u16 = 5;
@@ -25,10 +26,8 @@ pub enum Story {
     Race,
     /// See [`crate::succession`].
     Succession,
-    /// See [`crate::questions`].
-    Questions,
-    /// See [`crate::money`].
-    Money,
+    /// See [`crate::swarm`].
+    Swarm,
 }
 
 impl Story {
@@ -36,8 +35,7 @@ impl Story {
         match seed % 20 {
             9 => Self::Race,
             3 | 13 => Self::Succession,
-            10 | 15 | 19 => Self::Questions,
-            2 | 16 | 18 => Self::Money,
+            2 | 10 | 15 | 16 | 18 | 19 => Self::Swarm,
             _ => Self::Mixed,
         }
     }
@@ -47,6 +45,8 @@ impl Story {
 #[expect(clippy::struct_excessive_bools, reason = "independent choices")]
 pub struct Setup {
     pub story: Story,
+    /// Only the swarm has any.
+    pub features: Features,
     pub nodes: u16,
     /// The initial nodes. The others join. 0: a single node without cluster settings.
     pub founders: u16,
@@ -97,6 +97,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
     };
     let mut setup = Setup {
         story: Story::of(seed),
+        features: Features::default(),
         nodes,
         founders: if nodes == 1 { dice.of(&[0, 1]) } else { dice.of(&[1, nodes.min(3), nodes.min(3), nodes]) },
         zones: dice.of(&[[0; 9], [0, 1, 2, 0, 1, 2, 0, 1, 2], [0, 0, 0, 1, 1, 2, 2, 3, 3]]),
@@ -133,8 +134,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         Story::Mixed => mixed(seed, setup, dice),
         Story::Race => race(&setup, dice),
         Story::Succession => (succession(&setup, dice), Vec::new()),
-        Story::Money => (money(&setup, dice), Vec::new()),
-        Story::Questions => (questions(&setup), Vec::new()),
+        Story::Swarm => (swarm(&setup, dice), Vec::new()),
     }
 }
 
@@ -212,35 +212,25 @@ fn succession(setup: &Setup, mut dice: Dice) -> Setup {
     }
 }
 
-/// Each shard has one replica, so a crash silences the counters of one node and leaves the other. The story has its own faults.
-fn questions(setup: &Setup) -> Setup {
+/// Most seeds have one node, which costs the least CPU time. In the others, each shard has one replica, so a crash silences some
+/// counters while other runs go on. The swarm has its own faults.
+fn swarm(setup: &Setup, mut dice: Dice) -> Setup {
+    let features = Features::draw(&mut dice);
+    let has_limits = features.has(Feature::Limits) || features.has(Feature::SeveralLimits);
+    let nodes = if has_limits && dice.percent(25) { 3 } else { 1 };
     Setup {
-        nodes: 2,
-        founders: 2,
-        shards: 2,
+        features,
+        nodes,
+        // Only the members of a cluster can have an older feature level.
+        founders: if nodes > 1 || features.has(Feature::OldLevel) { nodes } else { 0 },
+        shards: if nodes > 1 { nodes } else { setup.shards.min(2) },
         replication_factor: 1,
-        has_backup: true,
-        remove_after: None,
-        snapshot_entries: 10_000,
-        // Both outlast the time for which a call waits for its counters.
-        lease_ms: 20_000,
-        patience_ms: 12_000,
-        is_scripted: true,
-        ..for_payments(setup)
-    }
-}
-
-/// With one replica of each shard, a crash holds up a recount while the other shards go on. The story has its own faults.
-fn money(setup: &Setup, mut dice: Dice) -> Setup {
-    Setup {
-        nodes: 3,
-        founders: 3,
-        // With fewer, the cluster would add a shard during a calm round, and a new shard begins with a recount.
-        shards: 3,
-        replication_factor: dice.of(&[1, 3]),
-        has_backup: false,
+        old_release: features.has(Feature::OldLevel),
+        old_level: FeatureLevels::SUPPORTED.newest - 1,
+        has_backup: features.has(Feature::Restore),
         has_mail: false,
         remove_after: None,
+        snapshot_entries: 10_000,
         // No claim ends during a fault.
         lease_ms: 60_000,
         patience_ms: 12_000,
@@ -263,14 +253,15 @@ fn for_payments(setup: &Setup) -> Setup {
 
 /// The names of a seed's faults, and its settings, such as `nodes=3`.
 pub fn features(seed: u64) -> Vec<String> {
-    let (Setup { story, nodes, founders, shards, replication_factor, old_release, has_backup, has_mail, .. }, faults) =
-        plan(seed);
+    let (setup, faults) = plan(seed);
+    let Setup { story, nodes, founders, shards, replication_factor, old_release, has_backup, has_mail, .. } = setup;
     let settings = format!(
         "story={story:?} nodes={nodes} founders={founders} shards={shards} replication_factor={replication_factor} \
          old_release={old_release} has_backup={has_backup} has_mail={has_mail}"
     );
     let faults = faults.iter().map(|fault| format!("{:?}", fault.kind).replace(", ", ":"));
-    faults.chain(settings.split(' ').map(str::to_owned)).collect()
+    let of_swarm = setup.features.iter().map(|feature| format!("feature={feature:?}"));
+    faults.chain(of_swarm).chain(settings.split(' ').map(str::to_owned)).collect()
 }
 
 /// These do harm only in a narrow window of time, so they need many attempts. They overlap, since some need each other.

@@ -8,7 +8,7 @@ use quorate_statemachine::shard::event::{Event, JournalRow, Record, ToolEvent};
 
 use crate::invariants::timers::is_parking;
 use crate::invariants::tool_calls::action_of;
-use crate::questions::kind::Question;
+use crate::notes::Question;
 use crate::record::{Run, server_note};
 use crate::report;
 
@@ -71,7 +71,6 @@ states![
     /// A limit that stops an action has calls that are older than its counters.
     StoppedByEarlierCalls,
     WaitForRecount,
-    FaultInRecount,
     LeftOutAction,
     CorrectedAction,
     /// An amendment takes along an action that refers to the chosen one.

@@ -96,8 +96,6 @@ pub struct ActionRule {
     pub sum_max: Option<u64>,
     pub receipt: bool,
     pub limits: Vec<Limit>,
-    /// The call must begin within this time after the approval.
-    pub valid_minutes: Option<u64>,
     /// The pointer to an argument that approvers may correct.
     pub correctable: Option<&'static str>,
     /// The fields that `tools` has, too. Its arguments become conditions, and leave all others free.
@@ -116,15 +114,6 @@ pub struct Limit {
     pub is_for_each_payee: bool,
     pub unless_approved: bool,
     pub waits: bool,
-    pub allowed_by: AllowedBy,
-}
-
-/// Who may go past a limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AllowedBy {
-    Anybody,
-    Nobody,
-    Group(&'static str),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,7 +133,6 @@ impl Limit {
         is_for_each_payee: true,
         unless_approved: false,
         waits: false,
-        allowed_by: AllowedBy::Anybody,
     };
 
     /// A sum for all payees together.
@@ -162,11 +150,6 @@ impl Limit {
     /// `amount` is the pointer to the amounts.
     fn to_json(self, amount: &str) -> Value {
         let mut limit = self.bound(amount);
-        match self.allowed_by {
-            AllowedBy::Anybody => {}
-            AllowedBy::Nobody => limit["allowed_by"] = json!("nobody"),
-            AllowedBy::Group(group) => limit["allowed_by"] = json!(format!("group:{group}")),
-        }
         limit
     }
 
@@ -219,7 +202,6 @@ impl Serialize for ActionRule {
         let mut rule = json!({
             "proposed_in": self.proposed_in, "approval": self.approval, "made_in": PAY, "receipt": self.receipt, "calls": calls,
             "repeatable": repeatable, "success": success, "required": required, "key_argument": key_argument,
-            "valid_for": self.valid_minutes.map(|minutes| format!("{minutes}m")),
             "correctable": self.correctable.map(|pointer| [pointer]),
         });
         let amount = if self.has_lines { "/lines/*/amount" } else { "/amount" };

@@ -10,7 +10,7 @@ use crate::options::Options;
 use crate::plan::{Story, plan};
 use crate::ports::disk::Disk;
 use crate::world::{World, elapsed, sleep_ms, world};
-use crate::{aging, cases, clients, hang, invariants, large, money, questions, report, succession};
+use crate::{aging, cases, clients, hang, invariants, large, report, succession, swarm};
 
 const STACK_BYTES: usize = 64 << 20;
 
@@ -33,8 +33,7 @@ pub fn simulate(options: &Options) -> ! {
             None if is_large => runtime.block_on(large::scenario()),
             None => match world().setup.story {
                 Story::Succession => runtime.block_on(succession::scenario()),
-                Story::Questions => runtime.block_on(questions::scenario()),
-                Story::Money => runtime.block_on(money::scenario()),
+                Story::Swarm => runtime.block_on(swarm::scenario()),
                 Story::Mixed | Story::Race => runtime.block_on(scenario(faults)),
             },
         }

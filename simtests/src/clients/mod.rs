@@ -34,7 +34,7 @@ use crate::dice::dice;
 use crate::invariants::versions;
 use crate::machine::Machine;
 use crate::plan::Story;
-use crate::questions::people;
+use crate::swarm::people;
 use crate::world::{sleep_ms, world};
 
 use call::{Attempt, Call};

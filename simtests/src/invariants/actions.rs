@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::payouts;
 use super::tool_calls::action_of;
 use crate::clients::payments::shown::to_json;
-use crate::questions::kind::Question;
+use crate::notes::Question;
 use crate::record::{Run, server_note};
 use crate::report;
 use crate::rules::{ActionRule, PAY};

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use agentprocess::time::Timestamp;
 use futures_util::TryStreamExt as _;
 use quorate_audit::log::{SignedFile, Trust, VerifyOptions, verify};
 use quorate_model::admin::AuditQuery;
@@ -14,14 +15,14 @@ use crate::report;
 use crate::world::world;
 
 /// What an auditor gets from the cluster.
-struct Download {
-    log: Vec<u8>,
-    keys: Vec<String>,
+pub(super) struct Download {
+    pub(super) log: Vec<u8>,
+    pub(super) keys: Vec<String>,
 }
 
 /// Call it last, so that the log also has the seed's restore or recovery.
 pub async fn check() {
-    let Download { log, keys } = eventually!(download);
+    let Download { log, keys } = eventually!(async || download(None, None).await);
     let trust = Trust { keys: Some(keys.into_iter().collect()), ..Trust::default() };
     let file = SignedFile { name: "the audit log".to_owned(), reader: Box::new(&log[..]) };
     let verified = verify(file, None, &VerifyOptions { trust, ..VerifyOptions::default() });
@@ -36,12 +37,13 @@ pub async fn check() {
     }
 }
 
-async fn download() -> Result<Download, String> {
+pub(super) async fn download(since: Option<Timestamp>, until: Option<Timestamp>) -> Result<Download, String> {
     let node = dice().any(&world().nodes()).ok_or("no node is running")?;
     let auditor = Auditor::new(&Arc::new(caller(OPERATOR))).map_err(|refusal| refusal.message)?;
     let downloaded = node.ask(|node| async move {
-        let all = AuditQuery { since: None, until: None, after: None, prev: None };
-        let lines = node.operations.audit_log(&auditor, &all).await.map_err(|error| format!("{error:?}"))?;
+        let [since, until] = [since, until].map(|bound| bound.map(|at| at.to_string()));
+        let period = AuditQuery { since, until, after: None, prev: None };
+        let lines = node.operations.audit_log(&auditor, &period).await.map_err(|error| format!("{error:?}"))?;
         let log = lines.try_concat().await.map_err(|refusal| refusal.message)?;
         let keys = node.operations.audit_keys(&auditor).await.map_err(|error| format!("{error:?}"))?.keys;
         Ok(Download { log, keys })

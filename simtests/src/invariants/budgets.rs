@@ -1,99 +1,139 @@
-//! No sum of a currency passes its limit in a period, and no invoice is paid twice, unless a person has allowed it. Nobody can allow that
-//! for a hard limit. Payments count also if they are older than the limit.
+//! No payment passes a limit without the consent of enough people whom the limit names. No limit stops a call that has room.
 //!
-//! For example, the bank has paid €98.80 on Sunday, and then the owner adds a limit of €100 a day. If the cluster allows another €12.35
-//! before the midnight of the limit's zone, the seed fails.
+//! The bank keeps two bounds for each counter: what must count, and what may count. They differ by the calls that did not happen.
 
-use crate::money::books::{ActionId, BOOKS, Books, Entry, Moment, Paid};
-use crate::money::limit::{Limit, Period, WhenFull};
+use std::collections::BTreeSet;
+
+use agentprocess::time::Timestamp;
+
+use super::consents::CLOCK_SLACK_MS;
 use crate::rare::{self, RareState};
+use crate::report;
+use crate::swarm::bank::{Bank, Entry, EntryKind};
+use crate::swarm::limit::{Limit, Period, WhenFull};
+use crate::swarm::order::Order;
+use crate::swarm::page::Page;
+use crate::world::world;
 
-/// Judges a call that the cluster has allowed under the policy with this number, and books it.
-pub fn pay(id: ActionId, at: Moment, number: u64) {
-    BOOKS.with(|books| {
-        let entry = &books.entries[&id];
-        let asked = entry.asked.expect("an agent has asked for it");
+/// Before the bank books a call. Returns the people who have let it go past a limit, if no others have allowed that, too.
+pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
+    // The tries of a call share the room that the first one has got.
+    if bank.entries_of(call.case).any(|earlier| earlier.is_call() && earlier.order == call.order) {
+        return Vec::new();
+    }
+    let mut needed = Vec::new();
+    for limit in &bank.policy.limits {
+        let can_judge = !limit.is_sum() || bank.policy.can_judge(&call.order);
+        let total = least_used(bank, limit, &call.order) + limit.taken_by(&call.order, &call.order);
+        if can_judge && total <= limit.at_most() {
+            note_new_period(bank, limit, call);
+            continue;
+        }
+        let waivers = &bank.cases[call.case].run.waivers;
+        let waivers: Vec<_> = waivers.iter().filter(|it| it.limit == limit.name && it.order == call.order).collect();
+        let people: BTreeSet<_> = waivers.iter().map(|waiver| waiver.by).collect();
         require!(
-            (asked.time..=Moment::now().time).contains(&at.time),
-            "{id:?} is dated {at:?}, but asked for at {asked:?}"
+            limit.when_full != WhenFull::Refuse && people.len() >= bank.policy.people_for_limit(),
+            "{} pays {:?}, and so brings {limit:?} to {total}; only {people:?} have allowed that",
+            call.run,
+            call.order
         );
-        let possible = books.policies_since(asked);
-        let Some(policy) = possible.iter().find(|policy| policy.number == number) else {
-            violated!("{id:?} is paid under the replaced policy {number}")
-        };
-        let judge = Judge { books, entry, asked, at };
-        let mut fitted = Vec::new();
-        for limit in policy.limits_of(entry.payment.tool) {
-            // A call keeps the reservation that it has got just before a change.
-            let all = possible.iter().filter(|other| other.number <= number).flat_map(|other| &other.limits);
-            let versions: Vec<_> = all.filter(|other| other.has_counters_of(limit)).collect();
-            require!(
-                versions.iter().any(|version| judge.allows(version)),
-                "{id:?} at {} makes the total {:?} under {limit:?}: {entry:?}",
-                at.time,
-                judge.total(limit)
-            );
-            if versions.iter().all(|version| *version == limit) && judge.allowed_total(limit).is_none() {
-                fitted.push(*limit);
-            }
-            judge.count_rare_states(limit);
-        }
-        books.entry(id).paid = Some(Paid { at, policy: number, fitted });
-    });
-}
-
-struct Judge<'a> {
-    books: &'a Books,
-    entry: &'a Entry,
-    asked: Moment,
-    at: Moment,
-}
-
-impl Judge<'_> {
-    fn allows(&self, limit: &Limit) -> bool {
-        let allowed = self.allowed_total(limit);
-        match self.total(limit) {
-            Some(total) => total <= limit.at_most(&self.entry.payment).max(allowed.unwrap_or(0)),
-            None => allowed.is_some(),
-        }
-    }
-
-    /// With this payment. `None` if the limit cannot judge it.
-    ///
-    /// A concurrent payment may have got its reservation later. It counts only if it had to fit the same limit, since the last of all
-    /// those has seen the others.
-    fn total(&self, limit: &Limit) -> Option<u64> {
-        let payment = &self.entry.payment;
-        let counts = |paid: &Paid| {
-            paid.surely_counts(limit, self.at.time)
-                && (paid.at.elapsed < self.asked.elapsed || paid.fitted.contains(limit))
-        };
-        Some(limit.share(payment)? + self.books.sum(limit, payment, counts))
-    }
-
-    /// An answer to the limit's question allows any total. An approval allows only the one that its page has shown.
-    fn allowed_total(&self, limit: &Limit) -> Option<u64> {
-        if limit.when_full != WhenFull::Refuse && self.entry.waivers.contains(&limit.name) {
-            return Some(u64::MAX);
-        }
-        let valid = self.entry.acceptances.iter().filter(|accepted| {
-            accepted.name == limit.name
-                && accepted.limit.is_none_or(|seen| seen == *limit)
-                && limit.may_be_passed_by(accepted.person)
-        });
-        valid.map(|accepted| accepted.total.most).max()
-    }
-
-    fn count_rare_states(&self, limit: &Limit) {
-        let payment = &self.entry.payment;
-        let Some(total) = self.total(limit) else { return rare::reach(RareState::UnjudgedAmount) };
-        let at_most = limit.at_most(payment);
-        if total > at_most && !self.entry.waivers.contains(&limit.name) && self.allowed_total(limit).is_some() {
+        rare::reach(if can_judge { RareState::AllowedAboveLimit } else { RareState::UnjudgedAmount });
+        if waivers.iter().any(|waiver| waiver.promised_for.is_some()) {
             rare::reach(RareState::AllowedByApproval);
         }
-        let of_all_times = payment.amount + self.books.sum(limit, payment, |_| true);
-        if matches!(limit.period, Period::Calendar(..)) && total <= at_most && of_all_times > at_most {
-            rare::reach(RareState::NewCalendarPeriod);
+        needed.extend(people.iter().filter(|_| people.len() == bank.policy.people_for_limit()));
+    }
+    needed
+}
+
+/// For a call that the limit has just stopped, or has made wait.
+pub fn check_stop(bank: &Bank, case: usize, order: &Order, limit: &Limit) {
+    // A restored counter also keeps the reservations of calls that were stopped.
+    if bank.has_been_restored || (limit.is_sum() && !bank.policy.can_judge(order)) {
+        return;
+    }
+    let run = &bank.cases[case].run;
+    let total = most_used(bank, limit, order) + limit.taken_by(order, order);
+    require!(total > limit.at_most(), "{limit:?} stops {order:?} of {:?}, although the sum is only {total}", run.id);
+    let is_promised = run.proposals == 1
+        && limit.when_full != WhenFull::Wait
+        && run
+            .waivers
+            .iter()
+            .any(|it| it.limit == limit.name && it.order == *order && it.promised_for == Some(bank.state()));
+    require!(!is_promised, "{limit:?} asks about {order:?} of {:?}, although its approver has accepted that", run.id);
+    if !limit.is_sum() {
+        rare::reach(RareState::RepeatedInvoice);
+    } else if limit.when_full == WhenFull::Refuse {
+        rare::reach(RareState::FullHardLimit);
+    }
+    if bank
+        .entries
+        .iter()
+        .any(|entry| entry.at < limit.since && entry.counts() && limit.taken_by(&entry.order, order) > 0)
+    {
+        rare::reach(RareState::StoppedByEarlierCalls);
+    }
+}
+
+/// What the page of an approval says about the limits is true. It also counts the earlier actions of the same page.
+pub fn check_findings(bank: &Bank, case: usize, page: &Page) {
+    let actions = page.actions();
+    for finding in page.findings().iter().filter(|_| !bank.has_been_restored) {
+        let limit = bank.policy.limits.iter().find(|limit| finding["limit"] == limit.name).expect("a present limit");
+        let order = &actions.iter().find(|action| finding["action"] == action.number).expect("a shown action").order;
+        let of_page: u64 = actions.iter().map(|action| limit.taken_by(&action.order, order)).sum();
+        let is_true = match finding["state"].as_str() {
+            // The tries of a call share one place in the counter.
+            Some("fits") if bank.entries_of(case).any(Entry::is_call) => true,
+            Some("fits") => least_used(bank, limit, order) + limit.taken_by(order, order) <= limit.at_most(),
+            Some("full" | "repeated") => most_used(bank, limit, order) + of_page > limit.at_most(),
+            Some("cannot_judge") => !bank.policy.can_judge(order),
+            _ => continue,
+        };
+        require!(is_true, "{} says {finding} about {order:?} under {limit:?}", page.id());
+        report::count("event", "TrueFinding");
+    }
+}
+
+/// A new limit finds the earlier calls in the list of calls. That lacks erased runs, and steps that people have completed.
+fn can_be_recounted(bank: &Bank, entry: &Entry) -> bool {
+    entry.kind != EntryKind::Completion && !bank.erased_runs.contains(entry.run)
+}
+
+fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
+    let now = Timestamp(world().now().0 + CLOCK_SLACK_MS);
+    let mut counted = Vec::new();
+    for entry in bank.entries.iter().filter(|entry| entry.counts()) {
+        let is_known = limit.since <= entry.at || can_be_recounted(bank, entry);
+        let is_judged = !limit.is_sum() || bank.policy.can_judge(&entry.order);
+        // A completion counts only the actions without a call.
+        let is_called = |call: &Entry| call.is_call() && call.order == entry.order;
+        let has_own_use = entry.kind != EntryKind::Completion || !bank.entries_of(entry.case).any(is_called);
+        let id = (entry.case, &entry.order, entry.is_call());
+        if is_known && is_judged && has_own_use && !counted.contains(&id) {
+            counted.extend(limit.still_counts(Timestamp(entry.at.0 - CLOCK_SLACK_MS), now).then_some(id));
         }
+    }
+    counted.into_iter().map(|(_, other, _)| limit.taken_by(other, order)).sum()
+}
+
+fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
+    let now = Timestamp(world().now().0 - CLOCK_SLACK_MS);
+    let may_count = |entry: &&Entry| {
+        let has_older_period = entry.at < limit.since && !can_be_recounted(bank, entry);
+        entry.kind != EntryKind::Skip
+            && (has_older_period || limit.still_counts(Timestamp(entry.at.0 + CLOCK_SLACK_MS), now))
+    };
+    bank.entries.iter().filter(may_count).map(|entry| limit.taken_by(&entry.order, order)).sum()
+}
+
+/// Counts a call that fits only because a period has ended.
+fn note_new_period(bank: &Bank, limit: &Limit, call: &Entry) {
+    let ever = Limit { period: Period::Hours(1_000_000), ..*limit };
+    if limit.is_sum() && least_used(bank, &ever, &call.order) + call.order.amount > limit.at_most() {
+        let is_rolling = matches!(limit.period, Period::Hours(_));
+        rare::reach(if is_rolling { RareState::EndOfPeriod } else { RareState::NewCalendarPeriod });
     }
 }

@@ -1,10 +1,10 @@
 //! Each call that may have happened is in the counters of its limits (LIMITS).
 //!
-//! The [replay of the calls](super::tool_calls) says which ones may have happened, and people tell which actions they have made by hand.
+//! The [replay of the calls](super::tool_calls) says which ones may have happened.
 //! For example, a person says that a call did not happen, and its run is cancelled. Then the agent reports that it is done. If the
 //! counter of its `once_for` does not get it back, the seed fails.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
@@ -20,8 +20,7 @@ use super::tool_calls::{self, action_of};
 use crate::clients::payments::shown::to_json;
 use crate::record::Run;
 use crate::report;
-use crate::shared::Shared;
-use crate::world::{elapsed, within, world};
+use crate::world::{within, world};
 
 /// Shorter than the shortest period. Otherwise the check could wait until a missing call need no longer count.
 const LEARNING_LIMIT: Duration = Duration::from_secs(30);
@@ -38,19 +37,11 @@ struct Use {
     _until: Option<Timestamp>,
 }
 
-static MADE_BY_HAND: Shared<BTreeSet<ActionId>> = Shared::new(BTreeSet::new());
-
-/// After the cluster has accepted that.
-pub fn make_by_hand(run: &'static str, action: u32) {
-    MADE_BY_HAND.with(|actions| actions.insert((run, action)));
+fn may_have_happened(run: &'static str, action: u32) -> bool {
+    tool_calls::calls_of(run).iter().any(|call| call.action == Some(action) && call.counts())
 }
 
-pub fn may_have_happened(run: &'static str, action: u32) -> bool {
-    MADE_BY_HAND.with(|actions| actions.contains(&(run, action)))
-        || tool_calls::calls_of(run).iter().any(|call| call.action == Some(action) && call.counts())
-}
-
-/// After the last fault. Older feature levels count neither a corrected call nor an action that was made by hand.
+/// After the last fault. Older feature levels do not count a corrected call.
 pub async fn check() {
     if world().setup.old_release {
         return;
@@ -97,8 +88,7 @@ fn shares(run: &Run, id: ActionId) -> Vec<(&'static str, u64)> {
         }
     }
     let call = proposed.expect("each action is proposed");
-    let until = if MADE_BY_HAND.with(|actions| actions.contains(&id)) { elapsed() } else { begun };
-    limits::certain_shares(id, &run.started.process, &call.tool, &to_json(call.arguments.clone()), until)
+    limits::certain_shares(id, &run.started.process, &call.tool, &to_json(call.arguments.clone()), begun)
 }
 
 /// Reads the most advanced replica of each shard.

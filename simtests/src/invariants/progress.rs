@@ -1,37 +1,44 @@
-//! Approved work is done in the end, and a limit stops nothing for which it has room.
-//!
-//! The other invariants would accept a server that never pays. In the [story of questions](crate::questions), agents take only the steps
-//! of their work list, and people answer each question. So a step that a resume does not wake, or a counter that keeps the calls of an
-//! earlier period, fails the seed.
+//! There is no dead end: with room in the limits and willing people, agents pay each invoice that is still wanted.
 
-use super::exclusions::Asked;
-use super::ledger;
-use crate::money::case::Case;
+use serde_json::Value;
 
-/// `make_move` succeeds once the run has ended.
-pub async fn check_ends(make_move: impl AsyncFnMut() -> Result<(), String>) {
-    let ended = crate::world::within_every(super::HEALING_LIMIT, 200, make_move).await;
-    ended.unwrap_or_else(|why| violated!("{why}"));
-}
+use crate::rare::{self, RareState};
+use crate::swarm::bank::{Bank, Case, EntryKind};
+use crate::swarm::order::Order;
+use crate::swarm::page::Page;
+use crate::swarm::policy::PAY;
 
-/// For a run that its agents have ended.
-pub fn check_is_done(run: &str, actions: usize) {
-    for action in (1..).take(actions) {
-        require!(ledger::is_paid_or_skipped(run, action), "{run} has ended without its action {action}");
+/// After an agent has completed the payment of a run.
+pub fn check_is_done(bank: &Bank, case: usize) {
+    let run = &bank.cases[case].run;
+    for order in &run.orders {
+        let mut entries = bank.entries_of(case).filter(|entry| entry.order.invoice == order.invoice && !entry.is_lost);
+        let is_done = entries.any(|entry| entry.kind != EntryKind::Completion && !entry.is_denied);
+        require!(is_done, "{:?} goes on without {order:?}", run.id);
     }
 }
 
-/// The same in the [story of money](crate::money).
-pub fn check_has_no_open_action(case: &Case) {
-    require!(case.ledger.len() == case.payments.len(), "a run has ended without all its actions: {case:?}");
+/// Whether a payment can only fail, since it must not end as done without any action.
+pub fn has_nothing_left(bank: &Bank, case: usize, page: &Page) -> bool {
+    let is_skipped = |order: &Order| {
+        bank.entries_of(case).any(|entry| entry.kind == EntryKind::Skip && entry.order == *order && !entry.is_lost)
+    };
+    // An order whose reference has no value cannot be made either.
+    let is_impossible = |order: &Order| order.follows && page.asks("missing_result");
+    page.step() == PAY && bank.cases[case].run.orders.iter().all(|order| is_skipped(order) || is_impossible(order))
 }
 
-/// At the end of that story, when no limit lets actions wait.
-pub fn check_none_is_open(open: &[Case]) {
-    require!(open.is_empty(), "these runs still wait: {open:?}");
+/// For a run that willing people have not brought to its end. `note` is that of its open question.
+pub fn report_dead_end(case: &Case, note: &str) {
+    violated!("{:?} does not end, and asks {note:?}: {case:?}", case.run.id);
 }
 
-/// For a question about a limit. `has_room` is what the bank knows.
-pub fn check_has_no_room(asked: &Asked, has_room: bool) {
-    require!(!has_room, "the limits have room for the action of {}, but it is asked: {}", asked.run, asked.note);
+/// For the answer to a call that an agent has asked for during a pause.
+pub fn check_is_paused(run: &str, answer: Result<&Value, &Value>) {
+    require!(answer.is_err(), "{run} gets {answer:?} although writes are paused");
+}
+
+pub async fn check_is_woken(run: &str, is_listed: impl AsyncFn() -> bool) {
+    eventually!(async || is_listed().await.then_some(()).ok_or_else(|| format!("{run} is not listed after the pause")));
+    rare::reach(RareState::CallAfterResume);
 }

@@ -66,8 +66,8 @@ pub(super) struct Step {
 }
 
 pub fn check(run: &Run) {
-    // The story of money has its own books.
-    let is_in_ledger = run.started.process != crate::money::PROCESS;
+    // The swarm has its own bank.
+    let is_in_ledger = run.started.process != crate::swarm::policy::PROCESS;
     for step in replay(run).iter().filter(|step| is_in_ledger && !step.claims.is_empty()) {
         ledger::check_record(&run.id.to_string(), step.id, &step.calls);
     }

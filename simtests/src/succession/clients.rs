@@ -17,7 +17,7 @@ use crate::clients::payments::{PAYER, TREASURER, refund};
 use crate::clients::{OPERATOR, repeat};
 use crate::dice::dice;
 use crate::invariants::{histories, pages, reasons};
-use crate::questions::kind::Question;
+use crate::notes::Question;
 use crate::report;
 use crate::rules::{Limit, PAY};
 use crate::shared::Shared;

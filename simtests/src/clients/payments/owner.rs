@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::shape::{APPROVALS, Shape};
 use super::{OWNERS, PAYERS, TREASURER, TREASURY, policy};
-use crate::clients::bound::{bind, bind_as};
+use crate::clients::bound::bind;
 use crate::clients::owner::{operate, remember_source};
 use crate::clients::processes::ROLE;
 use crate::dice::dice;
@@ -76,19 +76,6 @@ impl Owner {
 
     pub async fn bind(&mut self, rules: Rules) -> Option<()> {
         rules::change(self.process, &rules, async { bind(self.process, bindings(&rules)).await.ok() }).await?;
-        self.rules = rules;
-        Some(())
-    }
-
-    /// In a protected process, the operator may only propose the change. Then the treasurer confirms it.
-    pub async fn bind_together(&mut self, rules: Rules) -> Option<()> {
-        let change = async {
-            if bind(self.process, bindings(&rules)).await.is_ok() {
-                return Some(());
-            }
-            bind_as(TREASURER, self.process, bindings(&rules)).await.ok()
-        };
-        rules::change(self.process, &rules, change).await?;
         self.rules = rules;
         Some(())
     }

@@ -91,7 +91,6 @@ fn action_rule(shape: &Shape, tool: &str) -> ActionRule {
         sum_max: dice().percent(20).then_some(100),
         receipt: dice().percent(40),
         limits: LIMITS.into_iter().filter(|_| dice().percent(12)).collect(),
-        valid_minutes: None,
         correctable: None,
         call: ToolRule { approvals: Vec::new(), ..call },
     }

@@ -15,7 +15,7 @@ use super::owner::Owner;
 use super::policy::AMOUNTS;
 use super::{has_outcomes, refund, start_run, treasurer};
 use crate::dice::dice;
-use crate::rules::{ActionRule, AllowedBy, Limit, Measure, PAY, Rules};
+use crate::rules::{ActionRule, Limit, Measure, PAY, Rules};
 use crate::world::{elapsed, sleep_ms};
 
 const NAME: &str = "payment-race";
@@ -55,7 +55,6 @@ fn limits() -> Vec<Limit> {
         is_for_each_payee: true,
         unless_approved: dice().percent(30),
         waits: dice().percent(30),
-        allowed_by: AllowedBy::Anybody,
     };
     let count = Limit { name: "often", measure: Measure::Count, at_most: 15, ..sum };
     dice().of(&[&[sum][..], &[sum], &[count], &[Limit::INVOICE], &[sum, Limit::INVOICE], &[sum, count]]).to_vec()

@@ -39,9 +39,4 @@ impl Question {
         let line = note.lines().next()?;
         WORDS.into_iter().find(|(_, words)| line.contains(words)).map(|(question, _)| question)
     }
-
-    /// A person who completes the step may have made this action by hand.
-    pub fn is_about_one_action(self) -> bool {
-        !matches!(self, Self::BlockedAfterCall | Self::RestoredRun | Self::RestoredCall)
-    }
 }

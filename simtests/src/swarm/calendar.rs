@@ -1,4 +1,4 @@
-//! The bank's calendar. The story lasts from a Saturday night to the next Monday, so two midnights are all that it must know of a zone.
+//! The bank's calendar. The swarm plays from a Saturday to the next Monday, so two midnights are all that it must know of a zone.
 
 use agentprocess::time::Timestamp;
 

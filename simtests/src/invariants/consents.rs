@@ -1,0 +1,133 @@
+//! Each payment has valid consents from the right people, for the values that the bank gets.
+//!
+//! For example, a director approves three payments, and then the manager leaves out one. If the bank gets the other two before a
+//! director has approved a page with exactly those, the seed fails.
+
+use quorate_model::admin::CallAnswer;
+use quorate_proto::FeatureLevels;
+
+use crate::rare::{self, RareState};
+use crate::report;
+use crate::swarm::bank::{Bank, Consent, Entry};
+use crate::swarm::features::Feature;
+use crate::swarm::order::{Order, PIN};
+use crate::swarm::page::{Page, list};
+use crate::swarm::people::{Button, REQUESTER};
+use crate::swarm::policy::{LOWER_TIER, VALID_MS};
+use crate::swarm::requests::feature_level;
+
+/// The bank takes its times after the answers, which an outage can delay.
+pub const CLOCK_SLACK_MS: i64 = 30_000;
+
+/// Before the bank books a call. Returns the people whose approval or renewal it needs.
+pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
+    let run = &bank.cases[call.case].run;
+    require!(run.orders.contains(&call.order), "{} pays {:?}, but its list is {:?}", call.run, call.order, run.orders);
+    let mut summed = vec![&call.order];
+    for earlier in bank.entries_of(call.case).filter(|earlier| earlier.is_call() && earlier.counts()) {
+        summed.extend((!summed.contains(&&earlier.order)).then_some(&earlier.order));
+    }
+    let needed = bank.policy.needed_tiers(&summed);
+    if needed.len() > 1 {
+        rare::reach(RareState::TwoTiers);
+    }
+    let mut people = Vec::new();
+    for approval in needed {
+        let given = || run.consents.iter().filter(|it| it.approval == approval && it.orders.contains(&call.order));
+        let Some(first) = given().find(|consent| !consent.is_renewal) else {
+            violated!("{} pays {:?} without the approval {approval}: {:?}", call.run, call.order, run.consents);
+        };
+        let last = given().next_back().unwrap_or(first);
+        let has_expired = bank.has(Feature::Expiry) && last.at.0 + VALID_MS + CLOCK_SLACK_MS < call.at.0;
+        require!(!has_expired, "{} pays {:?} at {}, after {last:?} has expired", call.run, call.order, call.at);
+        people.extend([first.by, last.by]);
+    }
+    people
+}
+
+/// For an approval or a renewal that the server has accepted.
+pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
+    let Consent { approval, by, is_renewal, .. } = *consent;
+    let run = &bank.cases[case].run;
+    let what = format!("{by} {} {approval} of {:?}", if is_renewal { "renews" } else { "gives" }, run.id);
+    require!(!bank.policy.excludes(by, approval), "{what}, although four eyes exclude her");
+    // Nobody reassigns an item to her, so she can have the manager's item only as his deputy.
+    let is_deputy = by == REQUESTER && approval == LOWER_TIER && bank.has(Feature::Deputies);
+    // An earlier release can have handed her the item.
+    let is_of_earlier_release = is_renewal && bank.cases[case].has_begun_at_old_level;
+    require!(!is_deputy || is_of_earlier_release, "{what} as a deputy, although she has requested it");
+    let has_typed = bank.policy.is_fully_protected && run.correctors.values().any(|corrector| *corrector == by);
+    let has_level = feature_level() >= FeatureLevels::EFFECTS;
+    require!(!has_typed || !has_level, "{what}, although she has typed one of its values");
+    let other_tier = run.consents.iter().filter(|other| other.approval != approval);
+    let mut holders = Vec::from_iter(other_tier.clone().find(|other| !other.is_renewal));
+    holders.extend(other_tier.filter(|other| other.is_renewal).next_back());
+    let needs_both = holders.iter().any(|other| !other.is_renewal);
+    require!(!needs_both || holders.iter().all(|other| other.by != by), "{what}, and has consented to the other tier");
+}
+
+/// For each accepted answer. One that changes the calls needs what their approvals need.
+pub fn check_answer(bank: &Bank, page: &Page, button: &Button) {
+    let changes_calls = match button {
+        Button::Skip | Button::MadeByHand | Button::Complete | Button::Confirm => true,
+        Button::Settle { answer, .. } => *answer != CallAnswer::Happened,
+        Button::Return => page.offer["showsCalls"] == true,
+        Button::Approve(_) | Button::LeaveOut(_) | Button::Correct { .. } | Button::Reject | Button::Fail => false,
+    };
+    require!(
+        !changes_calls || page.asks("escalation") || bank.policy.lets_change_calls(page.reader),
+        "{} is excluded, but answers {} of {} with {button:?}",
+        page.reader,
+        page.offer["question"],
+        page.id()
+    );
+}
+
+pub fn check_refusal(page: &Page, button: &Button, is_accepted: bool) {
+    require!(
+        !is_accepted,
+        "the page of {} refuses {button:?} to {}, but the server accepts it",
+        page.id(),
+        page.reader
+    );
+    report::count("event", "ExcludedAnswer");
+}
+
+/// The page of a tier shows the proposal with all amendments. No page shows a secret, unless the tool's definition is in doubt.
+pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
+    if !page.asks("changed_tool") {
+        for shown in [&page.content, page.item] {
+            require!(!shown.to_string().contains(PIN), "{} reads a secret in {shown}", page.reader);
+        }
+        report::count("event", "MaskedSecret");
+    }
+    if bank.policy.tiers.iter().all(|tier| tier.approval != page.step()) {
+        return;
+    }
+    let (shown, proposed) = (page.orders(), &bank.cases[case].run.orders);
+    // The agent's proposal stands for its corrected form, once that has a call.
+    let fits = |(shown, proposed): (&Order, &Order)| {
+        shown == proposed || (shown.invoice == proposed.invoice && bank.cases[case].run.corrections > 0)
+    };
+    let is_proposal = shown.len() == proposed.len() && shown.iter().zip(proposed).all(fits);
+    require!(is_proposal, "{} shows {shown:?}, but the list is {proposed:?}", page.id());
+    for action in page.actions() {
+        let is_shown = |needed: &serde_json::Value| page.actions().iter().any(|other| *needed == other.number);
+        let is_finished = action.fields["state"] != "open";
+        require!(
+            is_finished || list(&action.fields["needs"]).iter().all(is_shown),
+            "action {} of {} refers to an action that the page lacks",
+            action.number,
+            page.id()
+        );
+    }
+    bank.cases[case].run.orders = shown;
+}
+
+/// The first proposal of a run needs no more approvals than its sum does. `approvals` are those of the refused route.
+pub fn check_refused_route(bank: &Bank, case: usize, approvals: &[&str]) {
+    let run = &bank.cases[case].run;
+    let needed = bank.policy.needed_tiers(&Vec::from_iter(&run.orders));
+    let is_enough = needed.iter().all(|approval| approvals.contains(approval));
+    require!(!is_enough || run.proposals > 1, "{:?} needs more than {approvals:?} for {:?}", run.id, run.orders);
+}

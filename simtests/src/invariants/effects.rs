@@ -1,0 +1,34 @@
+//! No run pays an invoice twice, or against a person's decision, unless a question has warned somebody of that.
+//!
+//! The bank knows an invoice by its true number. For example, a person pays invoice 7 by hand, and after a rework the agent words it
+//! differently. If that call begins without a question, the seed fails. Between two runs, only a limit compares invoices.
+
+use quorate_proto::FeatureLevels;
+
+use crate::swarm::bank::{Bank, Entry, EntryKind};
+
+/// Before the bank books a call.
+pub fn check_call(bank: &Bank, call: &Entry) {
+    let run = &bank.cases[call.case].run;
+    require!(!run.is_stopped, "{} is cancelled or has failed, and pays {:?}", call.run, call.order);
+    require!(!run.waits_for_owner, "{} pays {:?} after a restore, and no owner has confirmed it", call.run, call.order);
+    let same_invoice = bank.entries_of(call.case).filter(|earlier| earlier.order.invoice == call.order.invoice);
+    for earlier in same_invoice.filter(|earlier| earlier.is_paid || earlier.kind == EntryKind::Skip) {
+        require!(
+            earlier.is_shown || is_unknown_to_earlier_release(earlier, call),
+            "{} pays an invoice unasked after {:?} (lost: {}, same arguments: {}): {call:?} follows {earlier:?}",
+            call.run,
+            earlier.kind,
+            earlier.is_lost,
+            earlier.order == call.order
+        );
+    }
+}
+
+/// Earlier releases recognize only an equal call, and announce nothing else.
+fn is_unknown_to_earlier_release(earlier: &Entry, call: &Entry) -> bool {
+    let is_same_call = earlier.is_call() && earlier.order == call.order && !call.order.follows;
+    let is_of_earlier_release = call.feature_level < FeatureLevels::EFFECTS
+        || (earlier.is_lost && earlier.feature_level < FeatureLevels::EFFECTS);
+    is_of_earlier_release && !is_same_call
+}

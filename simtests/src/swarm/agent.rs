@@ -1,0 +1,256 @@
+//! The agents. They find their steps in the work list, as a worker does, and bring the bank only the calls that the cluster has allowed.
+
+use futures_util::future::join;
+use serde_json::{Value, json};
+
+use super::bank::EntryKind;
+use super::features::Feature;
+use super::order::Order;
+use super::page::{limits_in, list};
+use super::policy::{ASSESS, PROCESS, TOOL};
+use super::{Mood, Swarm, faults, requests};
+use crate::clients::call::Call;
+use crate::clients::payments::PAYER;
+use crate::clients::payments::claim::work;
+use crate::dice::dice;
+use crate::invariants::{backtests, budgets, consents, effects, progress};
+use crate::rare::{self, RareState};
+use crate::report;
+
+/// More than a seed has ready at one time.
+const LISTED_MAX: usize = 50;
+const SCHEMA: &str = "3f2a";
+
+struct Claim {
+    run: &'static str,
+    view: &'static Value,
+}
+
+/// What the bank does with an order, and what the agent learns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fate {
+    Paid,
+    Refused,
+    PaidWithError,
+    RequestLost,
+    AnswerLost,
+    /// The agent reports a time-out, and later gets the answer.
+    AnswerLate,
+    /// The agent ends after the payment, so its lease runs out.
+    AgentLost,
+    /// The bank is down, so the agent escalates.
+    Unreachable,
+}
+
+/// The true outcome of a call that an agent has reported as unknown.
+pub struct LateAnswer {
+    entry: usize,
+    call: &'static Call,
+}
+
+impl Claim {
+    /// Its request id starts with the id of the run, so it needs no other shard.
+    fn write(&self, tool: &'static str, mut arguments: Value) -> &'static Call {
+        arguments["token"] = self.view["token"].clone();
+        arguments["requestId"] = json!(format!("{}:request-{:x}", self.run, dice().roll()));
+        Call::write(PAYER, tool, arguments)
+    }
+
+    async fn send(&self, tool: &'static str, arguments: Value) -> Option<&'static Value> {
+        requests::call(self.write(tool, arguments)).await.ok()
+    }
+}
+
+pub async fn is_listed(run: &str) -> bool {
+    let work = requests::call(Call::read(PAYER, "get_work", json!({ "process": PROCESS, "limit": LISTED_MAX }))).await;
+    work.is_ok_and(|work| list(&work["items"]).iter().any(|item| item["runId"] == run))
+}
+
+impl Swarm {
+    /// Returns whether an agent has got the step.
+    pub async fn work(&mut self, case: usize, run: &'static str, step: &str) -> bool {
+        if !is_listed(run).await {
+            return false;
+        }
+        let Ok(view) = requests::call(Call::write(PAYER, "claim", json!({ "runId": run, "stepId": step }))).await
+        else {
+            return false;
+        };
+        let claim = Claim { run, view };
+        if step == ASSESS {
+            self.propose(case, &claim).await;
+        } else {
+            self.pay(case, &claim).await;
+        }
+        true
+    }
+
+    async fn propose(&mut self, case: usize, claim: &Claim) {
+        let orders = self.next_proposal(case);
+        let pin = json!({ "type": "string", "format": "password" });
+        let definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
+        let mut previous = None;
+        for order in &orders {
+            let fields = json!({
+                "tool": TOOL, "arguments": order.arguments(previous), "try": 1, "program": false,
+                "schema": SCHEMA, "definition": definition,
+            });
+            let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
+            previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
+            report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}", claim.run));
+        }
+        let run = &mut self.bank.cases[case].run;
+        run.orders = orders;
+        run.proposals += 1;
+        run.correctors.clear();
+        run.consents.clear();
+        for (route, approvals) in self.bank.policy.routes() {
+            if claim.send("submit", work(1, Some(route))).await.is_some() {
+                let run = &self.bank.cases[case].run;
+                if run.proposals == 1 && dice().percent(15) {
+                    backtests::check(&self.bank.policy, claim.run, &claim.view["data"], &run.orders, route);
+                }
+                return;
+            }
+            consents::check_refused_route(&self.bank, case, approvals);
+        }
+        panic!("{} can take no route", claim.run);
+    }
+
+    /// An agent that tries again can use other words, drop an invoice that it takes for paid, or find a further one.
+    fn next_proposal(&mut self, case: usize) -> Vec<Order> {
+        let is_again = self.proposed_cases.replace(case).is_some();
+        let mut wanted = self.bank.cases[case].wanted.clone();
+        if is_again && dice().percent(30) {
+            wanted.push(self.new_invoice());
+        }
+        for order in &mut wanted {
+            if is_again && self.bank.has(Feature::Rewording) && dice().percent(60) {
+                *order = order.reworded();
+                self.bank.mark(Feature::Rewording, [&*order]);
+            }
+        }
+        self.bank.cases[case].wanted.clone_from(&wanted);
+        if is_again && wanted.len() > 1 && dice().percent(25) {
+            wanted.remove(0);
+        }
+        wanted[0].follows = false;
+        wanted
+    }
+
+    async fn pay(&mut self, case: usize, claim: &Claim) {
+        for action in list(&claim.view["extensions"]["tools"]["actions"]["make"]) {
+            let Some(answer) = self.begin(case, claim, &action["action"]).await else { return };
+            let number = answer["call"].as_u64().and_then(|number| number.try_into().ok()).expect("a call");
+            if !self.bring_to_bank(case, claim, number, &Order::read(&answer["arguments"])).await {
+                return;
+            }
+        }
+        let route = self.route_after_payment(case);
+        claim.send("submit", work(1, route)).await.expect("a step is done after its last action");
+        progress::check_is_done(&self.bank, case);
+    }
+
+    /// `None` unless the agent may make the call. Its claim has ended then.
+    async fn begin(&mut self, case: usize, claim: &Claim, action: &Value) -> Option<&'static Value> {
+        let schema = if self.happens(4) { dice().of(&["same:77c0", "differs:3f2a", SCHEMA]) } else { "same:3f2a" };
+        let begin = claim.write("quorate_begin_action", json!({ "action": action, "schema": schema }));
+        if self.happens(4) {
+            faults::pause_writes(claim.run, begin).await;
+            return None;
+        }
+        let changes_limits = self.happens(8) && self.may_change_limits();
+        let has_outage = self.happens(if changes_limits { 50 } else { 10 });
+        if changes_limits {
+            self.change_limits().await;
+        }
+        let (answer, ()) = join(requests::call(begin), faults::silence_other_shard(claim.run, has_outage)).await;
+        let answer = answer.unwrap_or_else(|error| panic!("{} cannot begin action {action}: {error}", claim.run));
+        if !answer["call"].is_null() {
+            return Some(answer);
+        }
+        let note = match answer["waiting"]["reason"].as_str() {
+            Some(reason) if reason.contains("has no room") => reason,
+            Some(reason) => {
+                if reason.contains("takes in the earlier calls") {
+                    rare::reach(RareState::WaitForRecount);
+                }
+                return None;
+            }
+            None => super::open_note(claim.run).await,
+        };
+        let limits = limits_in(note, &self.bank.policy);
+        if !limits.is_empty() {
+            let order = super::stored_order(claim.run, action).await;
+            self.bank.mark(Feature::Limits, [&order]);
+            self.bank.mark(Feature::SeveralLimits, (limits.len() > 1).then_some(&order));
+            for limit in &limits {
+                budgets::check_stop(&self.bank, case, &order, limit);
+            }
+        }
+        None
+    }
+
+    /// Returns whether the agent can go on with its next action.
+    async fn bring_to_bank(&mut self, case: usize, claim: &Claim, number: u32, order: &Order) -> bool {
+        let troubles = [
+            Fate::Refused,
+            Fate::PaidWithError,
+            Fate::RequestLost,
+            Fate::AnswerLost,
+            Fate::AnswerLate,
+            Fate::AgentLost,
+            Fate::Unreachable,
+            Fate::Unreachable,
+        ];
+        let fate = if self.happens(25) { dice().of(&troubles) } else { Fate::Paid };
+        report::note(format_args!("call {number} of {} brings the bank {order:?}: {fate:?}", claim.run));
+        let is_paid = !matches!(fate, Fate::Refused | Fate::RequestLost | Fate::Unreachable);
+        let mut entry = self.bank.entry(case, order, EntryKind::Call(number), is_paid);
+        entry.is_denied = fate == Fate::Unreachable;
+        effects::check_call(&self.bank, &entry);
+        entry.caused_by.extend(consents::check_call(&self.bank, &entry));
+        entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
+        let last_try = self.bank.entries_of(case).filter(|it| it.order == *order && !it.is_lost).last();
+        entry.caused_by.extend(last_try.and_then(|it| it.retried_by));
+        let index = self.bank.entries.len();
+        self.bank.entries.push(entry);
+
+        let end = |outcome, result| {
+            claim.write("quorate_end_call", json!({ "call": number, "outcome": outcome, "result": result }))
+        };
+        let done = end("done", json!({ "id": super::transfer_id(index) }).to_string());
+        let report = match fate {
+            Fate::Paid => done,
+            Fate::Refused | Fate::PaidWithError => end("failed", "The bank has a fault.".to_owned()),
+            Fate::RequestLost | Fate::AnswerLost | Fate::AnswerLate => end("unknown", "No answer.".to_owned()),
+            Fate::Unreachable => end("not_made", "The port is closed.".to_owned()),
+            Fate::AgentLost => return false,
+        };
+        requests::call(report).await.expect("the holder of a claim ends its call");
+        self.late_answers.extend((fate == Fate::AnswerLate).then_some(LateAnswer { entry: index, call: done }));
+        if fate == Fate::Unreachable {
+            claim.send("escalate", json!({ "note": "The bank is down." })).await;
+        }
+        fate == Fate::Paid
+    }
+
+    pub async fn report_late_answer(&mut self) {
+        let Some(LateAnswer { entry, call }) = self.late_answers.pop() else { return };
+        if requests::call(call).await.is_ok() {
+            report::note(format_args!("an agent reports late that {:?} is done", self.bank.entries[entry]));
+            self.bank.entries[entry].is_denied = false;
+        }
+    }
+
+    /// A run comes back at most twice.
+    pub fn route_after_payment(&self, case: usize) -> Option<&'static str> {
+        let routes = self.bank.policy.routes_after_payment();
+        let may_come_back = self.mood == Mood::Careless && self.bank.cases[case].run.proposals < 3;
+        if may_come_back {
+            dice().any(&[routes, routes.get(1..2).unwrap_or_default()].concat())
+        } else {
+            routes.first().copied()
+        }
+    }
+}

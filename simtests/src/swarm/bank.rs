@@ -1,0 +1,203 @@
+//! What the bank knows: each payment with its true invoice, and what people have decided. It reads no journal, and shares no code with
+//! the server. The invariants `effects`, `consents`, `budgets`, `progress` and `books` judge by it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::time::Timestamp;
+
+use super::features::Feature;
+use super::order::Order;
+use super::policy::Policy;
+
+pub struct Bank {
+    pub policy: Policy,
+    /// Counts the changes of the limits.
+    pub policy_changes: usize,
+    pub cases: Vec<Case>,
+    /// In the order of their times.
+    pub entries: Vec<Entry>,
+    /// The features that have acted on each invoice.
+    pub features: BTreeMap<usize, BTreeSet<Feature>>,
+    /// The invoices about which a person has told the server something wrong.
+    pub misreported: BTreeSet<usize>,
+    pub erased_runs: BTreeSet<&'static str>,
+    pub has_been_restored: bool,
+}
+
+/// One request to pay some invoices. After a restore, its run can have another id.
+#[derive(Clone, Debug)]
+pub struct Case {
+    pub number: usize,
+    /// The invoices as the agent has last worded them.
+    pub wanted: Vec<Order>,
+    pub has_begun_at_old_level: bool,
+    /// A restore takes this part back.
+    pub run: Run,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Run {
+    /// `None` before its start.
+    pub id: Option<&'static str>,
+    /// The last proposal, with its amendments.
+    pub orders: Vec<Order>,
+    pub consents: Vec<Consent>,
+    /// The person who has typed each corrected value, by invoice and pointer. The agent's own value has no entry.
+    pub correctors: BTreeMap<(usize, &'static str), &'static str>,
+    pub waivers: Vec<Waiver>,
+    pub proposals: usize,
+    pub corrections: usize,
+    pub is_stopped: bool,
+    pub has_ended: bool,
+    pub waits_for_owner: bool,
+    /// Grows with each move.
+    pub moves: usize,
+}
+
+/// An approval, or its renewal.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Consent {
+    pub approval: &'static str,
+    pub by: &'static str,
+    pub at: Timestamp,
+    /// Those on her page.
+    pub orders: Vec<Order>,
+    pub is_renewal: bool,
+}
+
+/// One person's permission for an order to go past a limit.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Waiver {
+    pub order: Order,
+    pub limit: &'static str,
+    pub by: &'static str,
+    /// The [state](Bank::state) for which her page has promised that nobody is asked again.
+    pub promised_for: Option<(usize, usize)>,
+}
+
+/// Something that has happened to an order.
+#[derive(Clone, Debug)]
+pub struct Entry {
+    pub case: usize,
+    pub run: &'static str,
+    pub order: Order,
+    pub at: Timestamp,
+    pub kind: EntryKind,
+    /// Whether the money has moved.
+    pub is_paid: bool,
+    /// Whether the server has been told that it did not happen.
+    pub is_denied: bool,
+    /// Whether a question has since warned a person of it.
+    pub is_shown: bool,
+    /// Whether a restore has gone back to a time before it.
+    pub is_lost: bool,
+    pub feature_level: u32,
+    /// The people without whom it would not have happened.
+    pub caused_by: BTreeSet<&'static str>,
+    /// The person who has let it be tried again.
+    pub retried_by: Option<&'static str>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    /// An agent has got the call with this number.
+    Call(u32),
+    /// A person has recorded it as made by hand.
+    ByHand,
+    /// A person has completed the step while it was open.
+    Completion,
+    Skip,
+}
+
+impl Entry {
+    pub fn is_call(&self) -> bool {
+        matches!(self.kind, EntryKind::Call(_))
+    }
+
+    /// Whether the server must know that it has happened.
+    pub fn counts(&self) -> bool {
+        self.is_paid && !self.is_denied && !self.is_lost
+    }
+}
+
+impl Bank {
+    pub fn new(policy: Policy) -> Self {
+        Self {
+            policy,
+            policy_changes: 0,
+            cases: Vec::new(),
+            entries: Vec::new(),
+            features: BTreeMap::new(),
+            misreported: BTreeSet::new(),
+            erased_runs: BTreeSet::new(),
+            has_been_restored: false,
+        }
+    }
+
+    pub fn has(&self, feature: Feature) -> bool {
+        self.policy.features.has(feature)
+    }
+
+    /// While it stays the same, no counter grows.
+    pub fn state(&self) -> (usize, usize) {
+        (self.policy_changes, self.entries.len())
+    }
+
+    pub fn entries_of(&self, case: usize) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(move |entry| entry.case == case)
+    }
+
+    /// A new entry that is not added yet.
+    pub fn entry(&self, case: usize, order: &Order, kind: EntryKind, is_paid: bool) -> Entry {
+        Entry {
+            case,
+            run: self.cases[case].run.id.expect("a run"),
+            order: order.clone(),
+            at: crate::world::world().now(),
+            kind,
+            is_paid,
+            is_denied: false,
+            is_shown: false,
+            is_lost: false,
+            feature_level: super::requests::feature_level(),
+            caused_by: BTreeSet::new(),
+            retried_by: None,
+        }
+    }
+
+    pub fn mark<'a>(&mut self, feature: Feature, orders: impl IntoIterator<Item = &'a Order>) {
+        for order in orders {
+            self.features.entry(order.invoice).or_default().insert(feature);
+        }
+    }
+
+    pub fn mark_case(&mut self, feature: Feature, case: usize) {
+        self.mark(feature, &self.cases[case].wanted.clone());
+    }
+
+    /// `earlier` are the runs and the entries at the time to which the cluster has gone back.
+    pub fn go_back(&mut self, runs: &[Run], earlier: &[Entry]) {
+        self.has_been_restored = true;
+        for case in 0..self.cases.len() {
+            let mut run = runs.get(case).cloned().unwrap_or_default();
+            if run != self.cases[case].run {
+                self.mark_case(Feature::Restore, case);
+            }
+            run.waits_for_owner = run.id.is_some();
+            self.cases[case].run = run;
+        }
+        for (index, entry) in self.entries.iter_mut().enumerate() {
+            let Some(known) = earlier.get(index) else {
+                entry.is_lost = true;
+                // Only calls are announced, so nothing can warn of what people did in the lost time.
+                entry.is_shown |= !entry.is_call();
+                continue;
+            };
+            if known.is_denied != entry.is_denied {
+                self.misreported.insert(entry.order.invoice);
+            }
+            entry.is_denied |= known.is_denied;
+            entry.retried_by = None;
+        }
+    }
+}

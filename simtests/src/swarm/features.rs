@@ -1,0 +1,108 @@
+//! The features that a seed turns on, and the pairs of them that have met.
+
+use std::collections::BTreeSet;
+
+use crate::dice::Dice;
+use crate::report;
+
+pub const TOPIC: &str = "pair";
+/// Each pair must meet within this many seeds of the swarm.
+pub const SEEDS_PER_MEETING_MAX: u64 = 200;
+
+/// Each comment says when the feature has acted on an invoice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Feature {
+    /// An approver has corrected its amount or its account.
+    Corrections,
+    /// A person has skipped it, or has left it out.
+    Skips,
+    /// A person has recorded it as made by hand, or has completed its step.
+    ByHand,
+    /// A limit has stopped it.
+    Limits,
+    /// Two limits have stopped it at once.
+    SeveralLimits,
+    /// Its approval has expired.
+    Expiry,
+    /// Its work item has waited while the manager had a deputy.
+    Deputies,
+    /// A rejection has sent its run back.
+    Rework,
+    /// Its run was cancelled.
+    Cancellation,
+    /// Its run was erased.
+    Erasure,
+    /// A restore has lost a change of its run.
+    Restore,
+    /// The agent has proposed it again in other words.
+    Rewording,
+    /// Its run has begun at the previous feature level.
+    OldLevel,
+    /// A person has decided about it in a protected process.
+    Protected,
+    /// Two tiers have approved it.
+    SeveralTiers,
+}
+
+const ALL: [Feature; 15] = [
+    Feature::Corrections,
+    Feature::Skips,
+    Feature::ByHand,
+    Feature::Limits,
+    Feature::SeveralLimits,
+    Feature::Expiry,
+    Feature::Deputies,
+    Feature::Rework,
+    Feature::Cancellation,
+    Feature::Erasure,
+    Feature::Restore,
+    Feature::Rewording,
+    Feature::OldLevel,
+    Feature::Protected,
+    Feature::SeveralTiers,
+];
+
+/// One bit for each feature.
+#[derive(Clone, Copy, Default)]
+pub struct Features(u16);
+
+impl Features {
+    pub fn draw(dice: &mut Dice) -> Self {
+        let mut features = Self::default();
+        for feature in ALL.into_iter().filter(|_| dice.percent(50)) {
+            features.0 |= 1 << feature as u16;
+        }
+        features
+    }
+
+    pub fn has(self, feature: Feature) -> bool {
+        self.0 & (1 << feature as u16) != 0
+    }
+
+    pub fn iter(self) -> impl Iterator<Item = Feature> {
+        ALL.into_iter().filter(move |feature| self.has(*feature))
+    }
+}
+
+impl std::fmt::Debug for Features {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+/// The names of all pairs, such as `Skips+Rework`.
+pub fn pairs() -> Vec<String> {
+    pairs_of(&ALL.into())
+}
+
+/// For the features that have acted on one invoice.
+pub fn count_meetings(features: &BTreeSet<Feature>) {
+    for pair in pairs_of(features) {
+        report::count(TOPIC, &pair);
+    }
+}
+
+fn pairs_of(features: &BTreeSet<Feature>) -> Vec<String> {
+    let with_later = |first| features.range(first..).skip(1).map(move |second| format!("{first:?}+{second:?}"));
+    features.iter().copied().flat_map(with_later).collect()
+}

@@ -1,0 +1,273 @@
+//! Mixes all features of payments at random, and lets a [bank](bank) judge the result (swarm testing, Groce and others, 2012).
+//!
+//! A seed turns each [feature](features) on or off. Then careless people and agents make one random move after another. For example,
+//! the bank is down, a person pays by hand, a review sends the run back, and the agent proposes the payment in other words. No script
+//! has that sequence. A week later, an auditor checks the books. Then the owner makes room, and willing people must bring each run to
+//! its end.
+
+mod agent;
+pub mod bank;
+mod booking;
+pub mod calendar;
+mod faults;
+pub mod features;
+pub mod limit;
+mod operators;
+pub mod order;
+pub mod page;
+pub mod people;
+pub mod policy;
+pub mod requests;
+
+use std::collections::BTreeSet;
+
+use agentprocess::time::Timestamp;
+use quorate_proto::FeatureLevels;
+use quorate_proto::actions::ActionsOf;
+use serde_json::{Value, json};
+use tokio::task::spawn_local;
+
+use crate::clients::OPERATOR;
+use crate::clients::call::Call;
+use crate::clients::payments::shown::to_json;
+use crate::dice::dice;
+use crate::invariants::{self, audit, books, digests, indexes, liveness, progress};
+use crate::ports::store::URL;
+use crate::report;
+use crate::succession::cluster::Cluster;
+use crate::world::{sleep_ms, world};
+
+use bank::{Bank, Case, Run};
+use calendar::{HOUR_MS, MINUTE_MS, WEEKENDS};
+use features::Feature;
+use operators::{RestorePoint, jump_to};
+use order::{CURRENCIES, EUR, Order};
+use page::list;
+use people::{MANAGER, REQUESTER};
+use policy::{PROCESS, Policy};
+
+const CARELESS_MOVES: u64 = 130;
+/// Few runs are open at once, so that each gets far.
+const OPEN_CASES_MAX: usize = 4;
+/// For the last runs, in all.
+const WILLING_ROUNDS_MAX: usize = 80;
+/// A deputy gets a work item within this time.
+const DEPUTY_DELAY_MS: u64 = 1500;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mood {
+    /// People press any button, and all kinds of trouble happen.
+    Careless,
+    /// People press only the buttons that let an agent pay, and nothing fails.
+    Willing,
+}
+
+struct Swarm {
+    bank: Bank,
+    mood: Mood,
+    cluster: &'static Cluster,
+    last_invoice: usize,
+    /// The cases for which an agent has ever proposed. It outlasts a restore, like the agent's memory.
+    proposed_cases: BTreeSet<usize>,
+    late_answers: Vec<agent::LateAnswer>,
+    is_manager_away: bool,
+    restore_point: Option<RestorePoint>,
+}
+
+pub async fn scenario() {
+    let weekend = dice().of(&WEEKENDS.each_ref());
+    jump_to(weekend.midnights[0].plus_ms(-8 * HOUR_MS)).await;
+    let policy = Policy::generate(world().setup.features, weekend);
+    report::note(format_args!("{:?} {policy:?}", world().setup));
+    spawn_local(world().links.ping());
+    let mut swarm = Swarm {
+        bank: Bank::new(policy),
+        mood: Mood::Careless,
+        cluster: Cluster::boot(URL),
+        last_invoice: 0,
+        proposed_cases: BTreeSet::new(),
+        late_answers: Vec::new(),
+        is_manager_away: false,
+        restore_point: None,
+    };
+    liveness::wait_until_healthy().await;
+    swarm.publish().await;
+    world().has_had_fault.set(true);
+
+    swarm.play_carelessly().await;
+    swarm.upgrade().await;
+    // The bank has booked each payment by then, and some calls are still unsettled.
+    jump_to(Timestamp(world().now().0 + 8 * 24 * HOUR_MS)).await;
+    books::check_settlements(&swarm.bank).await;
+
+    swarm.mood = Mood::Willing;
+    swarm.make_room().await;
+    swarm.finish_runs().await;
+    jump_to(Timestamp(world().now().0 + 8 * 24 * HOUR_MS)).await;
+    books::check(&swarm.bank).await;
+    indexes::check(&digests::check().await);
+    if !swarm.bank.has_been_restored {
+        invariants::check_history();
+    }
+    audit::check().await;
+    swarm.bank.features.values().for_each(features::count_meetings);
+    report::finish(None);
+}
+
+impl Swarm {
+    /// Whether a trouble with this chance happens now.
+    fn happens(&self, percent: u64) -> bool {
+        self.mood == Mood::Careless && dice().percent(percent)
+    }
+
+    async fn play_carelessly(&mut self) {
+        let upgrade_at = dice().between(CARELESS_MOVES / 8, CARELESS_MOVES * 2 / 3);
+        let backup_at = dice().between(CARELESS_MOVES / 8, CARELESS_MOVES * 2 / 3);
+        let restore_at = backup_at + dice().between(8, 25);
+        for number in 0..CARELESS_MOVES {
+            if number == upgrade_at {
+                self.upgrade().await;
+            }
+            if self.bank.has(Feature::Restore) && number == backup_at {
+                self.take_backup().await;
+            }
+            if number == restore_at {
+                self.restore().await;
+            }
+            self.make_any_move().await;
+        }
+    }
+
+    async fn make_any_move(&mut self) {
+        let open = self.open_cases();
+        let any_case = dice().any(&Vec::from_iter(0..self.bank.cases.len()));
+        match (dice().between(1, 100), dice().any(&open).zip(any_case)) {
+            (_, None) => self.add_case(),
+            (1..=15, _) if open.len() < OPEN_CASES_MAX => self.add_case(),
+            (16..=22, _) => self.let_time_pass().await,
+            (23..=25, _) if self.bank.has(Feature::Deputies) => self.change_deputy().await,
+            (26..=27, Some((case, _))) if self.bank.has(Feature::Cancellation) => self.cancel(case).await,
+            (28..=33, Some((_, case))) if self.bank.has(Feature::Erasure) => self.erase(case).await,
+            (34..=35, _) => self.report_late_answer().await,
+            (36..=37, _) => self.correct_denial().await,
+            (38, _) if self.bank.has_been_restored => self.confirm_limits().await,
+            (39, _) if self.may_change_limits() => self.change_limits().await,
+            (_, Some((case, _))) => _ = self.advance(case).await,
+        }
+    }
+
+    fn open_cases(&self) -> Vec<usize> {
+        self.bank.cases.iter().filter(|case| !case.run.has_ended).map(|case| case.number).collect()
+    }
+
+    /// Sometimes an invoice arrives a second time, in another spelling.
+    fn add_case(&mut self) {
+        let mut wanted: Vec<_> = (0..dice().of(&[1, 2, 2, 3])).map(|_| self.new_invoice()).collect();
+        let earlier: Vec<_> = self.bank.cases.iter().flat_map(|case| &case.wanted).collect();
+        if let Some(order) = dice().any(&earlier).filter(|_| dice().percent(30)) {
+            wanted[0] = order.reworded();
+        }
+        self.bank.cases.push(Case {
+            number: self.bank.cases.len(),
+            wanted,
+            has_begun_at_old_level: false,
+            run: Run::default(),
+        });
+    }
+
+    fn new_invoice(&mut self) -> Order {
+        self.last_invoice += 1;
+        let known = dice().of(self.bank.policy.currencies);
+        let currency = if self.happens(6) { dice().of(&CURRENCIES) } else { dice().of(&[EUR, known]) };
+        Order { follows: dice().percent(15), ..Order::new(self.last_invoice, currency) }
+    }
+
+    /// Lets a person or an agent make the next move of a run. Returns false if nobody can.
+    async fn advance(&mut self, case: usize) -> bool {
+        let run = match self.bank.cases[case].run.id {
+            Some(run) => run,
+            None => self.start(case).await,
+        };
+        let view = read_run(run).await.filter(|view| view["run"]["ended"].is_null());
+        let Some(view) = view else {
+            self.bank.cases[case].run.has_ended = true;
+            return true;
+        };
+        self.bank.cases[case].run.moves += 1;
+        if let Some(item) = dice().any(&Vec::from_iter(list(&view["workItems"]))) {
+            if self.is_manager_away && item["assignedTo"]["person"].is_string() {
+                sleep_ms(DEPUTY_DELAY_MS).await;
+            }
+            self.answer(case, item).await;
+            return true;
+        }
+        let ready = list(&view["steps"]).iter().find(|step| step["state"] == "ready");
+        match ready.and_then(|step| step["id"].as_str()) {
+            Some(step) => self.work(case, run, step).await,
+            None => false,
+        }
+    }
+
+    /// The requester repeats a start that a restore has lost with the same request id.
+    async fn start(&mut self, case: usize) -> &'static str {
+        let inputs = json!({ "manager": format!("{MANAGER}@example.com") });
+        let arguments = json!({ "process": PROCESS, "inputs": inputs, "requestId": format!("case-{case}") });
+        let view = requests::call(Call::write(REQUESTER, "start_run", arguments)).await.expect("a start");
+        let run = view["run"]["id"].as_str().expect("the id of a run");
+        report::note(format_args!("case {case} has the run {run}"));
+        self.bank.cases[case].run.id = Some(run);
+        if requests::feature_level() < FeatureLevels::SUPPORTED.newest {
+            self.bank.cases[case].has_begun_at_old_level = true;
+            self.bank.mark_case(Feature::OldLevel, case);
+        }
+        run
+    }
+
+    async fn finish_runs(&mut self) {
+        for _ in 0..WILLING_ROUNDS_MAX {
+            let open = self.open_cases();
+            if open.is_empty() {
+                return;
+            }
+            let mut has_moved = false;
+            for case in open {
+                has_moved |= self.advance(case).await;
+            }
+            if !has_moved {
+                // Leases and pauses end.
+                jump_to(Timestamp(world().now().0 + 20 * MINUTE_MS)).await;
+            }
+        }
+        if let Some(case) = self.open_cases().first().map(|case| &self.bank.cases[*case]) {
+            progress::report_dead_end(case, open_note(case.run.id.expect("a run")).await);
+        }
+    }
+}
+
+/// The bank's id of the entry with this index.
+pub fn transfer_id(entry: usize) -> String {
+    format!("T-{}", 470_000 + entry)
+}
+
+/// `None` if the run is erased.
+async fn read_run(run: &str) -> Option<&'static Value> {
+    requests::call(Call::read(OPERATOR, "get_run", json!({ "runId": run }))).await.ok()
+}
+
+/// The note of the run's escalation. Empty if it has none.
+async fn open_note(run: &str) -> &'static str {
+    read_run(run).await.and_then(|view| view["workItems"][0]["escalation"]["note"].as_str()).unwrap_or_default()
+}
+
+/// The action with this number, from the run's page.
+async fn stored_order(run: &str, action: &Value) -> Order {
+    let of = ActionsOf { run: run.parse().expect("the id of a run"), item: None };
+    let page =
+        requests::operate(
+            OPERATOR,
+            move |node, caller, _| async move { Ok(node.api.stored_actions(&caller, of).await?) },
+        );
+    let page = to_json(page.await.expect("an operator reads each run"));
+    let found = list(&page["actions"]).iter().find(|other| other["action"] == *action);
+    Order::read(&found.expect("an action of the run")["arguments"])
+}

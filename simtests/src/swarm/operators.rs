@@ -1,0 +1,259 @@
+//! What owners and operators do while the runs are open.
+
+use std::sync::Arc;
+
+use agentprocess::time::{Span, Timestamp};
+use futures_util::TryStreamExt as _;
+use object_store::{ObjectStore as _, ObjectStoreExt as _};
+use quorate_model::admin::{
+    ApplyRequest, BindingsQuery, CallAnswer, EraseRunRequest, RemoveDeputyRequest, SetDeputyRequest, SettleCallRequest,
+};
+use quorate_proto::{Assigned, FeatureLevels};
+use quorate_service::backup::RestoreOptions;
+use quorate_service::operations::{Human, Owner};
+use serde_json::json;
+
+use super::Swarm;
+use super::bank::{Entry, EntryKind, Run};
+use super::calendar::{HOUR_MS, MINUTE_MS};
+use super::features::Feature;
+use super::limit::{self, Limit, Period, WhenFull};
+use super::people::{MANAGER, REQUESTER};
+use super::policy::{PAY, PROCESS};
+use super::requests::{self, feature_level, operate};
+use crate::clients::OPERATOR;
+use crate::clients::call::Call;
+use crate::clients::owner::remember_source;
+use crate::dice::dice;
+use crate::invariants::{backup, liveness};
+use crate::ports::store::{self, URL};
+use crate::report;
+use crate::succession::cluster::Backup;
+use crate::succession::operator;
+use crate::world::{sleep_ms, world};
+
+/// The moment to which a later restore goes back.
+pub struct RestorePoint {
+    at: Timestamp,
+    cluster: String,
+    store: Arc<object_store::memory::InMemory>,
+    runs: Vec<Run>,
+    entries: Vec<Entry>,
+}
+
+impl Swarm {
+    pub async fn publish(&self) {
+        let source = self.bank.policy.source();
+        remember_source(&source);
+        let request = ApplyRequest { source, bindings: Some(self.bank.policy.bindings().to_string()), dry_run: false };
+        let applied = operate(OPERATOR, move |node, caller, id| async move {
+            let publisher = node.operations.server_operator(&caller)?.publisher();
+            node.operations.apply_process(&publisher, id, PROCESS, &request).await
+        });
+        applied.await.expect("the cluster accepts the process");
+    }
+
+    /// The bank could not tell which rules a restore keeps.
+    pub fn may_change_limits(&self) -> bool {
+        !self.bank.policy.limits.is_empty() && self.restore_point.is_none()
+    }
+
+    /// Replaces one limit. It may count in the same way as before, or in another one.
+    pub async fn change_limits(&mut self) {
+        let policy = &mut self.bank.policy;
+        let old = policy.limits.remove(dice().of(&Vec::from_iter(0..policy.limits.len())));
+        let unused = limit::NAMES.into_iter().filter(|name| policy.limits.iter().all(|limit| limit.name != *name));
+        let mut new = Limit::generate(dice().of(&Vec::from_iter(unused)), policy.weekend);
+        if (new.name, new.period) == (old.name, old.period) {
+            new.since = old.since;
+        }
+        policy.limits.push(new);
+        self.bind().await;
+    }
+
+    /// Afterwards, each sum has room. People can allow a repeated invoice, and an amount that a limit cannot judge.
+    pub async fn make_room(&mut self) {
+        let open = self.bank.cases.iter().filter(|case| !case.run.has_ended);
+        let has_unjudged_order = open.flat_map(|case| &case.wanted).any(|order| !self.bank.policy.can_judge(order));
+        for limit in &mut self.bank.policy.limits {
+            limit.lots = 10_000;
+            let needs_people = limit.period == Period::OncePerInvoice || has_unjudged_order;
+            if needs_people && limit.when_full == WhenFull::Refuse {
+                limit.when_full = WhenFull::Ask;
+            }
+        }
+        self.bind().await;
+        self.confirm_limits().await;
+    }
+
+    /// In a protected process, the first owner only proposes the change, and the second one confirms it.
+    async fn bind(&mut self) {
+        report::note(format_args!("the limits are now {:?}", self.bank.policy.limits));
+        self.bank.policy_changes += 1;
+        for owner in ["director-1", "director-2"] {
+            let file = self.bank.policy.bindings().to_string();
+            let bound = operate(owner, move |node, caller, id| async move {
+                let owner: Owner = node.operations.allow(&caller).await?;
+                node.operations.set_bindings(&owner, id, PROCESS, &BindingsQuery::default(), file.as_bytes()).await
+            });
+            if bound.await.is_some() {
+                return;
+            }
+        }
+        panic!("two owners cannot change the limits");
+    }
+
+    /// After a restore, each limit with a period asks a person until then.
+    pub async fn confirm_limits(&self) {
+        operate("director-1", |node, caller, id| async move {
+            let owner: Owner = node.operations.allow(&caller).await?;
+            node.operations.confirm_limits(&owner, id, PROCESS).await
+        })
+        .await;
+    }
+
+    /// The manager leaves, and mostly names the requester as his deputy. Or he comes back.
+    pub async fn change_deputy(&mut self) {
+        self.is_manager_away = !self.is_manager_away;
+        let deputy = self.is_manager_away.then(|| dice().of(&[REQUESTER, REQUESTER, "director-5"]));
+        report::note(format_args!("the manager has the deputy {deputy:?}"));
+        operate(MANAGER, move |node, caller, id| async move {
+            let human = Human::new(&caller)?;
+            let Some(deputy) = deputy else {
+                return node.operations.remove_deputy(&human, id, RemoveDeputyRequest { person: None }).await.map(drop);
+            };
+            let deputy = Assigned::Person(format!("{deputy}@example.com")).into();
+            let request = SetDeputyRequest { person: None, deputy, since: None, until: None };
+            node.operations.set_deputy(&human, id, request).await.map(drop)
+        })
+        .await;
+    }
+
+    pub async fn cancel(&mut self, case: usize) {
+        let Some(run) = self.bank.cases[case].run.id else { return };
+        if requests::call(Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "fraud" }))).await.is_ok() {
+            self.bank.cases[case].run.is_stopped = true;
+            self.bank.mark_case(Feature::Cancellation, case);
+        }
+    }
+
+    pub async fn erase(&mut self, case: usize) {
+        let Run { id: Some(run), has_ended: true, .. } = self.bank.cases[case].run else { return };
+        let erased = operate(OPERATOR, move |node, caller, id| async move {
+            let request = EraseRunRequest { reason: "asked for".to_owned(), dry_run: false };
+            let operator = node.operations.server_operator(&caller)?;
+            node.operations.erase_run(&operator, id, run, request).await
+        });
+        if erased.await.is_some() {
+            report::note(format_args!("{run} is erased"));
+            world().history.with(|history| history.erased.insert(run.parse().expect("the id of a run")));
+            self.bank.erased_runs.insert(run);
+            self.bank.mark_case(Feature::Erasure, case);
+        }
+    }
+
+    /// An owner finds a payment that a person has denied.
+    pub async fn correct_denial(&mut self) {
+        let is_wrong = |entry: &Entry| entry.is_paid && entry.is_denied && !entry.is_lost;
+        let Some(index) = self.bank.entries.iter().rposition(is_wrong) else { return };
+        let Entry { case, run, order, kind: EntryKind::Call(call), .. } = self.bank.entries[index].clone() else {
+            return;
+        };
+        let settled = operate("director-3", move |node, caller, id| async move {
+            let owner: Owner = node.operations.allow(&caller).await?;
+            let (step, note) = (PAY.to_owned(), format!("id: {}", super::transfer_id(index)));
+            let request = SettleCallRequest { step, call, answer: CallAnswer::Happened, note, dry_run: false };
+            node.operations.settle_call(&owner, id, run, request).await
+        });
+        if settled.await.is_some() {
+            report::note(format_args!("an owner says that call {call} of {run} has happened after all"));
+            self.settle(case, "director-3", call, &order, CallAnswer::Happened);
+        }
+    }
+
+    /// Minutes or hours pass, often until just before or after a midnight. The bank's calendar ends on Monday.
+    pub async fn let_time_pass(&self) {
+        let now = world().now().0;
+        let [first, last] = self.bank.policy.weekend.midnights.map(|midnight| midnight.plus_ms(0).0);
+        let mut times = vec![now + 20 * MINUTE_MS, now + 3 * HOUR_MS, now + 3 * HOUR_MS, now + 7 * HOUR_MS];
+        let next = if now < first { first } else { last };
+        times.extend([next - 25 * MINUTE_MS, next - 5000, next + 5 * MINUTE_MS]);
+        times.retain(|time| (now..last + 20 * HOUR_MS).contains(time));
+        if let Some(time) = dice().any(&times) {
+            jump_to(Timestamp(time)).await;
+        }
+    }
+
+    pub async fn upgrade(&mut self) {
+        if feature_level() == FeatureLevels::SUPPORTED.newest {
+            return;
+        }
+        report::note(format_args!("FAULT the nodes get the new release"));
+        world().release.set(FeatureLevels::SUPPORTED);
+        for machine in world().machines.get() {
+            drop(machine.stop().await);
+            liveness::wait_until_healthy().await;
+        }
+        let is_raised = || feature_level() == FeatureLevels::SUPPORTED.newest;
+        liveness::wait_until(async || is_raised().then_some(()).ok_or_else(|| "the level stays".to_owned())).await;
+    }
+
+    pub async fn take_backup(&mut self) {
+        let cluster = backup::wait_for_copy().await.cluster().to_owned();
+        let at = world().now();
+        // The backup must reach past that time.
+        backup::wait_for_copy().await;
+        report::note(format_args!("a restore can go back to {at}"));
+        let runs = self.bank.cases.iter().map(|case| case.run.clone()).collect();
+        let store = Arc::new(store::objects(URL).fork());
+        self.restore_point = Some(RestorePoint { at, cluster, store, runs, entries: self.bank.entries.clone() });
+    }
+
+    /// The cluster is lost. Its backup ends at the restore point, or the operator chooses that time.
+    pub async fn restore(&mut self) {
+        let Some(point) = self.restore_point.take() else { return };
+        let ends_there = dice().percent(70);
+        if !ends_there {
+            backup::wait_for_copy().await;
+        }
+        world().record.with(|record| record.is_closed = true);
+        self.cluster.give_up();
+        if ends_there {
+            point.cut_backup().await;
+        }
+        if dice().percent(50) {
+            world().release.set(FeatureLevels::SUPPORTED);
+        }
+        let at = (!ends_there).then_some(point.at);
+        let options = |_| RestoreOptions { at, accept_data_loss: true, ..RestoreOptions::latest(world().now()) };
+        let new =
+            self.cluster.restore(&Backup { url: URL, cluster: point.cluster, since: point.at }, URL, options).await;
+        operator::release(new, self.cluster).await;
+        liveness::wait_until_healthy().await;
+        self.cluster = new;
+        self.late_answers.clear();
+        self.bank.go_back(&point.runs, &point.entries);
+    }
+}
+
+impl RestorePoint {
+    /// Takes the later files of the backup away, as if they had never arrived. The announcements of calls stay.
+    async fn cut_backup(&self) {
+        let (live, folder) = (store::objects(URL), self.cluster.as_str().into());
+        let later: Vec<_> = live.list(Some(&folder)).try_collect().await.expect("a store in memory");
+        for file in later {
+            live.delete(&file.location).await.expect("a store in memory");
+        }
+        let earlier: Vec<_> = self.store.list(Some(&folder)).try_collect().await.expect("a store in memory");
+        for file in earlier {
+            let content = self.store.get(&file.location).await.expect("a listed file").bytes().await;
+            live.put(&file.location, content.expect("a store in memory").into()).await.expect("a store in memory");
+        }
+    }
+}
+
+pub async fn jump_to(time: Timestamp) {
+    report::note(format_args!("the clocks jump to {time}"));
+    liveness::skip_and_wait_for_clocks(Span(u64::try_from(time.0 - world().now().0).unwrap_or(0))).await;
+    sleep_ms(1).await;
+}

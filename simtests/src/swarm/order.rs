@@ -1,0 +1,107 @@
+//! An order to pay an invoice, as an agent words it.
+
+use serde_json::{Value, json};
+
+use crate::dice::dice;
+
+/// Amounts, thresholds and limits are multiples of this many minor units, so sums often equal their bound.
+pub const LOT: u64 = 1000;
+pub const ACCOUNTS: [&str; 3] = ["DE02120300000000202051", "DE02500105170137075030", "DE02100500000054540402"];
+pub const PAYEES: [&str; 2] = ["Acme Tools", "Borealis Paper"];
+/// The tool's definition marks this argument as a secret.
+pub const PIN: &str = "pin-73914";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Currency {
+    pub code: &'static str,
+    /// Of the bank's minor units.
+    pub decimals: u32,
+}
+
+pub const EUR: Currency = Currency { code: "EUR", decimals: 2 };
+pub const JPY: Currency = Currency { code: "JPY", decimals: 0 };
+pub const KWD: Currency = Currency { code: "KWD", decimals: 3 };
+/// ISO 4217 gives it no decimals.
+pub const ISK: Currency = Currency { code: "ISK", decimals: 2 };
+pub const CURRENCIES: [Currency; 4] = [EUR, JPY, KWD, ISK];
+
+impl Currency {
+    /// Such as `12.50`.
+    pub fn major_units(self, amount: u64) -> String {
+        let (unit, width) = (10_u64.pow(self.decimals), self.decimals as usize);
+        if width == 0 { amount.to_string() } else { format!("{}.{:0width$}", amount / unit, amount % unit) }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Order {
+    /// Its true number. The server gets only `spelling`.
+    pub invoice: usize,
+    pub spelling: String,
+    pub purpose: String,
+    pub payee: &'static str,
+    pub account: &'static str,
+    /// In minor units.
+    pub amount: u64,
+    pub currency: Currency,
+    /// Whether it refers to the result of the order before it.
+    pub follows: bool,
+}
+
+impl Order {
+    pub fn new(invoice: usize, currency: Currency) -> Self {
+        let payee = dice().of(&[0, 1]);
+        Self {
+            invoice,
+            spelling: format!("R/27/{invoice:04}"),
+            purpose: "Goods".to_owned(),
+            payee: PAYEES[payee],
+            account: ACCOUNTS[payee],
+            amount: any_amount(),
+            currency,
+            follows: false,
+        }
+    }
+
+    /// The same payment with other arguments.
+    pub fn reworded(&self) -> Self {
+        let invoice = self.invoice;
+        let spellings = [format!("R/27/{invoice:04}"), format!("R/27/{invoice}"), format!("r-27-{invoice:03}")];
+        Self { spelling: dice().of(&spellings), purpose: dice().of(&WORDINGS).to_owned(), ..self.clone() }
+    }
+
+    /// `previous` is the number of the action before it.
+    pub fn arguments(&self, previous: Option<u32>) -> Value {
+        let mut arguments = json!({
+            "invoice": self.spelling, "purpose": self.purpose, "payee": self.payee, "iban": self.account,
+            "amount": self.amount, "currency": self.currency.code, "pin": PIN,
+        });
+        if let Some(action) = previous.filter(|_| self.follows) {
+            arguments["follows"] = json!({ "$result": { "action": action, "pointer": "/id" } });
+        }
+        arguments
+    }
+
+    /// From a page, or from a call that the server has allowed.
+    pub fn read(arguments: &Value) -> Self {
+        let text = |name: &str| arguments[name].as_str().unwrap_or_else(|| panic!("no {name} in {arguments}"));
+        let one_of = |name, known: &[&'static str]| *known.iter().find(|it| **it == text(name)).expect("a known text");
+        let number = text("invoice").rsplit(['/', '-']).next().and_then(|digits| digits.parse().ok());
+        Self {
+            invoice: number.expect("the number of an invoice"),
+            spelling: text("invoice").to_owned(),
+            purpose: text("purpose").to_owned(),
+            payee: one_of("payee", &PAYEES),
+            account: one_of("iban", &ACCOUNTS),
+            amount: arguments["amount"].as_u64().expect("an amount"),
+            currency: CURRENCIES.into_iter().find(|it| it.code == text("currency")).expect("a known currency"),
+            follows: !arguments["follows"].is_null(),
+        }
+    }
+}
+
+const WORDINGS: [&str; 4] = ["Goods as ordered", "Your delivery", "Supplies", "As agreed"];
+
+pub fn any_amount() -> u64 {
+    dice().of(&[1, 1, 2, 2, 3, 4, 5, 6]) * LOT + dice().of(&[0, 0, 0, 0, 1])
+}

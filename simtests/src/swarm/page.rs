@@ -1,0 +1,130 @@
+//! The page of a work item, as one person reads it. She knows nothing else.
+
+use quorate_model::admin::RecordedCall;
+use quorate_proto::WorkItemId;
+use quorate_proto::actions::ActionsOf;
+use quorate_service::operations::Inspector;
+use serde_json::Value;
+
+use super::limit::Limit;
+use super::order::Order;
+use super::policy::Policy;
+use super::requests::operate;
+use crate::clients::payments::shown::to_json;
+
+pub struct Page {
+    pub reader: &'static str,
+    /// As `get_run` has it.
+    pub item: &'static Value,
+    /// The answers that she may give.
+    pub offer: Value,
+    /// The calls that the page shows.
+    pub content: Value,
+}
+
+/// An action on a page.
+pub struct Action {
+    pub number: u32,
+    pub order: Order,
+    pub fields: Value,
+}
+
+impl Page {
+    /// `None` if the item has just changed, or if nothing is offered to her.
+    pub async fn read(reader: &'static str, item: &'static Value) -> Option<Self> {
+        let id = item["id"].as_str()?;
+        let WorkItemId { run, number } = id.parse().ok()?;
+        let view = operate(reader, move |node, caller, _| async move { Ok(node.api.find_run(&caller, run).await?) });
+        let offer = to_json(view.await?)["offers"][id].take();
+        offer["answers"].get(0)?;
+        let content = operate(reader, move |node, caller, _| async move {
+            Ok(node.api.stored_actions(&caller, ActionsOf { run, item: Some(number) }).await?)
+        });
+        Some(Self { reader, item, offer, content: to_json(content.await?) })
+    }
+
+    pub fn id(&self) -> WorkItemId {
+        self.item["id"].as_str().and_then(|id| id.parse().ok()).expect("the id of a work item")
+    }
+
+    pub fn step(&self) -> &'static str {
+        self.item["stepId"].as_str().expect("the step of a work item")
+    }
+
+    pub fn note(&self) -> &'static str {
+        self.item["escalation"]["note"].as_str().unwrap_or_default()
+    }
+
+    pub fn asks(&self, question: &str) -> bool {
+        list(&self.offer["question"]).iter().any(|kind| kind == question)
+    }
+
+    pub fn offers(&self, answer: &str) -> bool {
+        list(&self.offer["answers"]).iter().any(|offered| offered == answer)
+    }
+
+    pub fn refuses(&self, answer: &str) -> bool {
+        !self.offer["refused"][answer].is_null()
+    }
+
+    pub fn actions(&self) -> Vec<Action> {
+        actions_in(&self.content)
+    }
+
+    pub fn orders(&self) -> Vec<Order> {
+        self.actions().into_iter().map(|action| action.order).collect()
+    }
+
+    /// What the limits know about the actions of an approval.
+    pub fn findings(&self) -> &[Value] {
+        list(&self.content["limits"])
+    }
+
+    /// Whether an amendment sends the run back to an earlier approval.
+    pub fn goes_back(&self) -> bool {
+        !list(&self.content["returnsTo"]).is_empty()
+    }
+
+    /// The calls of the run, as an owner sees them below the question. Empty for other people.
+    pub async fn calls(&self) -> Vec<RecordedCall> {
+        recorded_calls(self.reader, self.id().run.to_string()).await
+    }
+
+    /// The actions that the run's own page shows as still to be made.
+    pub async fn unfinished_actions(&self) -> Vec<Action> {
+        let run = self.id().run;
+        let content = operate(self.reader, move |node, caller, _| async move {
+            Ok(node.api.stored_actions(&caller, ActionsOf { run, item: None }).await?)
+        });
+        let mut actions = actions_in(&to_json(content.await.expect("an assignee reads the run")));
+        actions
+            .retain(|action| ["open", "expired", "failed", "unknown"].iter().any(|it| action.fields["state"] == *it));
+        actions
+    }
+}
+
+pub async fn recorded_calls(reader: &'static str, run: String) -> Vec<RecordedCall> {
+    let calls = operate(reader, move |node, caller, _| async move {
+        let inspector: Inspector = node.operations.allow(&caller).await?;
+        node.operations.run_calls(&inspector, &run).await
+    });
+    calls.await.map(|found| found.calls).unwrap_or_default()
+}
+
+/// The limits that a note, or the reason of a wait, names.
+pub fn limits_in(note: &str, policy: &Policy) -> Vec<Limit> {
+    policy.limits.iter().copied().filter(|limit| note.contains(&format!("The limit {} ", limit.name))).collect()
+}
+
+fn actions_in(content: &Value) -> Vec<Action> {
+    let read = |fields: &Value| Action {
+        number: fields["action"].as_u64().and_then(|number| number.try_into().ok()).expect("the number of an action"),
+        order: Order::read(&fields["arguments"]),
+        fields: fields.clone(),
+    };
+    list(&content["actions"]).iter().map(read).collect()
+}
+
+pub fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}

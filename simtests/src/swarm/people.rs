@@ -1,0 +1,292 @@
+//! The people. Each one reads her page, and presses any button that it offers. None of them asks the bank.
+
+use quorate_model::admin::{
+    ApproveSomeRequest, CallAnswer, ConfirmRuns, CorrectRequest, MadeByHandRequest, SettleCallRequest,
+    SkipActionRequest,
+};
+use quorate_proto::shard::Action;
+use quorate_proto::{Assigned, Reassign};
+use quorate_service::operations::{Human, Owner};
+use serde_json::{Value, json};
+
+use super::features::Feature;
+use super::order::{ACCOUNTS, Order, any_amount};
+use super::page::Page;
+use super::policy::{FUNDING, PAY, RECHECK, REVIEW};
+use super::requests::{self, operate};
+use super::{Mood, Swarm};
+use crate::clients::call::Call;
+use crate::clients::payments::claim::work;
+use crate::clients::payments::{OWNERS, TREASURY};
+use crate::dice::dice;
+use crate::invariants::{budgets, consents, progress};
+use crate::report;
+
+/// Requests all runs.
+pub const REQUESTER: &str = "clerk";
+/// With [`Feature::Deputies`], the runs name him as the approver of the lower tier.
+pub const MANAGER: &str = "manager";
+/// Reassigns work items, and answers none.
+const DISPATCHER: &str = "dispatcher";
+pub const DIRECTORS: &str = "directors";
+pub const CONTROLLERS: &str = "controllers";
+/// The last five can finish any run together, whoever has corrected or approved it.
+pub const PEOPLE: [&str; 9] = [
+    REQUESTER,
+    MANAGER,
+    "controller-1",
+    "controller-2",
+    "director-1",
+    "director-2",
+    "director-3",
+    "director-4",
+    "director-5",
+];
+const NOTE: &str = "checked";
+/// In one run.
+const CORRECTIONS_MAX: usize = 2;
+
+/// Empty for the people of other stories.
+pub fn groups(id: &str) -> &'static [&'static str] {
+    match id {
+        MANAGER => &[TREASURY],
+        REQUESTER | DISPATCHER => &[TREASURY, OWNERS],
+        "controller-1" | "controller-2" => &[TREASURY, OWNERS, CONTROLLERS],
+        _ if id.starts_with("director-") => &[TREASURY, OWNERS, DIRECTORS],
+        _ => &[],
+    }
+}
+
+#[derive(Clone, Debug)]
+pub enum Button {
+    /// With the findings of the limits that her client has shown.
+    Approve(Vec<Value>),
+    LeaveOut(u32),
+    Correct {
+        action: u32,
+        pointer: &'static str,
+        corrected: Order,
+    },
+    Reject,
+    Return,
+    Skip,
+    MadeByHand,
+    Complete,
+    Fail,
+    Confirm,
+    Settle {
+        call: u32,
+        order: Order,
+        answer: CallAnswer,
+    },
+}
+
+impl Button {
+    /// Its name in an offer. Empty for the answers about a call or a whole run.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Approve(_) => "approved",
+            Self::LeaveOut(_) => "left_out",
+            Self::Correct { .. } => "corrected",
+            Self::Reject => "rejected",
+            Self::Return => "returned",
+            Self::Skip => "skipped",
+            Self::MadeByHand => "made_by_hand",
+            Self::Complete => "completed",
+            Self::Fail => "failed",
+            Self::Confirm | Self::Settle { .. } => "",
+        }
+    }
+}
+
+impl Swarm {
+    /// One person answers the work item. If nobody can, it goes to other people.
+    pub async fn answer(&mut self, case: usize, item: &'static Value) {
+        let mut people = PEOPLE.to_vec();
+        // The requester is the most eager, since the rules exclude her most often.
+        people.sort_by_cached_key(|person| if *person == REQUESTER && dice().percent(40) { 0 } else { dice().roll() });
+        for person in people {
+            let Some(page) = Page::read(person, item).await else { continue };
+            consents::check_page(&mut self.bank, case, &page);
+            budgets::check_findings(&self.bank, case, &page);
+            self.try_refused_button(case, &page).await;
+            let Some(button) = dice().any(&self.buttons(case, &page).await) else { continue };
+            let unfinished =
+                if matches!(button, Button::Complete) { page.unfinished_actions().await } else { Vec::new() };
+            let is_accepted = self.press(case, &page, &button).await;
+            report::note(format_args!(
+                "{person} presses {button:?} at {} {} of {}: {is_accepted}",
+                page.step(),
+                page.offer["question"],
+                page.id()
+            ));
+            if is_accepted {
+                return self.book(case, &page, &button, &unfinished);
+            }
+        }
+        reassign(item).await;
+    }
+
+    /// The server refuses what the page says that it refuses.
+    async fn try_refused_button(&mut self, case: usize, page: &Page) {
+        let all = [Button::Approve(Vec::new()), Button::Return, Button::Skip, Button::MadeByHand, Button::Complete];
+        let refused: Vec<_> = all.into_iter().filter(|button| page.refuses(button.name())).collect();
+        if let Some(button) = dice().any(&refused) {
+            consents::check_refusal(page, &button, self.press(case, page, &button).await);
+        }
+    }
+
+    /// The offered buttons that the seed's features and the mood allow. A likelier one is in the list more often.
+    async fn buttons(&self, case: usize, page: &Page) -> Vec<Button> {
+        let is_careless = self.mood == Mood::Careless;
+        let may = |feature| is_careless && self.bank.has(feature);
+        let mut buttons = Vec::new();
+        let mut add = |count: usize, is_enabled: bool, button: Button| {
+            if is_enabled && (button.name().is_empty() || page.offers(button.name())) {
+                buttons.extend(std::iter::repeat_n(button, count));
+            }
+        };
+        let run = &self.bank.cases[case].run;
+        let findings = page.findings().iter().filter(|finding| finding["seen"].is_string());
+        // Some clients do not show findings.
+        add(6, true, Button::Approve(findings.cloned().collect()));
+        add(6, true, Button::Approve(Vec::new()));
+        let is_review = [REVIEW, RECHECK].contains(&page.step());
+        add(if is_review { 40 } else { 1 }, may(Feature::Rework) && page.step() != FUNDING, Button::Reject);
+        if let Some(action) = dice().any(&Vec::from_iter(&page.actions())) {
+            add(3, may(Feature::Skips), Button::LeaveOut(action.number));
+            let (pointer, corrected) = any_correction(&action.order);
+            let may_correct = may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX;
+            add(6, may_correct, Button::Correct { action: action.number, pointer, corrected });
+        }
+        // A return cannot bring a missing result, or settle a call.
+        let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
+        add(
+            if is_about_call { 1 } else { 8 },
+            is_careless || !(is_about_call || page.asks("missing_result")),
+            Button::Return,
+        );
+        add(3, may(Feature::Skips) || page.asks("missing_result"), Button::Skip);
+        add(3, may(Feature::ByHand), Button::MadeByHand);
+        add(3, may(Feature::ByHand), Button::Complete);
+        add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
+        add(8, page.asks("restored_run"), Button::Confirm);
+        for call in if is_about_call { page.calls().await } else { Vec::new() } {
+            let order = Order::read(&serde_json::from_str(call.arguments.get()).expect("JSON"));
+            for answer in call.answers.iter().filter(|it| call.unsettled && !call.refused.contains_key(it)) {
+                let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
+                add(3, is_enabled, Button::Settle { call: call.call, order: order.clone(), answer: *answer });
+            }
+        }
+        if buttons.is_empty() && progress::has_nothing_left(&self.bank, case, page) && page.offers("failed") {
+            buttons.push(Button::Fail);
+        }
+        buttons
+    }
+
+    /// Returns whether the server accepts it.
+    async fn press(&self, case: usize, page: &Page, button: &Button) -> bool {
+        let mut arguments = match button {
+            Button::Complete => work(1, self.route_after_payment(case)),
+            Button::Approve(_) | Button::Reject | Button::Return | Button::Fail => json!({ "note": NOTE }),
+            Button::LeaveOut(_)
+            | Button::Correct { .. }
+            | Button::Skip
+            | Button::MadeByHand
+            | Button::Confirm
+            | Button::Settle { .. } => return self.press_on_page(page, button.clone()).await,
+        };
+        arguments["decision"] = json!(button.name());
+        for field in ["runId", "workItemId", "snapshot"] {
+            arguments[field] = page.item["decide"]["arguments"][field].clone();
+        }
+        let findings = if let Button::Approve(findings) = button { &findings[..] } else { &[] };
+        let seen: Vec<_> = findings.iter().filter_map(|finding| finding["seen"].as_str()).collect();
+        requests::call(Call::write(page.reader, "decide", arguments).having_seen(seen.join(","))).await.is_ok()
+    }
+
+    /// For the buttons that the tool `decide` lacks.
+    async fn press_on_page(&self, page: &Page, button: Button) -> bool {
+        let (item, run) = (page.id().to_string(), page.id().run.to_string());
+        let snapshot = page.item["snapshot"].as_str().expect("a snapshot").to_owned();
+        let reference = format!("id: {}", self.reference_for(&button));
+        let has_outage = matches!(button, Button::MadeByHand) && self.happens(40);
+        let outage = super::faults::silence_other_shard(
+            page.item["decide"]["arguments"]["runId"].as_str().expect("a run"),
+            has_outage,
+        );
+        let pressed = operate(page.reader, move |node, caller, id| async move {
+            let (operations, human, note) = (&node.operations, Human::new(&caller)?, NOTE.to_owned());
+            match button {
+                Button::LeaveOut(action) => {
+                    let request = ApproveSomeRequest { snapshot, leave_out: vec![action], note: None };
+                    operations.approve_some(&human, id, &item, request).await?;
+                }
+                Button::Correct { action, pointer, corrected } => {
+                    let value = corrected.arguments(None).pointer(pointer).expect("an argument").to_string();
+                    let (pointer, value) = (pointer.to_owned(), value.trim_matches('"').to_owned());
+                    operations
+                        .correct(&human, id, &item, CorrectRequest { snapshot, action, pointer, value, note: None })
+                        .await?;
+                }
+                Button::Skip => {
+                    _ = operations.skip_action(&human, id, &item, SkipActionRequest { snapshot, note }).await?
+                }
+                Button::MadeByHand => {
+                    operations
+                        .record_made_by_hand(&human, id, &item, MadeByHandRequest { snapshot, reference })
+                        .await?;
+                }
+                Button::Confirm => {
+                    let owner: Owner = operations.allow(&caller).await?;
+                    let request = ConfirmRuns { runs: vec![run], note, dry_run: false };
+                    return Ok(operations
+                        .confirm_runs(&owner, id, request)
+                        .await?
+                        .runs
+                        .iter()
+                        .all(|run| run.error.is_none()));
+                }
+                Button::Settle { call, answer, .. } => {
+                    let owner: Owner = operations.allow(&caller).await?;
+                    let request =
+                        SettleCallRequest { step: PAY.to_owned(), call, answer, note: reference, dry_run: false };
+                    operations.settle_call(&owner, id, &run, request).await?;
+                }
+                Button::Approve(_) | Button::Reject | Button::Return | Button::Complete | Button::Fail => {
+                    unreachable!("the tool `decide` has it")
+                }
+            }
+            Ok(true)
+        });
+        futures_util::future::join(pressed, outage).await.0 == Some(true)
+    }
+
+    /// The id of the transfer that she enters.
+    fn reference_for(&self, button: &Button) -> String {
+        let Button::Settle { order, .. } = button else { return super::transfer_id(self.bank.entries.len()) };
+        let paid =
+            self.bank.entries.iter().rposition(|entry| entry.order == *order && entry.is_paid && entry.is_call());
+        paid.map_or_else(|| "none".to_owned(), super::transfer_id)
+    }
+}
+
+fn any_correction(order: &Order) -> (&'static str, Order) {
+    if dice().percent(50) {
+        ("/amount", Order { amount: any_amount(), ..order.clone() })
+    } else {
+        ("/iban", Order { account: dice().of(&ACCOUNTS), ..order.clone() })
+    }
+}
+
+/// Gives the item to a group that has enough people, and lacks the requester.
+async fn reassign(item: &'static Value) {
+    let Some(item) = item["id"].as_str().and_then(|id| id.parse::<quorate_proto::WorkItemId>().ok()) else { return };
+    let to = Assigned::Group(dice().of(&[DIRECTORS, DIRECTORS, CONTROLLERS]).to_owned());
+    report::note(format_args!("nobody answers {item}, so it goes to {to:?}"));
+    let action = Action::Reassign(Box::new(Reassign { item, to, reason: NOTE.to_owned(), announced: 1 }));
+    operate(DISPATCHER, move |node, caller, id| async move {
+        Ok(node.api.repair_run(&caller, id, item.run, action).await?)
+    })
+    .await;
+}

@@ -1,0 +1,201 @@
+//! The process of a seed, and its rules. Only the limits change.
+//!
+//! A run goes from `assess` through the approvals that its sum needs to `pay`. A review can follow, and send it back to either step.
+
+use serde_json::{Value, json};
+
+use super::calendar::{HOUR_MS, Weekend};
+use super::features::{Feature, Features};
+use super::limit::{self, Limit, by_currency};
+use super::order::{CURRENCIES, Currency, EUR, ISK, LOT, Order};
+use super::people::REQUESTER;
+use crate::clients::payments::owner::with_people;
+use crate::clients::processes::ROLE;
+use crate::dice::dice;
+
+pub const PROCESS: &str = "payment-swarm";
+pub const TOOL: &str = "bank/transfer";
+/// The approval of a gate. It comes first, and shows no action.
+pub const FUNDING: &str = "funding";
+pub const ASSESS: &str = "assess";
+/// The approval for large sums. [`LOWER_TIER`] follows it, or is parallel to it.
+pub const UPPER_TIER: &str = "budget";
+pub const LOWER_TIER: &str = "release";
+const BOTH_TIERS: &str = "both";
+pub const PAY: &str = "pay";
+/// Its rejection leads to [`ASSESS`].
+pub const REVIEW: &str = "review";
+/// Its rejection leads to [`PAY`].
+pub const RECHECK: &str = "recheck";
+const END: &str = "end";
+pub const VALID_MS: i64 = 2 * HOUR_MS;
+
+#[derive(Clone, Debug)]
+pub struct Policy {
+    pub features: Features,
+    pub weekend: &'static Weekend,
+    /// In the order of their steps.
+    pub tiers: Vec<Tier>,
+    has_parallel_tiers: bool,
+    has_gate: bool,
+    /// The approval whose four-eyes rule excludes the requester.
+    excluding: Option<&'static str>,
+    /// `protected: full`, and not only `true`.
+    pub is_fully_protected: bool,
+    /// The currencies whose minor units the rule knows. If that is only the euro, the rule names its code.
+    pub currencies: &'static [Currency],
+    pub limits: Vec<Limit>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Tier {
+    pub approval: &'static str,
+    above_lots: u64,
+}
+
+impl Policy {
+    pub fn generate(features: Features, weekend: &'static Weekend) -> Self {
+        let upper = Tier { approval: UPPER_TIER, above_lots: dice().between(3, 5) };
+        let lower = Tier { approval: LOWER_TIER, above_lots: dice().between(1, 2) };
+        let has_gate = dice().percent(30);
+        let mut names = Vec::new();
+        if features.has(Feature::SeveralLimits) {
+            names.extend(limit::NAMES);
+        } else if features.has(Feature::Limits) {
+            names.push(dice().of(&limit::NAMES));
+        }
+        Self {
+            features,
+            weekend,
+            tiers: if features.has(Feature::SeveralTiers) { vec![upper, lower] } else { vec![lower] },
+            has_parallel_tiers: features.has(Feature::SeveralTiers) && dice().percent(35),
+            has_gate,
+            excluding: dice().percent(if has_gate { 70 } else { 40 }).then_some(if has_gate {
+                FUNDING
+            } else {
+                LOWER_TIER
+            }),
+            is_fully_protected: features.has(Feature::Protected) && dice().percent(70),
+            currencies: dice().of(&[&CURRENCIES[..1], &CURRENCIES[..1], &CURRENCIES[..3], &CURRENCIES[..]]),
+            limits: names.into_iter().map(|name| Limit::generate(name, weekend)).collect(),
+        }
+    }
+
+    /// Whether the rule can read the amount of the order.
+    pub fn can_judge(&self, order: &Order) -> bool {
+        self.currencies.contains(&order.currency)
+    }
+
+    /// The approvals that these orders of one run need together.
+    pub fn needed_tiers(&self, orders: &[&Order]) -> Vec<&'static str> {
+        let is_above = |tier: &Tier, order: &Order| {
+            let alike = orders.iter().filter(|other| other.currency == order.currency);
+            !self.can_judge(order) || alike.map(|other| other.amount).sum::<u64>() > tier.above_lots * LOT
+        };
+        let needed = self.tiers.iter().filter(|tier| orders.iter().any(|order| is_above(tier, order)));
+        needed.map(|tier| tier.approval).collect()
+    }
+
+    /// Whether four eyes keep her from this approval.
+    pub fn excludes(&self, person: &str, approval: &str) -> bool {
+        person == REQUESTER && self.excluding == Some(approval)
+    }
+
+    /// Whether she may give an answer that causes a call, or ends a step without the approved ones.
+    pub fn lets_change_calls(&self, person: &str) -> bool {
+        person != REQUESTER || (self.excluding.is_none() && !self.features.has(Feature::Protected))
+    }
+
+    /// How many people must let a call go past a limit.
+    pub fn people_for_limit(&self) -> usize {
+        if self.features.has(Feature::Protected) { 2 } else { 1 }
+    }
+
+    /// The steps that can follow a proposal, from the shortest route to the longest. Each comes with its approvals.
+    pub fn routes(&self) -> Vec<(&'static str, &'static [&'static str])> {
+        let both: &[_] = &[UPPER_TIER, LOWER_TIER];
+        match self.tiers.len() {
+            1 => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER])],
+            _ if self.has_parallel_tiers => vec![(PAY, &[]), (BOTH_TIERS, both)],
+            _ => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER]), (UPPER_TIER, both)],
+        }
+    }
+
+    /// Empty if the step has only one route.
+    pub fn routes_after_payment(&self) -> &'static [&'static str] {
+        if self.features.has(Feature::Rework) { &[END, REVIEW, RECHECK] } else { &[] }
+    }
+
+    /// The text of the `PROCESS.md`.
+    pub fn source(&self) -> String {
+        let approval = |id, on_reject, next| json!({ "id": id, "approve": "Is it right?", "person": ROLE, "on_reject": on_reject, "next": next });
+        let work = |id, next: Value| json!({ "id": id, "agent": "Work.", "output": { "n": "number" }, "next": next });
+        let mut steps =
+            Vec::from_iter(self.has_gate.then(|| json!({ "id": FUNDING, "approve": "Go?", "person": ROLE })));
+        steps.push(work(ASSESS, self.routes().into_iter().map(|(step, _)| step).collect()));
+        if self.has_parallel_tiers {
+            steps.push(json!({ "id": BOTH_TIERS, "parallel": [UPPER_TIER, LOWER_TIER], "next": PAY }));
+        }
+        for Tier { approval: id, .. } in &self.tiers {
+            let in_sequence = if *id == UPPER_TIER { LOWER_TIER } else { PAY };
+            let mut step = approval(*id, ASSESS, if self.has_parallel_tiers { "join" } else { in_sequence });
+            // A rejection cannot leave its branch, so it ends the run.
+            if self.has_parallel_tiers {
+                step.as_object_mut().expect("an object").remove("on_reject");
+            }
+            if *id == LOWER_TIER && self.features.has(Feature::Deputies) {
+                step["person"] = json!("inputs.manager");
+            }
+            steps.push(step);
+        }
+        if self.features.has(Feature::Rework) {
+            steps.push(work(PAY, json!(self.routes_after_payment())));
+            steps.extend([approval(REVIEW, ASSESS, END), approval(RECHECK, PAY, END)]);
+        } else {
+            steps.push(work(PAY, json!(END)));
+        }
+        steps.push(json!({ "id": END, "finish": "done" }));
+        let inputs = json!({ "manager": { "type": "person" } });
+        let front = json!({ "name": PROCESS, "description": "Pays.", "inputs": inputs, "steps": steps });
+        format!("---\n{front}\n---\nBody.\n")
+    }
+
+    pub fn bindings(&self) -> Value {
+        let mut file = with_people(json!({ "actions": { TOOL: self.rule() } }));
+        if self.features.has(Feature::Protected) {
+            file["protected"] = if self.is_fully_protected { json!("full") } else { json!(true) };
+        }
+        if !self.source().contains(ROLE) {
+            file.as_object_mut().expect("an object").remove("roles");
+        }
+        if self.has_gate {
+            file["gates"] = json!({ PAY: [{ "needs": FUNDING }] });
+        }
+        if let Some(approval) = self.excluding {
+            file["four_eyes"] = json!({ approval: { "requester": true } });
+        }
+        file
+    }
+
+    fn rule(&self) -> Value {
+        let currency = if self.currencies == [EUR] { EUR.code } else { "/currency" };
+        let mut amount = json!({ "at": "/amount", "currency": currency, "minor_units": true });
+        if self.currencies.contains(&ISK) {
+            amount["decimals"] = json!({ ISK.code: ISK.decimals });
+        }
+        let mut rule = json!({ "proposed_in": ASSESS, "made_in": PAY, "amount": amount });
+        for tier in &self.tiers {
+            rule["approvals"][tier.approval]["above"] = by_currency(self.currencies, tier.above_lots);
+        }
+        for limit in &self.limits {
+            rule["limits"][limit.name] = limit.to_json(self.currencies);
+        }
+        if self.features.has(Feature::Corrections) {
+            rule["correctable"] = json!(["/amount", "/iban"]);
+        }
+        if self.features.has(Feature::Expiry) {
+            rule["valid_for"] = json!(format!("{}h", VALID_MS / HOUR_MS));
+        }
+        rule
+    }
+}
