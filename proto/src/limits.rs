@@ -229,10 +229,23 @@ pub struct LimitUse {
 /// An object that must be created in the backup's store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Announcement {
-    /// A hash of the call's idempotency key, or of the counter of a `once_for`.
+    /// A hash of the call, or of the counter of a `once_for`. See also [`Self::in_step`].
     pub name: String,
     /// The objects with one name are numbered from 0. People have accepted those before this one.
     pub number: u32,
+}
+
+impl Announcement {
+    /// Lists a call among those of its step, so that another cluster finds it without knowing its arguments. `call` is the name of the
+    /// call's own object. Since feature level 7.
+    pub fn in_step(step: &str, call: &str) -> Self {
+        Self { name: format!("{step}/{call}"), number: 0 }
+    }
+
+    /// The step and the call of [`Self::in_step`].
+    pub fn step_and_call(&self) -> Option<(&str, &str)> {
+        self.name.split_once('/')
+    }
 }
 
 /// What the proposer must do before a call can begin.

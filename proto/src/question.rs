@@ -37,11 +37,14 @@ pub enum Question {
         can_skip: bool,
         definition: Option<DefinitionDoubt>,
     },
-    /// A person has completed the step without this action, and a rework has led there again.
+    /// The action could repeat an earlier effect of its step. Below feature level 7 there is only one cause, and no `earlier`: a person
+    /// has completed the step without this action, and a rework has led there again.
     PassedOverAction {
         action: u32,
         tool: String,
         can_skip: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        earlier: Option<EarlierEffects>,
     },
     /// The action needs a value that no result of an earlier action has.
     MissingResult {
@@ -69,6 +72,62 @@ pub enum Question {
     },
 }
 
+/// The effects of a step that its present actions do not explain.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EarlierEffects {
+    /// Identifies the present list of actions. An answer holds only for that list.
+    pub round: u64,
+    /// At most [`Self::NAMED_MAX`]. Either all are of another cluster, or none is.
+    pub effects: Vec<EarlierEffect>,
+    /// The number of further ones.
+    pub omitted: usize,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EarlierEffect {
+    /// The action has a call that has or may have happened.
+    Called {
+        action: u32,
+    },
+    Skipped {
+        action: u32,
+    },
+    /// A person has completed the step while the action was open. She may have made it by hand.
+    Completed {
+        action: u32,
+        by: String,
+        at: Timestamp,
+    },
+    /// Another cluster has announced a call that equals none of the run's actions.
+    OtherCluster {
+        at: Option<Timestamp>,
+    },
+}
+
+impl EarlierEffects {
+    pub const NAMED_MAX: usize = 12;
+
+    /// `None` if there are none.
+    pub fn new(round: u64, mut effects: Vec<EarlierEffect>) -> Option<Self> {
+        let omitted = effects.len().saturating_sub(Self::NAMED_MAX);
+        effects.truncate(Self::NAMED_MAX);
+        (!effects.is_empty()).then_some(Self { round, effects, omitted })
+    }
+
+    pub fn are_of_other_cluster(&self) -> bool {
+        matches!(self.effects.first(), Some(EarlierEffect::OtherCluster { .. }))
+    }
+
+    pub fn actions(&self) -> impl Iterator<Item = u32> {
+        self.effects.iter().filter_map(|effect| match effect {
+            EarlierEffect::Called { action }
+            | EarlierEffect::Skipped { action }
+            | EarlierEffect::Completed { action, .. } => Some(*action),
+            EarlierEffect::OtherCluster { .. } => None,
+        })
+    }
+}
+
 /// Why the definition of a tool, which pages have from the proposer, may be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DefinitionDoubt {
@@ -89,6 +148,9 @@ pub struct StoppedCall {
     pub can_skip: bool,
     /// The names of the first of two people who must allow it. Empty until she has.
     pub first_person: Vec<String>,
+    /// The limits that she has let it pass. `None` stands for all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_limits: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -188,6 +250,17 @@ impl Question {
             | Self::CallsBeforeBlock {}
             | Self::Restored { .. } => None,
         }
+    }
+
+    /// The earlier actions that the stopped one could repeat.
+    pub fn earlier_actions(&self) -> Vec<u32> {
+        let Self::PassedOverAction { earlier: Some(earlier), .. } = self else { return Vec::new() };
+        earlier.actions().collect()
+    }
+
+    /// The tool whose definition the proposer has given, and the maker has not confirmed.
+    pub fn unconfirmed_tool(&self) -> Option<&str> {
+        if let Self::ChangedTool { tool, definition: Some(_), .. } = self { Some(tool) } else { None }
     }
 
     pub fn can_skip(&self) -> bool {
@@ -291,6 +364,9 @@ pub struct GivenAnswer {
     pub needs_second_person: bool,
     /// Under any of her names.
     pub is_by_requester: bool,
+    /// She has returned a stopped call, but may not let it pass any of its limits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waives_no_limit: bool,
 }
 
 /// What one person can answer to an open work item. It has names instead of values, so that a client can read the view of a newer server.
@@ -305,6 +381,9 @@ pub struct Offer {
     pub refused: BTreeMap<String, String>,
     /// Whether a return can release calls. A client then shows them, as for an approval.
     pub shows_calls: bool,
+    /// Whether her return allows nothing. The limits then judge the call again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub checks_again: bool,
 }
 
 impl Offer {
@@ -326,6 +405,6 @@ impl Offer {
 
     /// Whether a return makes a call that the server has stopped.
     pub fn has_stopped_call(&self) -> bool {
-        self.asks(QuestionKind::Limit) || self.asks(QuestionKind::Announcement)
+        !self.checks_again && (self.asks(QuestionKind::Limit) || self.asks(QuestionKind::Announcement))
     }
 }

@@ -149,12 +149,6 @@ impl Limit {
 
     /// `amount` is the pointer to the amounts.
     fn to_json(self, amount: &str) -> Value {
-        let mut limit = self.bound(amount);
-        limit
-    }
-
-    /// The fields that say what it counts, and how much of that it allows.
-    fn bound(self, amount: &str) -> Value {
         let Some(minutes) = self.minutes else { return json!({ "once_for": ["/to", "/invoice"] }) };
         let mut limit = json!({
             "at_most": self.at_most, "per": format!("{minutes}m"), "unless_approved": self.unless_approved,

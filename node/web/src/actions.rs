@@ -85,7 +85,7 @@ impl CallList {
     /// The calls that approving does not make, each group with its heading.
     fn past(&self) -> Vec<(&'static str, Sheet<'_>)> {
         let Allowed { left_out, removed, made, .. } = &self.allowed;
-        [("Left out", left_out), ("No longer proposed", removed), ("Begun earlier in this run", made)]
+        [("Left out", left_out), ("No longer proposed", removed), ("Earlier in this run", made)]
             .into_iter()
             .filter(|(_, calls)| !calls.is_empty())
             .map(|(heading, calls)| (heading, Sheet { calls, columns: None, controls: None, has_headline: false }))

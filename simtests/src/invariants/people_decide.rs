@@ -20,8 +20,10 @@ pub fn check(run: &Run) {
     // Who may decide each step.
     let mut deciders = BTreeMap::new();
     for (row, event) in run.events() {
-        if let Event::ItemOpened { step, .. } = event {
-            deciders.insert(*step, group(DECIDERS));
+        if let Event::ItemOpened { step, assigned } = event {
+            // The runs of the swarm name a manager, and an amendment keeps the assignee that an item has by then.
+            let is_named = run.started.process == crate::swarm::policy::PROCESS;
+            deciders.insert(*step, if is_named { assigned.clone() } else { group(DECIDERS) });
         } else if let Event::Escalated { step, .. } = event {
             deciders.insert(*step, group("operators"));
         } else if let Event::Asked { step, to, .. } = event {

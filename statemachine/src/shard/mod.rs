@@ -18,7 +18,7 @@
 //! | 4 | Views of them | `audit`, `outbox`, `topics`, `view`, `storage::verify`, `tools::backfill`, `tools::for_people` |
 //! | 4 | Actions in front of people | `actions::amend`, `actions::voiding`, `actions::view` |
 //! | 3 | Tool calls | `tools`, `actions` |
-//! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen`, `questions::released::subjects` |
+//! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen`, `questions::released::subjects`, `questions::released::level_6` |
 //! | 2 | A change of one run, and its gates | `run` |
 //! | 2 | The actions that gates judge | `actions::plan`, `actions::judge`, `actions::sentences`, `actions::context`, `tools::objection` |
 //! | 2 | What one step shows | `steps::item`, `steps::reports` |

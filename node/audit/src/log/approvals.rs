@@ -6,6 +6,7 @@ use anyhow::ensure;
 use quorate_model::sentence::quantity;
 use serde::Serialize;
 
+use super::by_hand::MadeByHand;
 use super::calls::{Call, CallId, Calls, Outcome};
 use super::consent::Consent;
 use super::export::Export;
@@ -21,6 +22,8 @@ pub struct Approvals {
     pub broken_rules: Vec<BrokenRule>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub made_by_hand: Vec<MadeByHand>,
     pub not_made: u64,
     /// Of all tools.
     pub refused: u64,

@@ -22,7 +22,8 @@ pub(crate) struct Consent {
 
 #[derive(Default)]
 pub(crate) struct ConsentReader {
-    /// The runs and steps whose requester has given an answer that lets calls be made. A confirmation has no step.
+    /// The runs and steps whose requester has given an answer that lets calls be made. A confirmation has no step. Since 0.6.0, the
+    /// entry of a call says that itself.
     answered_by_requester: BTreeSet<[String; 2]>,
     /// Most calls share it with the call before them.
     last_rule: Object,
@@ -79,7 +80,8 @@ impl ConsentReader {
         // Her answers in this cluster have not caused the call of another one.
         let has_answered =
             entry.get("announcedAt").is_none() && (has_answered_at(text(entry, "step")) || has_answered_at(""));
-        if has_answered && !approvers.contains(&requester) {
+        let is_named = entry.get("consents").is_some() && is_set(entry, "samePerson");
+        if has_answered && !is_named && !approvers.contains(&requester) {
             approvers.push(requester.clone());
         }
         Consent {

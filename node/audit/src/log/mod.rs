@@ -1,6 +1,7 @@
 //! Reads the calls of an audit log, judges their approvals, and compares two signed files.
 
 mod approvals;
+mod by_hand;
 pub(crate) mod calls;
 mod compare;
 mod consent;
@@ -9,6 +10,7 @@ mod rules;
 mod verify;
 
 pub use approvals::{Approvals, BrokenRule, Counts, Demands, Exception, Override};
+pub use by_hand::MadeByHand;
 pub use calls::CallId;
 pub use compare::{Comparison, Contradiction};
 pub use export::{Export, SignedFile, Trust};

@@ -19,6 +19,7 @@ pub fn changes_calls(event: &Object) -> bool {
     let is_retry = |kind: &str| matches!(kind, "escalated_actions" | "impossible_action" | "missing_result");
     match string(event, "answer") {
         "failed" | "happened" | "reassigned" => false,
+        "returned" if is_set(event, "waivesNoLimit") => texts(event, "question").any(|kind| kind != "limit"),
         "returned" | "returned_with_others" => !texts(event, "question").all(is_retry),
         _ => true,
     }
@@ -40,7 +41,7 @@ impl Answers {
             return Ok(());
         }
         let asks = |wanted: &str| texts(event, "question").any(|kind| kind == wanted);
-        let passes_limit = asks("limit") && answer == "returned";
+        let passes_limit = asks("limit") && answer == "returned" && !is_set(event, "waivesNoLimit");
         let repeats_effect = asks("done_call") && matches!(answer, "again" | "freed");
         let needs_two = (is_set(&rules, "protected") && (passes_limit || repeats_effect))
             || (is_set(&rules, "secondPerson") && repeats_effect);

@@ -1,6 +1,6 @@
 //! Prints who has approved the calls of an audit log.
 
-use quorate_audit::log::{Approvals, BrokenRule, Counts, Exception, Override};
+use quorate_audit::log::{Approvals, BrokenRule, Counts, Exception, MadeByHand, Override};
 use quorate_model::sentence::quantity;
 
 use crate::output::terminal::complete_table;
@@ -13,6 +13,7 @@ pub(super) fn print(approvals: &Approvals) {
         print_broken_rules(approvals);
         print_overrides(approvals);
     }
+    print_made_by_hand(&approvals.made_by_hand);
     let Approvals { not_made, refused, of_test_runs, .. } = approvals;
     if not_made + refused + of_test_runs > 0 {
         println!(
@@ -40,6 +41,26 @@ fn print_overrides(approvals: &Approvals) {
     let row = |call: &Override| [call.at.clone(), call.id.to_string(), call.tool.clone(), call.allowed_by.clone()];
     let header = ["BEGAN", "CALL", "TOOL", "ALLOWED BY"];
     println!("{}", complete_table(header, &approvals.overrides.iter().map(row).collect::<Vec<_>>()));
+}
+
+fn print_made_by_hand(all: &[MadeByHand]) {
+    if all.is_empty() {
+        return;
+    }
+    println!("\nMade by hand, outside of all limits: {}", quantity(all.len() as u64, "case"));
+    let row = |found: &MadeByHand| {
+        let call = found.call.map(|call| format!(" {call}")).unwrap_or_default();
+        let limits: Vec<_> = found.stopped_by.iter().map(|name| format!("limit {name}")).collect();
+        [
+            found.at.clone(),
+            format!("{} {}{call}", found.run, found.step),
+            found.tool.clone().unwrap_or_else(|| "the step's open actions".to_owned()),
+            found.by.clone(),
+            if limits.is_empty() { &found.question } else { &limits }.join(", "),
+        ]
+    };
+    let header = ["RECORDED", "CALL", "TOOL", "BY", "STOPPED BY"];
+    println!("{}", complete_table(header, &all.iter().map(row).collect::<Vec<_>>()));
 }
 
 fn print_tables(approvals: &Approvals) {

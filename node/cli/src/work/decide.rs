@@ -169,6 +169,9 @@ impl Decide {
             let lines: Vec<_> = asked.note.lines().map(line).collect();
             eprintln!("Returning the step makes this call anyway:\n  {}\n", lines.join("\n  "));
         }
+        if offer.checks_again && decision == releasing {
+            eprintln!("Returning the step allows nothing. The call is made only if its limits have room now.\n");
+        }
         if matches!(decision, Decision::Returned | Decision::Rejected) {
             warn_of_repeats(connection, &view.run.id, &item.step_id).await;
         }

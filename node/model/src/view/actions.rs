@@ -26,7 +26,7 @@ pub struct Actions {
     pub calls: Vec<BoundCall>,
     /// What the same approval showed before a rework, and no longer does.
     pub replaced: Vec<Action>,
-    /// The run's other actions that were begun.
+    /// The run's other actions that were begun, or that a person may have made by hand.
     pub made: Vec<Action>,
     /// Whether the same approval has shown actions before.
     pub is_again: bool,
@@ -49,6 +49,8 @@ pub struct Actions {
     pub voids: Vec<String>,
     /// Those of them that come before this approval.
     pub returns_to: Vec<String>,
+    /// Whether another person must approve a value that she corrects.
+    pub excludes_correctors: bool,
 }
 
 /// What a tool says about itself.
@@ -176,6 +178,14 @@ pub struct Action {
     /// Such as `7d`.
     pub valid_for: Option<String>,
     pub objection: Option<Objection>,
+    pub passed_over: Option<Takeover>,
+}
+
+/// A person's completion of the step that had an action still to make. She may have made it by hand.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Takeover {
+    pub by: String,
 }
 
 impl Action {

@@ -7,12 +7,14 @@
 pub mod objects;
 #[cfg(test)]
 mod one_store;
+mod steps;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
-use futures_util::future::try_join_all;
+use futures_util::future::{try_join, try_join_all};
 use object_store::{ObjectStore, PutMode};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
@@ -23,8 +25,6 @@ use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::async_trait;
 use tokio::time::timeout;
 
-use objects::Announced;
-
 /// For five requests in a row to a slow store. Workers wait 30 seconds for the answer to their call.
 const ANNOUNCE_TIME: Duration = Duration::from_secs(16);
 
@@ -33,6 +33,13 @@ pub struct Place {
     pub store: Arc<dyn ObjectStore>,
     /// Its failure does not stop the call.
     pub is_waived: bool,
+}
+
+impl Place {
+    /// A waived store may lack create-only writes.
+    fn mode(&self) -> PutMode {
+        if self.is_waived { PutMode::Overwrite } else { PutMode::Create }
+    }
 }
 
 #[derive(Default)]
@@ -78,19 +85,26 @@ impl Announcer {
         self.outcomes.get_or_create(&[("outcome", outcome)]).inc_by(announcements as u64);
     }
 
-    /// Takes all announcements of one call, and returns those of other clusters. Without any, the call may begin.
+    /// Takes all announcements of one call, and returns those of other clusters.
     pub(crate) async fn announce(&self, wanted: &[Announcement], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
         let late = |_| Err(self.stores.report(None, anyhow::anyhow!("no announcement within {ANNOUNCE_TIME:?}")));
         let result = timeout(ANNOUNCE_TIME, self.announce_all(wanted, at)).await.unwrap_or_else(late);
+        let counted: Vec<_> = wanted.iter().filter(|wanted| wanted.step_and_call().is_none()).collect();
         match &result {
             Ok(foreign) => {
-                self.count("foreign", foreign.len());
-                self.count("own", wanted.len() - foreign.len());
+                let is_foreign = |wanted: &&&Announcement| {
+                    foreign
+                        .iter()
+                        .any(|found| matches!(found, Obstacle::Announced(found, _) if found.name == wanted.name))
+                };
+                let foreign = counted.iter().filter(is_foreign).count();
+                self.count("foreign", foreign);
+                self.count("own", counted.len() - foreign);
             }
-            Err(_) => self.count("failed", wanted.len()),
+            Err(_) => self.count("failed", counted.len()),
         }
         result
     }
@@ -108,24 +122,48 @@ impl Announcer {
         places: &Places,
         wanted: &Announcement,
         at: Timestamp,
-    ) -> Result<Option<Obstacle>, BlockReason> {
+    ) -> Result<Vec<Obstacle>, BlockReason> {
+        if let Some((step, call)) = wanted.step_and_call() {
+            return self.announce_in_step(places, step, call, at).await;
+        }
         let searches: Vec<_> =
             places.searched.iter().map(|place| self.ask(place, objects::find(&*place.store, wanted))).collect();
         let mut found = try_join_all(searches).await?.concat();
         if let Some(own) = places.own.as_ref().filter(|_| found.is_empty()) {
-            let mode = if own.is_waived { PutMode::Overwrite } else { PutMode::Create };
-            found = self.ask(own, objects::create(&*own.store, wanted, &self.cluster, at, mode)).await?;
+            found = self.ask(own, objects::create(&*own.store, wanted, &self.cluster, at, own.mode())).await?;
         }
         found.retain(|object| object.cluster.as_ref() != Some(&self.cluster));
         let last = found.into_iter().max_by_key(|object| object.number);
-        Ok(last.map(|last| Obstacle::Announced(Announcement { number: last.number, ..wanted.clone() }, last.at)))
+        Ok(Vec::from_iter(
+            last.map(|last| Obstacle::Announced(Announcement { number: last.number, ..wanted.clone() }, last.at)),
+        ))
     }
 
-    async fn ask(
+    /// Returns the calls that other clusters have listed under the same step. A cluster without relatives searches no store.
+    async fn announce_in_step(
+        &self,
+        places: &Places,
+        step: &str,
+        call: &str,
+        at: Timestamp,
+    ) -> Result<Vec<Obstacle>, BlockReason> {
+        let listed = async {
+            let Some(own) = &places.own else { return Ok(Vec::new()) };
+            let object = steps::object(step, call, &self.cluster);
+            self.ask(own, objects::create(&*own.store, &object, &self.cluster, at, own.mode())).await
+        };
+        let search = |place| self.ask(place, steps::foreign_calls(&*place.store, step, &self.cluster));
+        let searches: Vec<_> = places.searched.iter().map(search).collect();
+        let (_, found) = try_join(listed, try_join_all(searches)).await?;
+        let calls: BTreeMap<_, _> = found.into_iter().flatten().collect();
+        Ok(calls.into_iter().map(|(call, at)| Obstacle::Announced(Announcement::in_step(step, &call), at)).collect())
+    }
+
+    async fn ask<T>(
         &self,
         place: &Place,
-        request: impl Future<Output = anyhow::Result<Vec<Announced>>>,
-    ) -> Result<Vec<Announced>, BlockReason> {
+        request: impl Future<Output = anyhow::Result<Vec<T>>>,
+    ) -> Result<Vec<T>, BlockReason> {
         request.await.or_else(|error| {
             let reason = self.stores.report(Some(&place.url), error);
             if place.is_waived { Ok(Vec::new()) } else { Err(reason) }

@@ -27,7 +27,12 @@ pub struct Announced {
 }
 
 fn path(name: &str, number: u32) -> Path {
-    format!("{FOLDER}/{}/{name}.{number}", name.get(..2).unwrap_or_default()).into()
+    format!("{}.{number}", folder(name)).into()
+}
+
+/// Has the objects whose names start with `name` and a slash.
+pub(super) fn folder(name: &str) -> Path {
+    format!("{FOLDER}/{}/{name}", name.get(..2).unwrap_or_default()).into()
 }
 
 /// The objects of a call from the wanted number on.
@@ -65,7 +70,8 @@ pub(super) async fn create(
 /// Copies an object to another store. If a different one has its number there, the copy gets the next free number. Ignores the
 /// objects of other programs.
 pub async fn copy(from: &dyn ObjectStore, to: &dyn ObjectStore, object: &Path) -> anyhow::Result<()> {
-    let Some((name, first)) = object.filename().and_then(|file| file.rsplit_once('.')) else { return Ok(()) };
+    let below_prefix = object.as_ref().splitn(3, '/').nth(2);
+    let Some((name, first)) = below_prefix.and_then(|file| file.rsplit_once('.')) else { return Ok(()) };
     let Ok(first) = first.parse::<u32>() else { return Ok(()) };
     let content = promptly(async { from.get(object).await?.bytes().await }).await?;
     for number in first..first.saturating_add(OBJECTS_MAX) {

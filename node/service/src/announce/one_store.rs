@@ -27,7 +27,8 @@ impl CallStores for OneStore {
 
     async fn places(&self) -> Result<Places, BlockReason> {
         let store = (self.open_store)(self.url.clone()).await.map_err(|_| BlockReason::StoreFails)?;
-        Ok(Places { own: Some(Place { url: self.url.clone(), store, is_waived: false }), searched: Vec::new() })
+        let place = || Place { url: self.url.clone(), store: Arc::clone(&store), is_waived: false };
+        Ok(Places { own: Some(place()), searched: vec![place()] })
     }
 
     async fn confirm(&self) -> Result<(), BlockReason> {

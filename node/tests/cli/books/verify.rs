@@ -32,6 +32,23 @@ fn a_log_shows_which_calls_another_person_has_approved() {
 }
 
 #[test]
+fn payments_by_hand_are_listed_with_the_limit_that_had_stopped_them() {
+    let rule = json!({ "action": 1, "approval": "ok", "approvedIn": "ok", "stoppedBy": ["daily"] });
+    let recorded = with(call(1, 2), &json!({ "what": "call_made_by_hand", "by": "olga", "rule": rule }));
+    let answered = json!({ "question": ["limit"], "answer": "completed" });
+    let completed = json!({
+        "at": "2027-03-03T00:00:00Z", "by": "kim", "what": "completed", "run": "r_2", "step": "pay", "answered": answered,
+    });
+    let log = signed([recorded, completed], &march());
+    let (status, out, err) = audit("verify", &[log.as_bytes()], &["--rules"]);
+    let has_row = |parts: [&str; 3]| out.lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    assert!(
+        status == 0 && has_row(["r_1 pay 1", "olga", "limit daily"]) && has_row(["r_2 pay", "kim", "limit"]),
+        "{out}{err}"
+    );
+}
+
+#[test]
 fn calls_that_needed_no_approval_are_marked() {
     let below =
         json!({ "approvedBy": [], "rule": { "approval": "ok", "approval_if": { "/amount": { "above": 400 } } } });

@@ -149,10 +149,14 @@ impl Ballot {
     }
 }
 
-/// What a return does, if it lets a call be made that the server has stopped.
+/// What a return does, if the server has stopped a call.
 fn returning(offer: &Offer) -> Option<&'static str> {
     if offer.needs_second_person(Answer::Return) {
         Some("Allow the call")
+    } else if offer.checks_again {
+        Some("Check again")
+    } else if offer.asks(QuestionKind::PassedOverAction) {
+        Some("Make the open calls")
     } else if offer.has_stopped_call() {
         Some("Make the call anyway")
     } else {

@@ -87,8 +87,16 @@ fn controls(run: &Run, actions: &Actions, calls: &CallList, standing: &Standing,
 /// What a correction, or leaving out an action, does to the approvals of others.
 fn side_effect(run: &Run, actions: &Actions) -> Option<String> {
     let voided: Vec<_> = actions.voids.iter().map(|step| format!("“{}”", run.titles.step(step))).collect();
-    let order = if actions.returns_to.is_empty() { "" } else { " Then it comes back to you." };
-    (!voided.is_empty()).then(|| format!("After a change, {} must approve again.{order}", list(&voided)))
+    let mut sentences = Vec::new();
+    if !voided.is_empty() {
+        sentences.push(format!("After a change, {} must approve again.", list(&voided)));
+    }
+    if actions.excludes_correctors {
+        sentences.push("Somebody else must approve a value that you correct.".to_owned());
+    } else if !actions.returns_to.is_empty() {
+        sentences.push("Then it comes back to you.".to_owned());
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
 fn after_approval(run: &Run, item: &Item, actions: &Actions) -> Consequence {

@@ -3,11 +3,15 @@
 //! For example, a limit stops the payment of an invoice, and Kim pays it at the bank. She enters the transfer `T-4711`. That is a call
 //! like any other: it is in the lists and in the audit log, and later actions can refer to its result.
 
+use std::collections::BTreeSet;
+
 use agentprocess::StepIndex;
 use agentprocess::json::Value;
 use quorate_proto::FeatureLevels;
+use quorate_proto::question::{Question, StopCause};
 use quorate_proto::tools::ToolCall;
 
+use super::in_claim::{set_list, texts};
 use super::make;
 use super::plan::{Action, ActionRow, Plan};
 use super::state::State;
@@ -28,13 +32,14 @@ pub(crate) fn is_possible(change: &Change, step: StepIndex, number: u32) -> Resu
         && Calls::in_change(change, step)?.rows.iter().all(|row| !row.details.is_unsettled))
 }
 
-/// It must be the first event of the change. `person` is her identity id.
+/// It must be the first event of the change. `person` is her identity id, and `question` is the one that has stopped the action.
 pub(crate) fn record(
     change: &mut Change,
     step: StepIndex,
     number: u32,
     person: &str,
     reference: &str,
+    question: Option<&Question>,
 ) -> Result<(), Fatal> {
     let facts = Facts::of(change);
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
@@ -43,7 +48,16 @@ pub(crate) fn record(
     let mut arguments = Value::from(action.call.arguments.clone());
     make::resolve(facts, &mut arguments)?;
     let call = ToolCall { arguments: arguments.as_object().cloned().unwrap_or_default(), ..action.call.clone() };
-    let new = make::new_call(change, &rules, &Plan::of(facts)?, step, &action, call, person)?;
+    let mut new = make::new_call(change, &rules, &Plan::of(facts)?, step, &action, call, person)?;
+    if let Some((rule, Question::StoppedCall(stopped))) = new.rule.as_mut().zip(question)
+        && read::feature_level(change.store)? >= FeatureLevels::EFFECTS
+    {
+        let limits = stopped.causes.iter().filter_map(|cause| match cause {
+            StopCause::Limit { name, .. } => Some(name),
+            StopCause::Announcement { .. } => None,
+        });
+        set_list(rule, "stoppedBy", texts(limits.collect::<BTreeSet<_>>()));
+    }
     let call = new.record(change, Some(reference.to_owned()))?;
     ActionRow { call: Some(call), ..action.row }.store(change, number);
     Ok(())

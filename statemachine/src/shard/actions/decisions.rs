@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value, canonical};
 use agentprocess::truncate_for_issue;
+use quorate_proto::tools::{ToolRule, ToolRules};
 
 use super::context::{Context, RecordedAmendment};
-use super::plan::Plan;
+use super::plan::{Action, Plan};
 use crate::shard::run::event::{Amendment, Correction};
 use crate::shard::run::gates::Facts;
 use crate::shard::tools::view::numbers;
@@ -47,6 +48,26 @@ impl Amendment {
             ),
         }
     }
+}
+
+/// The identity ids of the people who have typed a value of an action that this approval allows.
+pub(crate) fn correctors(
+    facts: Facts<'_>,
+    plan: &Plan,
+    rules: &ToolRules,
+    approval: &str,
+) -> Result<BTreeSet<String>, Fatal> {
+    let mut round = Round::of(facts, plan, &Context::of(facts)?, facts.head.revision)?;
+    let mut people = BTreeSet::new();
+    for number in plan.fixed_for(facts, |_| true) {
+        let Some(values) = round.corrected.remove(&number) else { continue };
+        let Action { row, call, .. } = Action::of(facts, number)?;
+        let rule = rules.rule(&facts.process.steps[row.made_in as usize].id, &call.tool).and_then(ToolRule::action);
+        if rule.is_some_and(|rule| rule.tier(approval).is_some()) {
+            people.extend(values.into_values().map(|value| value.by));
+        }
+    }
+    Ok(people)
 }
 
 /// The amendments since the agents last proposed.

@@ -6,15 +6,16 @@ use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
 use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
-use quorate_proto::question::Question;
+use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
 
 use super::comparison::Comparison;
 use super::plan::{Action, ActionRow, Plan, Progress};
-use super::state::{self, State};
-use super::{expiry, judge, references, skip, tiers};
+use super::state::State;
+use super::{effects, expiry, judge, references, skip, tiers};
 use crate::shard::questions::ask::ask;
-use crate::shard::questions::waivers::{self, Waivers};
+use crate::shard::questions::released::level_6;
+use crate::shard::questions::waivers::{self, Waiver, Waivers};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::{self, Facts};
@@ -198,9 +199,14 @@ fn doubt(
     schema: Option<&str>,
 ) -> Result<Option<Question>, Fatal> {
     let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
+    let has_effects = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
+    // This comes first, since each other question lets her make the action by hand.
+    if has_effects && let Some(question) = earlier_effects(change, plan, action)? {
+        return Ok(Some(question));
+    }
     let Comparison { hash, doubt: definition } = Comparison::of(facts, &action.call.tool, schema)?;
     let is_changed = definition.is_some() || (action.schema.is_some() && action.schema.as_deref() != hash);
-    let is_passed_over = state::was_passed_over(facts, &action.row);
+    let is_passed_over = !has_effects && level_6::was_passed_over(facts, &action.row);
     let expiring = rule.action().and_then(|rule| Some((rule, rule.valid_for?)));
     if !is_changed && !is_passed_over && expiring.is_none() {
         return Ok(None);
@@ -215,7 +221,8 @@ fn doubt(
     let schema = hash.unwrap_or_default().to_owned();
     let changed =
         is_changed.then(|| Question::ChangedTool { action: number, tool: tool(), schema, can_skip, definition });
-    let passed_over = is_passed_over.then(|| Question::PassedOverAction { action: number, tool: tool(), can_skip });
+    let passed_over =
+        is_passed_over.then(|| Question::PassedOverAction { action: number, tool: tool(), can_skip, earlier: None });
     if let Some(question) = changed.into_iter().chain(passed_over).find(|question| !is_waived(question)) {
         return Ok(Some(question));
     }
@@ -224,6 +231,29 @@ fn doubt(
         let approval = approval.to_owned();
         Question::ExpiredApproval { action: number, tool: tool(), approval, given_at, valid_for, can_skip }
     }))
+}
+
+/// The question about the [effects] that the action could repeat, unless people have answered it for the present list.
+fn earlier_effects(change: &Change, plan: &Plan, action: &Action) -> Result<Option<Question>, Fatal> {
+    let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
+    let (waivers, round) = (Waivers::of(facts, plan, step)?, effects::round(facts, plan, step));
+    let tool = action.call.tool.clone();
+    let waiver =
+        Waiver::EarlierEffects { step: action.row.made_in, tool: tool.clone(), round, of_other_cluster: false };
+    if waivers.get(&waiver).is_some() {
+        return Ok(None);
+    }
+    let mut found = effects::unexplained(facts, plan, action)?;
+    // An earlier release has asked about the action's own completion.
+    if waivers
+        .get(&Waiver::PassedOver { step: action.row.made_in, attempt: facts.head.steps[step].history.len() })
+        .is_some()
+    {
+        found.retain(|effect| !matches!(effect, EarlierEffect::Completed { action: own, .. } if *own == action.number));
+    }
+    let Some(earlier) = EarlierEffects::new(round, found) else { return Ok(None) };
+    let can_skip = skip::is_possible(change, step, action.number)?;
+    Ok(Some(Question::PassedOverAction { action: action.number, tool, can_skip, earlier: Some(earlier) }))
 }
 
 /// `call` is that of the action, with its references resolved. `by` is the identity id of the agent or the person.

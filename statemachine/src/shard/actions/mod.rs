@@ -12,6 +12,7 @@ pub(crate) mod completion;
 pub mod context;
 mod correction;
 pub(crate) mod decisions;
+pub(crate) mod effects;
 mod expiry;
 pub(crate) mod in_claim;
 pub(crate) mod judge;

@@ -38,7 +38,7 @@ pub(super) fn record(change: &mut Change, plan: &mut Plan, approval: StepIndex, 
     }
     let facts = Facts::of(change);
     let mut shown = at_present(facts, &rules, change.gates()?, plan, approval, item);
-    shown.text = text(facts, HEADING, &shown, &unseen_tools(facts.process, &rules, approval))?;
+    shown.text = text(facts, HEADING, &shown, &[], &unseen_tools(facts.process, &rules, approval))?;
     store(change, plan, approval, shown).map(|()| true)
 }
 
@@ -58,8 +58,31 @@ pub(super) fn record_question(
     if shown.actions.is_empty() && shown.rules.is_empty() {
         return Ok(false);
     }
-    shown.text = text(facts, QUESTION_HEADING, &shown, &BTreeSet::new())?;
+    let mut earlier = question.earlier_actions();
+    earlier.retain(|number| !shown.actions.contains(number));
+    shown.text = text(facts, QUESTION_HEADING, &shown, &earlier, &BTreeSet::new())?;
+    // The text is stored, so it must not have what may be a secret. Only the page shows those values.
+    if read::feature_level(change.store)? >= FeatureLevels::EFFECTS
+        && masks_by_unconfirmed_definition(facts, &shown, question)?
+    {
+        shown.text = None;
+    }
     store(change, plan, step, shown).map(|()| true)
+}
+
+fn masks_by_unconfirmed_definition(facts: Facts<'_>, shown: &Shown, question: &Question) -> Result<bool, Fatal> {
+    let Some(tool) = question.unconfirmed_tool() else { return Ok(false) };
+    let definition = Context::of(facts)?.definition(facts.journal, tool)?;
+    for number in &shown.actions {
+        let Action { row, call, .. } = Action::of(facts, *number)?;
+        let rule = shown.rules.rule(&facts.process.steps[row.made_in as StepIndex].id, tool).and_then(ToolRule::action);
+        let arguments = Value::from(call.arguments);
+        let secrets = |definition| secrets::pointers(rule, definition, &arguments);
+        if call.tool == tool && secrets(definition.as_ref()) != secrets(None) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The calls that an answer can release, without the text.
@@ -204,18 +227,25 @@ pub(super) fn unseen_tools<'a>(process: &Process, rules: &'a ToolRules, approval
     with_threshold.filter(|bound| bound.action.proposed_in.iter().any(is_later)).map(|bound| bound.tool).collect()
 }
 
-/// `None` if the actions do not fit. Bound values are run data, which each client shows.
+/// `None` if the actions do not fit. `earlier` are those that the shown ones could repeat. Bound values are run data, which each client shows.
 fn text(
     facts: Facts<'_>,
     heading: &str,
     shown: &Shown,
+    earlier: &[u32],
     unseen_tools: &BTreeSet<&str>,
 ) -> Result<Option<String>, Fatal> {
     let context = Context::of(facts)?;
     let mut text = String::new();
-    for number in &shown.actions {
+    for number in earlier.iter().chain(&shown.actions) {
         let Action { row, call, .. } = Action::of(facts, *number)?;
-        let note = if State::of(facts, &row)?.is_finished() { " (finished before, and not made again)" } else { "" };
+        let note = if earlier.contains(number) {
+            " (earlier, and no longer proposed)"
+        } else if State::of(facts, &row)?.is_finished() {
+            " (finished before, and not made again)"
+        } else {
+            ""
+        };
         let rule = shown.rules.rule(&facts.process.steps[row.made_in as StepIndex].id, &call.tool);
         let mut arguments = Value::from(call.arguments);
         let definition = context.definition(facts.journal, &call.tool)?;

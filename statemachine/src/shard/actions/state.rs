@@ -73,10 +73,3 @@ pub(super) fn unfinished(facts: Facts<'_>, queue: &[u32]) -> Result<Vec<u32>, Fa
     }
     Ok(open)
 }
-
-/// Whether the making step has completed since the action was fixed. A person may then have made the call by hand.
-pub(super) fn was_passed_over(facts: Facts<'_>, row: &ActionRow) -> bool {
-    let making = &facts.head.steps[row.made_in as StepIndex];
-    let fixed = facts.head.steps[row.proposed_in as StepIndex].current;
-    making.current.as_ref().or(making.history.last()).zip(fixed).is_some_and(|(made, fixed)| made.order > fixed.order)
-}

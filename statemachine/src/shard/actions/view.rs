@@ -8,18 +8,21 @@ use agentprocess::{StepIndex, StepKind};
 use quorate_proto::actions::{ActionRule, ActionsOf};
 use quorate_proto::limits::period_text;
 use quorate_proto::money::AmountRule;
+use quorate_proto::question::Question;
 use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
 
 use super::amend::Amendable;
 use super::context::Context;
 use super::decisions::Round;
+use super::effects::{self, Takeover};
 use super::in_claim::{set_list, texts};
 use super::names::Names;
 use super::plan::{Action, ActionRow, Plan};
 use super::shown::{self, BoundCall};
-use super::state::{self, State};
+use super::state::State;
 use super::voiding::Voiding;
 use super::{expiry, judge, references, secrets};
+use crate::shard::people::four_eyes;
 use crate::shard::questions::ask;
 use crate::shard::questions::waivers::Waivers;
 use crate::shard::rules;
@@ -62,7 +65,7 @@ pub fn of_runs(
             None => view.of_run()?,
         };
         view.add_context(&mut content)?;
-        Secrets::of_run(store, of.run)?.hide(&mut content);
+        Secrets::of_run(store, of.run)?.except_arguments_of(view.unconfirmed_tool.as_deref()).hide(&mut content);
         let mut fields = if view.bytes_left.is_some() { content } else { Object::new() };
         if view.bytes_left.is_none() {
             fields.set("tooLarge", count as u64);
@@ -80,7 +83,11 @@ struct View<'a> {
     rules: ToolRules,
     context: Context,
     definitions: Object,
+    /// The view ignores the proposer's definition of this tool.
+    unconfirmed_tool: Option<String>,
     round: Round,
+    /// By action.
+    takeovers: BTreeMap<u32, Takeover>,
     names: Names,
     /// `None` once the answer is too large.
     bytes_left: Option<u64>,
@@ -91,9 +98,16 @@ impl<'a> View<'a> {
         let plan = Plan::of(facts)?;
         let context = Context::of(facts)?;
         let until = item.and_then(|item| plan.shown.get(&item)).map_or(facts.head.revision, |(_, at)| at.revision);
+        let rules = rules::tools(facts.store(), &facts.head.org, &facts.head.process)?;
+        let mut takeovers = BTreeMap::new();
+        for (step, _) in facts.process.steps.iter().enumerate().filter(|(_, step)| rules.makes_actions(&step.id)) {
+            takeovers.extend(effects::takeovers(facts, step)?);
+        }
         Ok(Self {
-            rules: rules::tools(facts.store(), &facts.head.org, &facts.head.process)?,
+            rules,
+            takeovers,
             definitions: context.definitions(facts)?,
+            unconfirmed_tool: None,
             round: Round::of(facts, &plan, &context, until)?,
             names: Names::until(until),
             bytes_left: Some(bytes_max),
@@ -199,6 +213,11 @@ impl<'a> View<'a> {
             let ids = |steps: &[StepIndex]| texts(steps.iter().map(|step| &process.steps[*step].id));
             set_list(&mut fields, "voids", ids(&voiding.given));
             set_list(&mut fields, "returnsTo", ids(&voiding.before(self.facts, step)));
+            let can_correct = self.rules.actions().any(|bound| !bound.action.correctable.is_empty());
+            let rules = can_correct.then(|| rules::get(self.facts.store(), &head.org, &head.process)).transpose()?;
+            if rules.as_ref().map_or(Ok(false), |rules| four_eyes::excludes_correctors(self.facts.store(), rules))? {
+                fields.set("excludesCorrectors", true);
+            }
             // The node fills it, since the counters are in other shards.
             if !shown.actions.is_empty() && self.rules.limits().next().is_some() {
                 fields.set(LIMITS, Vec::<Value>::new());
@@ -209,16 +228,24 @@ impl<'a> View<'a> {
 
     fn of_question(&mut self, step: StepIndex, item: u32, is_open: bool) -> Result<(usize, Object), Fatal> {
         let mut fields = Object::new();
-        let shown = match (self.plan.shown(self.facts.journal, item)?, ask::open(self.facts, step)?) {
+        let question = ask::open(self.facts, step)?.filter(|_| is_open);
+        if let Some(tool) = question.as_ref().and_then(Question::unconfirmed_tool) {
+            self.definitions.remove(tool);
+            self.unconfirmed_tool = Some(tool.to_owned());
+        }
+        let shown = match (self.plan.shown(self.facts.journal, item)?, &question) {
             (Some(shown), _) => shown,
             // It was asked below feature level 6.
-            (None, Some(question)) => shown::of_question(self.facts, &self.rules, &self.plan, step, item, &question)?,
+            (None, Some(question)) => shown::of_question(self.facts, &self.rules, &self.plan, step, item, question)?,
             (None, None) => return Ok((0, fields)),
         };
         fields.set("actions", self.actions(&shown.actions, Some(&shown), None)?).set("isQuestion", true);
         if is_open {
             fields.set("calls", self.calls(&shown)?);
         }
+        let mut earlier = question.as_ref().map(Question::earlier_actions).unwrap_or_default();
+        earlier.retain(|number| !shown.actions.contains(number));
+        set_list(&mut fields, "made", self.actions(&earlier, None, None)?);
         Ok((shown.actions.len(), fields))
     }
 
@@ -233,11 +260,13 @@ impl<'a> View<'a> {
         Ok(expiry::first_expired(self.facts, rule, &waivers, row, self.at)?.is_some())
     }
 
+    /// Also those that a person may have made by hand.
     fn begun_besides(&self, numbers: &[u32]) -> Result<Vec<u32>, Fatal> {
         let known: BTreeSet<_> = numbers.iter().collect();
         let mut begun = Vec::new();
         for number in (1..=self.plan.last).filter(|number| self.bytes_left.is_some() && !known.contains(number)) {
-            begun.extend(ActionRow::of(self.facts, number)?.call.map(|_| number));
+            let is_begun = ActionRow::of(self.facts, number)?.call.is_some() || self.takeovers.contains_key(&number);
+            begun.extend(is_begun.then_some(number));
         }
         Ok(begun)
     }
@@ -271,7 +300,8 @@ impl<'a> View<'a> {
             let Action { row, call, .. } = action;
             let [proposed_in, made_in] = [row.proposed_in, row.made_in].map(|it| &facts.process.steps[it as usize].id);
             let state = State::of(facts, &row)?;
-            let is_passed = state::was_passed_over(facts, &row) && !facts.head.steps[row.made_in as usize].is_open();
+            let takeover = self.takeovers.get(number).filter(|_| matches!(state, State::Open)).cloned();
+            let is_passed = facts.head.steps[row.made_in as usize].state == Some(StepState::Done);
             let name = match state {
                 State::Open if self.round.left_out.contains(number) && !fixed.contains(number) => "left_out",
                 State::Open if facts.head.ended.is_some() => "not_made",
@@ -294,6 +324,11 @@ impl<'a> View<'a> {
             set_list(&mut fields, "needs", tools::view::numbers(&needs));
             set_list(&mut fields, "correctable", texts(correctable));
             set_list(&mut fields, "corrected", self.round.corrections_of(*number));
+            if let Some(Takeover { by, at }) = takeover {
+                let mut completion = Object::new();
+                completion.set("by", by).set("at", at.to_string());
+                fields.set("passedOver", completion);
+            }
             if let Some(before) = before {
                 fields.set("isNew", !before.contains(number));
             }

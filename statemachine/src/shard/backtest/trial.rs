@@ -11,7 +11,7 @@ use quorate_proto::call_state::CallNews;
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::Submission;
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
-use quorate_proto::{Claim, RunId, codec};
+use quorate_proto::{Claim, FeatureLevels, RunId, codec};
 
 use crate::shard::actions::{judge, propose};
 use crate::shard::refuse::CommandError;
@@ -43,6 +43,7 @@ impl Draft {
         let process = &definition.process;
         let step = process.step_index(step).filter(|step| process.steps[*step].kind_name() == "agent")?;
         let (mut store, org, process) = (MemoryStore::default(), String::new(), process.name.clone());
+        store.put(Key::FeatureLevel.encode(), codec::encode(&FeatureLevels::SUPPORTED.newest));
         store.put(
             Key::Gates { org: org.clone(), process: process.clone() }.encode(),
             codec::encode(&controls.all_gates()),

@@ -5,15 +5,15 @@
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_proto::call_list::CallFacet;
-use quorate_proto::{EventName, RunId, codec, share_name};
+use quorate_proto::{EventName, RunId, codec};
 
+use super::consents::Consents;
 use super::rows::{ListedCall, Standing};
 use super::tool_event;
 use crate::shard::audit;
-use crate::shard::people::four_eyes;
 use crate::shard::questions::for_auditors;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, JournalRow, ToolEvent};
@@ -33,7 +33,7 @@ pub(super) struct NewEntry<'a> {
     /// `None` for a refused call.
     pub(super) call: Option<&'a CallRow>,
     /// Only of a call that begins.
-    pub(super) approvers: Vec<String>,
+    pub(super) consents: Consents,
     /// From [`answer_of_requester`].
     pub(super) answered: Option<Object>,
     /// The words by which the call is found.
@@ -67,12 +67,12 @@ pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
 
 impl NewEntry<'_> {
     /// Also lists a call that begins or is refused. Returns `false` if the event is no entry.
-    pub(super) fn store(&self, change: &Change, writes: &mut WriteBatch) -> Result<bool, Fatal> {
+    pub(super) fn store(&self, change: &Change, writes: &mut WriteBatch) -> bool {
         let head = &change.head;
         let tool = match (self.call, self.event) {
             (Some(call), _) => &call.tool,
             (None, ToolEvent::Refused { call, .. }) => &call.tool,
-            (None, _) => return Ok(false),
+            (None, _) => return false,
         };
         let mut fields = Object::new();
         fields.set("at", self.at.to_string()).set("by", self.by).set("what", view::name(self.event).as_str());
@@ -87,7 +87,7 @@ impl NewEntry<'_> {
         if let Some(answered) = &self.answered {
             fields.set("answered", answered.clone());
         }
-        self.add_details(change, &mut fields)?;
+        self.add_details(head, &mut fields);
         writes.put(&Key::CallEntry { run: head.run, revision: self.revision }, codec::encode(&fields));
         if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. }) {
             let agent = self.call.filter(|call| call.is_announced()).map_or(self.by, |call| &call.by);
@@ -96,28 +96,19 @@ impl NewEntry<'_> {
                 CallFacet::Tool(tool.clone()),
                 CallFacet::Agent(agent.to_owned()),
             ];
-            facets.extend(self.approvers.iter().cloned().map(CallFacet::Approver));
+            facets.extend(self.consents.people().into_iter().cloned().map(CallFacet::Approver));
             facets.extend(self.terms.iter().cloned().map(CallFacet::Term));
             let step = &head.steps[self.step as StepIndex];
             let standing = self.call.map_or(Standing::REFUSED, |call| Standing::of(call, step));
             ListedCall { at: self.at, facets, standing }.add(head, self.revision, writes);
         }
-        Ok(true)
+        true
     }
 
-    fn add_details(&self, change: &Change, fields: &mut Object) -> Result<(), Fatal> {
-        let Change { store, head, .. } = change;
+    fn add_details(&self, head: &Head, fields: &mut Object) {
         if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = self.event {
             view::add_rule(fields, rule.as_ref());
-            let requester = four_eyes::requester(*store, head)?;
-            let mut is_same_person = false;
-            for approver in &self.approvers {
-                let names = four_eyes::names_of(*store, head, approver)?;
-                is_same_person |= share_name(&requester, names.iter().map(String::as_str));
-            }
-            fields.set("requester", head.started_by.as_str());
-            fields.set("approvedBy", self.approvers.iter().cloned().map(Value::from).collect::<Vec<_>>());
-            fields.set("samePerson", is_same_person);
+            self.consents.add_to(fields.set("requester", head.started_by.as_str()));
         } else if let ToolEvent::Refused { .. } = self.event {
             fields.set("requester", head.started_by.as_str());
         } else if let ToolEvent::Ended { result, .. } = self.event {
@@ -125,7 +116,6 @@ impl NewEntry<'_> {
         } else if let ToolEvent::Settled { settlement, needs_second_person, .. } = self.event {
             fields.set("answer", settlement.answer.as_str()).set("needsSecondPerson", *needs_second_person);
         }
-        Ok(())
     }
 }
 

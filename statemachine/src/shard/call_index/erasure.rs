@@ -18,7 +18,7 @@ use crate::store::{Fatal, Read, Store};
 const ANONYMOUS: [u8; 1] = [1];
 /// Replaces each identity id.
 const PLACEHOLDER: &str = "erased";
-/// The fields with identity ids, in an entry and in its rule.
+/// The fields with identity ids, in an entry, in its rule and in its consents.
 const IDENTITIES: [&str; 5] = ["by", "requester", "approvedBy", "allowedBy", "alsoAllowedBy"];
 
 /// For a run that an operator erases: lets its entries outlast it.
@@ -82,5 +82,12 @@ pub fn anonymize(fields: &mut Object) {
     }
     if let Some(Value::Object(rule)) = fields.get_mut("rule") {
         anonymize(rule);
+    }
+    if let Some(Value::Array(consents)) = fields.get_mut("consents") {
+        for consent in consents {
+            if let Value::Object(consent) = consent {
+                anonymize(consent);
+            }
+        }
     }
 }

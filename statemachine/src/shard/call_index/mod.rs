@@ -8,6 +8,7 @@
 
 pub(crate) mod amendments;
 pub(crate) mod arguments;
+mod consents;
 pub(crate) mod entries;
 pub mod erasure;
 pub(crate) mod old_calls;
@@ -17,19 +18,17 @@ pub mod rows;
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
 use quorate_proto::{FeatureLevels, RunId};
 
+use self::consents::Consents;
 use self::rows::{ListedCall, Standing};
-use super::people;
 use super::run::change::{Change, WriteBatch};
 use super::run::event::{Event, JournalRow, ToolEvent};
-use super::run::gates::Facts;
 use super::run::head::Head;
 use super::storage::keys::{Key, Tag};
 use super::storage::read;
+use super::tools::Calls;
 use super::tools::calls::CallKind;
-use super::tools::{Calls, announced};
 use crate::store::{Fatal, Read, Store};
 
 /// Follows each change of a run. `writes` must have its calls. Returns whether the change is an agent's, and needs a row in the
@@ -58,14 +57,14 @@ pub(crate) fn update(
     if call.is_some_and(|call| call.details.kind == CallKind::Read) && !is_by_person {
         return Ok(false);
     }
-    let approvers = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = event {
-        approvers(change, step, rule.as_ref())?
+    let consents = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = event {
+        Consents::of(change, step, rule.as_ref())?
     } else {
-        Vec::new()
+        Consents::default()
     };
     let answered = entries::answer_of_requester(&change.head, row);
-    let new = entries::NewEntry { revision: *revision, at: row.at, by, step, event, call, approvers, answered, terms };
-    Ok(new.store(change, writes)? && !is_by_person)
+    let new = entries::NewEntry { revision: *revision, at: row.at, by, step, event, call, consents, answered, terms };
+    Ok(new.store(change, writes) && !is_by_person)
 }
 
 /// The event about a call is the first one of its row.
@@ -98,39 +97,6 @@ fn update_outcomes(store: &dyn Read, head: &Head, calls: &Calls, writes: &mut Wr
         }
     }
     Ok(())
-}
-
-/// The ids of the approvals that the recorded rule of a call names. That of an action counts only if it has shown the action.
-fn named_approvals(rule: &Object) -> Vec<&str> {
-    let Some(named) = rule.get(if rule.get("action").is_some() { "approvedIn" } else { "approval" }) else {
-        return Vec::new();
-    };
-    let further = rule.get("alsoApprovedIn").and_then(Value::as_array).unwrap_or_default();
-    named.as_array().unwrap_or(std::slice::from_ref(named)).iter().chain(further).filter_map(Value::as_str).collect()
-}
-
-/// The people who have allowed a call that begins now.
-fn approvers(change: &Change, step: u32, rule: Option<&Object>) -> Result<Vec<String>, Fatal> {
-    let facts = Facts::of(change);
-    let mut approvals = rule.map(named_approvals).unwrap_or_default();
-    if rule.is_none_or(|rule| rule.get("action").is_none()) {
-        let gate = change.gates()?.get(&facts.process.steps[step as StepIndex].id);
-        approvals.extend(gate.into_iter().flatten().flat_map(quorate_proto::controls::Need::ids));
-    }
-    let announced_at = rule.and_then(announced::time);
-    let mut found = BTreeSet::new();
-    for approval in approvals.into_iter().filter_map(|id| facts.process.step_index(id)) {
-        if let Some(given) = facts.head.steps[approval].current
-            && facts.counts(approval)?
-            && !announced_at.map_or(Ok(false), |at| announced::is_given_after(facts, approval, at))?
-        {
-            found.extend(people::four_eyes::actor(facts.journal, given.at)?);
-        }
-    }
-    found.extend(rule.and_then(|rule| rule.get("allowedBy")?.as_str()).map(str::to_owned));
-    let others = rule.and_then(|rule| rule.get("alsoAllowedBy")?.as_array()).unwrap_or_default();
-    found.extend(others.iter().filter_map(Value::as_str).map(str::to_owned));
-    Ok(found.into_iter().collect())
 }
 
 /// For an entry of a deleted run. `is_logged` says whether the audit log has it.

@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::StepIndex;
 use quorate_proto::codec;
 
+use super::consents::{Consents, named_approvals};
 use super::entries::{self, NewEntry};
-use super::{named_approvals, tool_event};
+use super::tool_event;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::tools::Calls;
@@ -43,7 +44,7 @@ pub(crate) fn list(change: &Change, writes: &mut WriteBatch) -> Result<usize, Fa
             step,
             event,
             call: None,
-            approvers: Vec::new(),
+            consents: Consents::default(),
             answered: None,
             terms: BTreeSet::new(),
         };
@@ -56,11 +57,10 @@ pub(crate) fn list(change: &Change, writes: &mut WriteBatch) -> Result<usize, Fa
             past = if *number > latest.offset { None } else { latest.past(store, *number, 1)?.pop() };
             new.call = past.as_ref().unwrap_or(latest).get(*number).filter(|call| call.details.kind != CallKind::Read);
             let approvals = rule.as_ref().map(named_approvals).unwrap_or_default();
-            new.approvers = approvals.into_iter().filter_map(|id| last_approvers.get(id).cloned()).collect();
-            new.approvers.sort();
-            new.approvers.dedup();
+            let approvers = approvals.into_iter().filter_map(|id| last_approvers.get(id).cloned());
+            new.consents = Consents::of_approvers(change, approvers.collect())?;
         }
-        new.store(change, writes)?;
+        new.store(change, writes);
     }
     Ok(bytes)
 }

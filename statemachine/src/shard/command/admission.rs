@@ -50,7 +50,7 @@ pub(super) fn begin(
             call.finish(change, Reply::CallBegun { number, key })
         }
         CallAdmission::Unprepared(needs) => Err(CommandError::Unprepared(Box::new(needs))),
-        CallAdmission::Ask(stopped) => escalate(call, change, token, Question::StoppedCall(stopped)),
+        CallAdmission::Ask(question) => escalate(call, change, token, question),
         CallAdmission::Announced(foreign) => {
             let question = foreign.record(&mut change, new)?;
             escalate(call, change, token, question)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use agentprocess::{EvidenceKind, Next, StepIndex, StepKind, Work};
 use quorate_proto::question::{Answer, Question};
 use quorate_proto::shard::{Decide, Decision, Submission};
-use quorate_proto::{Code, Refusal, WorkItemId};
+use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
 
 use super::return_step::{self, Calling};
 use super::{Call, CommandResult, work};
@@ -27,6 +27,7 @@ use crate::shard::run::gates::Facts;
 use crate::shard::run::head::ItemHead;
 use crate::shard::run::{data, rework};
 use crate::shard::steps::item;
+use crate::shard::storage::read;
 use crate::shard::submission::accept::{self, Submitted};
 use crate::store::Fatal;
 
@@ -62,7 +63,7 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
         && respondent.ruling(Answer::MadeByHand) == Ruling::Allowed
         && pending.is_possible(&change, Answer::MadeByHand)?
     {
-        by_hand::record(&mut change, step, action, by, reference)?;
+        by_hand::record(&mut change, step, action, by, reference, pending.question.as_ref())?;
         late::count_by_hand(&mut change, step, action)?;
     }
     four_eyes::record_rule(&mut change, step, call.caller())?;
@@ -148,12 +149,14 @@ fn return_or_ask_again(
     match pending.question.clone() {
         Some(Question::StoppedCall(mut stopped)) if permit.needs_second_person => {
             stopped.first_person = caller.own_names().map(str::to_owned).collect();
+            let has_level = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
+            stopped.first_limits = has_level.then(|| permit.limits().to_vec());
             // The new item stays in the group that they have chosen.
             let choosers = choosers::get(change.store, &change.head, change.process(), step)?;
             ask(change, step, Question::StoppedCall(stopped))?;
             return if choosers.is_empty() { Ok(()) } else { choosers::replace(change, step, &choosers) };
         }
-        Some(question) => waivers::grant(change, step, &question, &caller.id)?,
+        Some(question) => waivers::grant(change, step, &question, &caller.id, permit.limits())?,
         None => {}
     }
     return_step::execute(change, permit, step, &caller.id, note.to_owned(), Calling::Anew)

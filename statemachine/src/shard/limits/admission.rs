@@ -7,15 +7,15 @@ use quorate_proto::actions::ActionRule;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::forecast::Demand;
 use quorate_proto::limits::{Announcement, Clearance, Full, Hold, Limit, Needs, Obstacle, Reserve, UseId};
-use quorate_proto::question::{Breach, StopCause, StoppedCall};
+use quorate_proto::question::{Breach, Question, StopCause, StoppedCall};
 use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_proto::{FeatureLevels, RunId};
 
 use super::counters::anchor;
 use super::demand::{BoundLimit, Demands, short_hash};
-use super::recount;
+use super::{other_clusters, recount};
 use crate::shard::actions::lineage;
-use crate::shard::actions::plan::Plan;
+use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::skip;
 use crate::shard::questions::seen::Accepted;
 use crate::shard::questions::waivers::{Waiver, Waivers};
@@ -35,7 +35,7 @@ pub(crate) enum CallAdmission {
     Begin(Vec<String>),
     /// The proposer has not seen these needs.
     Unprepared(Needs),
-    Ask(StoppedCall),
+    Ask(Question),
     /// Another cluster may have made it.
     Announced(ForeignCall),
     /// Without a pause, the caller chooses one that grows.
@@ -52,6 +52,8 @@ struct Judge<'a> {
     plan: &'a Plan,
     at: Timestamp,
     is_restricted: bool,
+    /// Whether the shard has feature level 7.
+    has_effects: bool,
     waivers: Waivers,
     /// The people whose answer the call needs. That about a limit comes first.
     allowed_by: Vec<String>,
@@ -92,6 +94,7 @@ pub(crate) fn of(
         plan: &plan,
         at: change.at,
         is_restricted: rules.access.readers.is_some(),
+        has_effects: read::feature_level(change.store)? >= FeatureLevels::EFFECTS,
         waivers: Waivers::of(facts, &plan, step)?,
         allowed_by: Vec::new(),
         needs: Needs::default(),
@@ -104,6 +107,7 @@ pub(crate) fn of(
     }
     if announces {
         judge.add_announcement(&identity(change, new)?, None);
+        judge.needs.announcements.extend(other_clusters::announcement_in_step(change, new)?);
     }
     if judge.needs != clearance.needs {
         return Ok(CallAdmission::Unprepared(judge.needs));
@@ -118,21 +122,26 @@ pub(crate) fn of(
     if let Some(foreign) = foreign_call(&judge.causes).filter(|_| has_stores) {
         return Ok(CallAdmission::Announced(foreign));
     }
+    if let Some(question) = other_clusters::unexplained_calls(change, &plan, &judge.waivers, new, clearance)? {
+        return Ok(CallAdmission::Ask(question));
+    }
     if !judge.causes.is_empty() {
-        return Ok(CallAdmission::Ask(StoppedCall {
+        return Ok(CallAdmission::Ask(Question::StoppedCall(StoppedCall {
             tool: new.call.tool.clone(),
             action,
             key: new.row.key(),
             first_person: judge.first_person(),
+            first_limits: None,
             causes: judge.causes,
             has_later_actions: action.is_some() && plan.queue(facts, step).last().copied() != action,
             can_skip: action.map_or(Ok(false), |action| skip::is_possible(change, step, action))?,
-        }));
+        })));
     }
     if let Some((why, pause)) = judge.wait {
         return Ok(CallAdmission::Wait(why, Some(pause)));
     }
-    debug_assert!(clearance.obstacles.is_empty(), "a call begins despite {:?}", clearance.obstacles);
+    let is_explained = |obstacle| other_clusters::call_in_step(obstacle).is_some();
+    debug_assert!(clearance.obstacles.iter().all(is_explained), "a call begins despite {:?}", clearance.obstacles);
     Ok(CallAdmission::Begin(judge.allowed_by))
 }
 
@@ -174,19 +183,36 @@ pub(crate) fn objects(
 }
 
 fn next_object(org: &str, identity: &str, waivers: &Waivers) -> Announcement {
-    let name = hex(&short_hash(&format!("{org} {identity}")));
+    let name = object_name(org, identity);
     Announcement { number: waivers.last_announcement(&name).map_or(0, |(accepted, _)| accepted + 1), name }
+}
+
+pub(super) fn object_name(org: &str, identity: &str) -> String {
+    hex(&short_hash(&format!("{org} {identity}")))
 }
 
 /// What a call has in common with itself in another cluster. A lost run that starts again has a new id, and so new idempotency keys.
 /// So an action is known by the request id of its run's start. Other calls can have arguments that are hashed with the run's id.
-fn identity(change: &Change, NewCall { calls, row, call, .. }: &NewCall) -> Result<String, Fatal> {
-    let start = change.journal.with_row(1, |row| row.write.as_ref().map(|write| write.request.clone()))?;
-    let Some((start, action)) = start.zip(row.details.action) else { return Ok(row.key()) };
-    let mut arguments = Value::from(call.arguments.clone());
-    let copy = lineage::undo_corrections(Facts::of(change), action, &mut arguments)?.unwrap_or(row.effect).to_string();
-    let step = &change.process().steps[calls.position as StepIndex].id;
-    let names = [&*change.head.process, &*start, &**step, &*call.tool, &*copy];
+pub(super) fn identity(change: &Change, NewCall { row, call, .. }: &NewCall) -> Result<String, Fatal> {
+    let Some((start, number)) = start_request(change)?.zip(row.details.action) else { return Ok(row.key()) };
+    identity_of_action(change, &start, &Action::of(Facts::of(change), number)?, call.arguments.clone().into())
+}
+
+pub(super) fn start_request(change: &Change) -> Result<Option<String>, Fatal> {
+    change.journal.with_row(1, |row| row.write.as_ref().map(|write| write.request.clone()))
+}
+
+/// `arguments` are those of the action, with its references resolved.
+pub(super) fn identity_of_action(
+    change: &Change,
+    start: &str,
+    action: &Action,
+    mut arguments: Value,
+) -> Result<String, Fatal> {
+    let copy =
+        lineage::undo_corrections(Facts::of(change), action.number, &mut arguments)?.unwrap_or(action.copy).to_string();
+    let step = &change.process().steps[action.row.made_in as StepIndex].id;
+    let names = [&*change.head.process, start, &**step, &*action.call.tool, &*copy];
     let parts: Vec<_> = names.into_iter().map(Value::from).chain([arguments]).collect();
     Ok(canonical(&parts.into()))
 }
@@ -201,7 +227,9 @@ impl Judge<'_> {
             self.waivers.get(&Waiver::Limit { name: name.to_owned(), key: row.key() }).filter(|_| !limit.is_hard());
         let is_allowed = granted.is_some();
         if let Some(granted) = granted {
-            self.allowed_by.clone_from(&granted.by);
+            // Different people can have waived the other limits.
+            self.allowed_by.retain(|person| self.has_effects && !granted.by.contains(person));
+            self.allowed_by.extend_from_slice(&granted.by);
         }
         if limit.unless_approved && (*is_approved || is_allowed) {
             return Ok(());

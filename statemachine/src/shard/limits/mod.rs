@@ -12,6 +12,7 @@ mod earlier;
 mod fate;
 pub mod forecast;
 pub mod late;
+mod other_clusters;
 pub mod recount;
 pub mod restore;
 mod usage;

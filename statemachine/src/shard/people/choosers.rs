@@ -8,7 +8,7 @@
 use agentprocess::{Assignee, DataPath, Process, StepIndex};
 use quorate_proto::{FeatureLevels, codec};
 
-use super::four_eyes::{actor, is_approval, names_of, requester};
+use super::four_eyes::{actor, approval_of, is_approval, names_of, requester};
 use crate::shard::run::change::Change;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
@@ -22,7 +22,7 @@ pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIn
     if let Some(names) = read::row(store, &key)? {
         return Ok(names);
     }
-    match process.steps[step].person().filter(|_| is_approval(process, step)) {
+    match approval_of(store, head, process, step)?.and_then(|approval| process.steps[approval].person()) {
         Some(Assignee::Path(DataPath::Input(_))) => requester(store, head),
         Some(Assignee::Path(DataPath::Output { step: source, .. })) => {
             let Some(completion) = head.steps[*source].current else { return Ok(Vec::new()) };

@@ -1,4 +1,4 @@
-//! Who may not decide an open work item (FOUR-EYES).
+//! Who may not decide an open work item (FOUR-EYES). The renewal of an expired approval excludes the same people as that approval.
 //!
 //! The answer is computed from the present rules and the run, so changed bindings apply at once. `approvers_of` holds in both
 //! directions: if `second` excludes the approver of `first`, and Kim gives `second` before `first` is decided, she cannot give `first`.
@@ -9,11 +9,16 @@ use std::fmt;
 use agentprocess::json::{Object, Value};
 use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::bindings::RunRules;
+use quorate_proto::question::Question;
 use quorate_proto::shard::{Action, Decision, Write};
 use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId, share_name};
 
 use super::{choosers, marks};
 use crate::key_bytes::range;
+use crate::shard::actions::decisions;
+use crate::shard::actions::plan::Plan;
+use crate::shard::questions::ask;
+use crate::shard::questions::waivers::Waivers;
 use crate::shard::rules;
 pub(crate) use crate::shard::run::actors::{actor, names_of};
 use crate::shard::run::advance::position;
@@ -43,6 +48,8 @@ pub enum Reason {
     Named(String),
     /// See `choosers`.
     Chooser,
+    /// She has corrected an action that the approval shows, and the process has `protected: full`.
+    Corrector,
 }
 
 impl fmt::Display for Reason {
@@ -54,6 +61,9 @@ impl fmt::Display for Reason {
             Self::Worker(step) => write!(f, "This decision excludes the person who did the step {step}."),
             Self::Chooser => {
                 f.write_str("This approval needs a second person, so it excludes the person who chose its assignee.")
+            }
+            Self::Corrector => {
+                f.write_str("This process is protected, so nobody approves a value that she has entered herself.")
             }
             Self::Named(path) => write!(f, "This decision excludes the person in {path}."),
         }
@@ -67,7 +77,8 @@ pub struct Excluded(Vec<(Vec<String>, Reason)>);
 impl Excluded {
     /// For the open work item of a step.
     pub(crate) fn of(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Self, Fatal> {
-        let is_with_deputy = is_approval(process, step) && marks::get(store, head, step)?.is_with_deputy;
+        let is_with_deputy =
+            approval_of(store, head, process, step)?.is_some() && marks::get(store, head, step)?.is_with_deputy;
         Self::with(store, head, process, step, is_with_deputy)
     }
 
@@ -79,9 +90,31 @@ impl Excluded {
         step: StepIndex,
         is_deputy: bool,
     ) -> Result<Self, Fatal> {
+        let rules = rules::get(store, &head.org, &head.process)?.with_tier_exclusions();
+        let approval = approval_of(store, head, process, step)?;
+        let Self(mut people) = Self::by_rules(store, head, process, &rules, step, is_deputy)?;
+        if let Some(renewed) = approval.filter(|approval| *approval != step) {
+            people.extend(Self::by_rules(store, head, process, &rules, renewed, is_deputy)?.0);
+        }
+        // Last, so that a reason which outlasts a reassignment is found first.
+        if rules.second_person && approval.is_some() {
+            let names = choosers::get(store, head, process, step)?;
+            people.extend((!names.is_empty()).then_some((names, Reason::Chooser)));
+        }
+        Ok(Self(people))
+    }
+
+    /// The people whom the rules of one step exclude, whoever has chosen its assignee.
+    fn by_rules(
+        store: &dyn Read,
+        head: &Head,
+        process: &Process,
+        all_rules: &RunRules,
+        step: StepIndex,
+        is_deputy: bool,
+    ) -> Result<Self, Fatal> {
+        let RunRules { four_eyes: rules, controls, .. } = all_rules;
         let mut people = Vec::new();
-        let RunRules { four_eyes: rules, controls, second_person, .. } =
-            rules::get(store, &head.org, &head.process)?.with_tier_exclusions();
         let has_level = !rules.is_empty() && read::feature_level(store)? >= FeatureLevels::CONTROLS;
         let is_covered = |step| has_level || is_approval(process, step);
         if !is_covered(step) {
@@ -118,10 +151,21 @@ impl Excluded {
                 people.push((vec![named.to_owned()], Reason::Named(path.clone())));
             }
         }
-        // Last, so that a reason which outlasts a reassignment is found first.
-        if second_person && is_approval(process, step) {
-            let names = choosers::get(store, head, process, step)?;
-            people.extend((!names.is_empty()).then_some((names, Reason::Chooser)));
+        let is_tier = controls.tools.actions().any(|bound| bound.action.tier(id).is_some());
+        if !is_tier || read::feature_level(store)? < FeatureLevels::EFFECTS {
+            return Ok(Self(people));
+        }
+        let plan = Plan::of(facts)?;
+        let waivers = Waivers::of(facts, &plan, step)?;
+        for other in controls.tools.other_tiers(id) {
+            for by in waivers.renewals(facts, other)?.into_iter().flat_map(|(_, renewal)| &renewal.by) {
+                people.push((names_of(store, head, by)?, Reason::Approver(other.to_owned())));
+            }
+        }
+        if excludes_correctors(store, all_rules)? {
+            for by in decisions::correctors(facts, &plan, &controls.tools, id)? {
+                people.push((names_of(store, head, &by)?, Reason::Corrector));
+            }
         }
         Ok(Self(people))
     }
@@ -152,6 +196,30 @@ impl Excluded {
 
 pub(crate) fn is_approval(process: &Process, step: StepIndex) -> bool {
     process.steps.get(step).is_some_and(|step| matches!(step.kind, StepKind::Approve { .. }))
+}
+
+/// Under `protected: full`, nobody approves a value that she has typed.
+pub(crate) fn excludes_correctors(store: &dyn Read, rules: &RunRules) -> Result<bool, Fatal> {
+    Ok(rules.controls.protected && rules.second_person && read::feature_level(store)? >= FeatureLevels::EFFECTS)
+}
+
+/// The approval that a step gives, or that its open work item renews.
+pub(crate) fn approval_of(
+    store: &dyn Read,
+    head: &Head,
+    process: &Process,
+    step: StepIndex,
+) -> Result<Option<StepIndex>, Fatal> {
+    if is_approval(process, step) {
+        return Ok(Some(step));
+    }
+    let journal = Journal::new(store, head.run);
+    let Some(Question::ExpiredApproval { approval, .. }) = ask::open(Facts::stored(process, head, &journal), step)?
+    else {
+        return Ok(None);
+    };
+    let has_level = read::feature_level(store)? >= FeatureLevels::EFFECTS;
+    Ok(process.step_index(&approval).filter(|approval| has_level && is_approval(process, *approval)))
 }
 
 /// The names of the starter, and of the person for whom it acted.

@@ -4,7 +4,7 @@ use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::{Assigned, FeatureLevels, RELEASED_REASON, WorkKey, share_name};
 
-use super::four_eyes::{Excluded, is_approval, requester};
+use super::four_eyes::{Excluded, approval_of, requester};
 use super::marks::{self, Marks};
 use super::{choosers, review};
 use crate::digest::key_after;
@@ -130,7 +130,8 @@ fn hand_over_item(
         release(&mut change, step, person, group)?;
         return finish_as_server(change);
     }
-    let is_guarded = is_approval(change.process(), step) && read::feature_level(store)? >= FeatureLevels::BINDINGS;
+    let is_guarded = approval_of(store, &head, change.process(), step)?.is_some()
+        && read::feature_level(store)? >= FeatureLevels::BINDINGS;
     let excluded = |is_deputy| Excluded::with(store, &head, change.process(), step, is_deputy);
     let has_controls = read::feature_level(store)? >= FeatureLevels::CONTROLS;
     // Otherwise an excluded person could choose who decides.

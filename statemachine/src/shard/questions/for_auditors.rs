@@ -25,9 +25,13 @@ pub(crate) fn add_question(fields: &mut Object, question: &Question) {
 }
 
 pub(crate) fn add_answer(fields: &mut Object, head: &Head, given: &GivenAnswer) {
-    let GivenAnswer { question, answer, item, call, note, needs_second_person, is_by_requester } = given;
+    let GivenAnswer { question, answer, item, call, note, needs_second_person, is_by_requester, waives_no_limit } =
+        given;
     fields.set("question", names(question)).set("answer", answer.as_str()).set("note", note.as_str());
     fields.set("needsSecondPerson", *needs_second_person).set("byRequester", *is_by_requester);
+    if *waives_no_limit {
+        fields.set("waivesNoLimit", true);
+    }
     if let Some(number) = *item {
         fields.set("item", WorkItemId { run: head.run, number }.to_string());
     }

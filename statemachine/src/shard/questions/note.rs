@@ -1,7 +1,7 @@
 //! The note of a question. It is never stored and never read, so a release can reword it.
 
 use quorate_proto::limits::{AllowedBy, period_text};
-use quorate_proto::question::{DefinitionDoubt, Question, StopCause, StoppedCall};
+use quorate_proto::question::{DefinitionDoubt, EarlierEffect, EarlierEffects, Question, StopCause, StoppedCall};
 
 use super::released::notes::{self, CHOICES, SKIP_CHOICE};
 
@@ -18,11 +18,12 @@ pub fn of(question: &Question) -> String {
             ),
         ],
         Question::ChangedTool { action, tool, definition: Some(doubt), .. } => of_definition(*action, tool, *doubt),
+        Question::PassedOverAction { action, tool, earlier: Some(earlier), .. } => of_effects(*action, tool, earlier),
         Question::UnknownCall { .. }
         | Question::FailedAction { .. }
         | Question::CallsBeforeBlock {}
         | Question::ChangedTool { definition: None, .. }
-        | Question::PassedOverAction { .. }
+        | Question::PassedOverAction { earlier: None, .. }
         | Question::MissingResult { .. }
         | Question::ImpossibleAction { .. }
         | Question::Restored { .. } => return notes::write(question),
@@ -32,6 +33,28 @@ pub fn of(question: &Question) -> String {
         lines.push(choices(stopped));
     }
     lines.join("\n")
+}
+
+fn of_effects(stopped: u32, tool: &str, earlier: &EarlierEffects) -> Vec<String> {
+    let sentence = |effect: &EarlierEffect| match effect {
+        EarlierEffect::Called { action } => format!("Action {action} was begun, and is no longer proposed."),
+        EarlierEffect::Skipped { action } => format!("Action {action} was skipped, and is no longer proposed."),
+        EarlierEffect::Completed { action, by, at } => {
+            format!("{by} has completed this step without action {action} at {at}, and may have made it by hand.")
+        }
+        EarlierEffect::OtherCluster { at } => format!(
+            "Another cluster, such as this one before a restore, was about to make a call with other arguments{}.",
+            at.map(|at| format!(" at {at}")).unwrap_or_default()
+        ),
+    };
+    let mut lines = vec![format!("Action {stopped}, of {tool}, could repeat an earlier call.")];
+    lines.extend(earlier.effects.iter().map(sentence));
+    lines.extend((earlier.omitted > 0).then(|| format!("There are {} more.", earlier.omitted)));
+    lines.push(
+        "Check in the other system what has happened. Give this step back to the agents only if all its open actions are still needed."
+            .to_owned(),
+    );
+    lines
 }
 
 fn of_definition(action: u32, tool: &str, doubt: DefinitionDoubt) -> Vec<String> {
@@ -47,8 +70,8 @@ fn of_definition(action: u32, tool: &str, doubt: DefinitionDoubt) -> Vec<String>
             )
         }
     };
-    let advice = "Its title and labels may be wrong, its arguments may mean something else, and a masked argument may be no secret. \
-                  Give this step back to the agents only if its actions are right, and you see each value that you need, such as the payee.";
+    let advice = "Its arguments may mean something else than the approver has read. This work item ignores the proposer's titles and \
+                  secrets. Give this step back to the agents only if its actions are right.";
     vec![cause, advice.to_owned()]
 }
 
@@ -68,5 +91,12 @@ fn choices(stopped: &StoppedCall) -> String {
         StopCause::Limit { name, allowed_by: Some(AllowedBy::Nobody), .. } => Some(name),
         StopCause::Limit { .. } | StopCause::Announcement { .. } => None,
     });
-    closed.map_or_else(|| CHOICES.to_owned(), |name| format!("Nobody may let a call go past the limit {name}."))
+    closed.map_or_else(
+        || CHOICES.to_owned(),
+        |name| {
+            format!(
+                "Nobody may let a call go past the limit {name}. Once it has room, choose “Check again” (returned)."
+            )
+        },
+    )
 }

@@ -89,6 +89,7 @@ fn of_step(change: &Change, rules: &RunRules, step: StepIndex, reader: &Caller) 
     let pending = PendingQuestion::of_item(change, step)?;
     let respondent = Respondent::new(change, rules, &pending, &reader)?;
     let mut offer = without_answers(&pending.kinds);
+    offer.checks_again = respondent.only_checks_again();
     for answer in OF_ITEMS.into_iter().filter(|answer| takes(&pending.kinds, *answer)) {
         let name = answer.as_str().to_owned();
         match respondent.ruling(answer) {
@@ -130,7 +131,7 @@ pub fn of_earlier_release(decisions: &[String], note: Option<&str>) -> Offer {
     offer
 }
 
-fn to_json(Offer { question, answers, needs_second_person, refused, shows_calls }: Offer) -> Object {
+fn to_json(Offer { question, answers, needs_second_person, refused, shows_calls, checks_again }: Offer) -> Object {
     let list = |names: Vec<String>| names.into_iter().map(Value::from).collect::<Vec<_>>();
     let (mut fields, mut reasons) = (Object::new(), Object::new());
     for (answer, reason) in refused {
@@ -138,5 +139,8 @@ fn to_json(Offer { question, answers, needs_second_person, refused, shows_calls 
     }
     fields.set("question", list(question)).set("answers", list(answers));
     fields.set("needsSecondPerson", list(needs_second_person)).set("refused", reasons).set("showsCalls", shows_calls);
+    if checks_again {
+        fields.set("checksAgain", true);
+    }
     fields
 }

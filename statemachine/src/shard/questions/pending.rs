@@ -54,6 +54,20 @@ impl PendingQuestion {
         Self::new(step, QuestionKind::RestoredRun)
     }
 
+    /// The action, if an answer is about that one alone.
+    pub(super) fn only_action(&self, change: &Change) -> Result<Option<u32>, Fatal> {
+        let call = match &self.question {
+            Some(Question::UnknownCall { call, .. } | Question::FailedAction { call, .. }) => Some(*call),
+            Some(question @ (Question::StoppedCall(_) | Question::MissingResult { .. })) => {
+                return Ok(question.stopped_action());
+            }
+            Some(_) | None => self.call,
+        };
+        let Some(call) = call else { return Ok(None) };
+        let calls = Calls::in_change(change, self.step)?.or_past(change.store, call)?;
+        Ok(calls.get(call).and_then(|row| row.details.action))
+    }
+
     /// Whether `second_person` keeps the person who reassigns the work item from returning its step.
     pub(crate) fn excludes_choosers(&self, change: &Change) -> Result<bool, Fatal> {
         let is_checked = table::return_needs(&self.kinds, Check::NotChooser);

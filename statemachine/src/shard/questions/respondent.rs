@@ -9,14 +9,14 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::codec::Named;
 use quorate_proto::controls::Need;
 use quorate_proto::limits::{AllowedBy, Limit};
-use quorate_proto::question::{Answer, GivenAnswer, Question, QuestionKind, StopCause};
+use quorate_proto::question::{Answer, GivenAnswer, Question, QuestionKind, StopCause, StoppedCall};
 use quorate_proto::tools::ToolRule;
 use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, Grant, Refusal, share_name};
 
 use super::pending::PendingQuestion;
-use super::released;
+use super::released::{self, level_6};
 use super::table::{self, Denial, FirstAnswer, Person, Rules, Ruling};
-use super::waivers::{Waiver, Waivers};
+use super::waivers::{self, StoredAnswer, Waiver};
 use crate::rights;
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::assignee::is_assignee;
@@ -34,9 +34,13 @@ use crate::store::Fatal;
 /// A caller in front of one question.
 pub(crate) struct Respondent<'a> {
     pending: &'a PendingQuestion,
+    /// Her identity id.
+    by: String,
     person: Person,
     rules: Rules,
     release: Release,
+    /// The limits of a stopped call that her return waives.
+    limits: Vec<String>,
     /// For auditors: the rules that hold for her answer.
     recorded_rules: Object,
 }
@@ -44,6 +48,10 @@ pub(crate) struct Respondent<'a> {
 /// Whose checks apply.
 enum Release {
     Present,
+    /// At feature level 6, she cannot return a stopped call if one of its limits does not name her.
+    Level6 {
+        not_named_by: Option<AllowedBy>,
+    },
     /// Below feature level 6.
     Earlier {
         waits_for_owner: bool,
@@ -75,15 +83,28 @@ impl<'a> Respondent<'a> {
     ) -> Result<Self, Fatal> {
         let Change { store, head, .. } = change;
         let (step, process) = (pending.step, change.process());
-        let release = if read::feature_level(*store)? >= FeatureLevels::QUESTIONS {
-            Release::Present
-        } else {
-            Release::Earlier { waits_for_owner: restored::waits_for_owner(change, step)? }
+        let stopping = stopping_limits(change, rules, pending);
+        let names_her = |limit: &Limit| match &limit.allowed_by {
+            None => true,
+            Some(AllowedBy::Group(group)) => caller.groups.contains(group),
+            Some(AllowedBy::Nobody) => false,
         };
+        let release = match read::feature_level(*store)? {
+            FeatureLevels::EFFECTS.. => Release::Present,
+            FeatureLevels::QUESTIONS => {
+                let closed = stopping.iter().filter_map(|(_, limit)| *limit).find(|limit| !names_her(limit));
+                Release::Level6 { not_named_by: closed.and_then(|limit| limit.allowed_by.clone()) }
+            }
+            _ => Release::Earlier { waits_for_owner: restored::waits_for_owner(change, step)? },
+        };
+        let is_present = matches!(release, Release::Present);
+        let waived = stopping.iter().filter(|(_, limit)| !is_present || limit.is_some_and(names_her));
+        let mut limits: Vec<_> = waived.map(|(name, _)| (*name).clone()).collect();
+        let first_answer = first_answer(pending, caller, &mut limits);
         let mut person = Person {
             manages: rights::manage(caller, &rules.access).is_ok(),
-            first_answer: first_answer(pending, caller),
-            not_named_by: not_named_by(change, rules, pending, caller),
+            first_answer,
+            waives_no_limit: limits.is_empty() && !stopping.is_empty(),
             ..Person::default()
         };
         if let Some(item) = pending.item {
@@ -100,8 +121,10 @@ impl<'a> Respondent<'a> {
                 let excluded = if *scope == Scope::Whole { excluded } else { excluded.without_approvers() };
                 person.excluded_from_approval = person.excluded_from_approval.or(excluded.reason(names()).cloned());
             }
-            person.excluded_from_approval =
-                person.excluded_from_approval.or(renewed_tier(change, rules, pending, caller)?);
+            if !is_present && person.excluded_from_approval.is_none() {
+                let tier = level_6::renewed_tier(Facts::of(change), rules, step, pending.question.as_ref(), caller)?;
+                person.excluded_from_approval = tier.map(Reason::Approver);
+            }
             recorded_rules = rules_for_auditors(change, rules, &approvals, caller);
         }
         let is_approval = pending.kinds == [QuestionKind::Approval];
@@ -113,18 +136,26 @@ impl<'a> Respondent<'a> {
                 && !rules.controls.blind.is_empty()
                 && !blind::hidden(head, process, &change.journal)?.is_empty(),
         };
-        Ok(Self { pending, person, rules, release, recorded_rules })
+        Ok(Self { pending, by: caller.id.clone(), person, rules, release, limits, recorded_rules })
     }
 
     pub(crate) fn ruling(&self, answer: Answer) -> Ruling {
         let Self { pending, person, rules, .. } = self;
-        match self.release {
-            Release::Present => table::ruling(&pending.kinds, answer, person, *rules),
+        match &self.release {
+            Release::Level6 { not_named_by: Some(who) } if answer == Answer::Return && person.is_assignee => {
+                Ruling::Refused(Denial::NotNamed(who.clone()))
+            }
+            Release::Present | Release::Level6 { .. } => table::ruling(&pending.kinds, answer, person, *rules),
             Release::Earlier { waits_for_owner } => {
-                let checks = released::rules::checks(&pending.kinds, answer, pending.item.is_some(), waits_for_owner);
+                let checks = released::rules::checks(&pending.kinds, answer, pending.item.is_some(), *waits_for_owner);
                 table::apply(checks.as_deref(), person, *rules)
             }
         }
+    }
+
+    /// Whether her return would allow nothing.
+    pub(crate) fn only_checks_again(&self) -> bool {
+        self.person.waives_no_limit && self.pending.kinds == [QuestionKind::Limit]
     }
 
     pub(crate) fn permit(&self, answer: Answer) -> Result<Permit<'_>, Refusal> {
@@ -137,10 +168,15 @@ impl<'a> Respondent<'a> {
 }
 
 impl Permit<'_> {
+    /// The limits of a stopped call that her return waives.
+    pub(crate) fn limits(&self) -> &[String] {
+        &self.respondent.limits
+    }
+
     /// Adds the answer to the journal. The other events say enough about an approval, a task or an escalation without calls.
     pub(crate) fn record(self, change: &mut Change, note: &str) -> Result<(), Fatal> {
         let Respondent { pending, person, release, recorded_rules, .. } = self.respondent;
-        if !matches!(release, Release::Present) || !is_about_calls(pending) {
+        if matches!(release, Release::Earlier { .. }) || !is_about_calls(pending) {
             return Ok(());
         }
         let given = GivenAnswer {
@@ -151,8 +187,22 @@ impl Permit<'_> {
             note: note.to_owned(),
             needs_second_person: self.needs_second_person,
             is_by_requester: person.is_requester,
+            waives_no_limit: person.waives_no_limit && self.answer == Answer::Return,
         };
         let step = position(pending.step)?;
+        let is_retry = self.answer == Answer::Return && self.respondent.only_checks_again();
+        if matches!(release, Release::Present) && table::changes_calls(&pending.kinds, self.answer) && !is_retry {
+            let stored = StoredAnswer {
+                revision: change.next_place()?.revision,
+                step,
+                attempt: change.head.steps[pending.step].history.len(),
+                action: pending.only_action(change)?,
+                question: pending.kinds.clone(),
+                answer: self.answer,
+                is_by_requester: person.is_requester,
+            };
+            waivers::store(change, vec![Waiver::Answer(stored)], std::slice::from_ref(&self.respondent.by))?;
+        }
         change.emit(Event::Answered { step, answer: Box::new(Named(given)), rules: recorded_rules.clone() })
     }
 }
@@ -181,36 +231,23 @@ fn expired_approval(pending: &PendingQuestion) -> Option<&str> {
     if let Some(Question::ExpiredApproval { approval, .. }) = &pending.question { Some(approval) } else { None }
 }
 
-/// Different people renew the tiers of a rule, too.
-fn renewed_tier(
-    change: &Change,
-    rules: &RunRules,
-    pending: &PendingQuestion,
-    caller: &Caller,
-) -> Result<Option<Reason>, Fatal> {
-    let Some(approval) = expired_approval(pending) else { return Ok(None) };
-    let (facts, step) = (Facts::of(change), position(pending.step)?);
-    let waivers = Waivers::of(facts, &Plan::of(facts)?, pending.step)?;
-    let is_hers = |other: &String| {
-        let renewal = waivers.get(&Waiver::Expiry { step, approval: other.clone() });
-        renewal.is_some_and(|renewal| share_name(&renewal.by, caller.own_names()))
-    };
-    Ok(rules.controls.tools.other_tiers(approval).into_iter().map(str::to_owned).find(is_hers).map(Reason::Approver))
-}
-
 fn is_about_calls(pending: &PendingQuestion) -> bool {
     use QuestionKind::{Approval, Escalation, Task, UnsureCheck};
     !matches!(pending.kinds[..], [Approval | Task | UnsureCheck | Escalation])
 }
 
-fn first_answer(pending: &PendingQuestion, caller: &Caller) -> FirstAnswer {
+/// As the second of two people, she waives only those of her `limits` that the first one has waived. If there is none, she is the first.
+fn first_answer(pending: &PendingQuestion, caller: &Caller, limits: &mut Vec<String>) -> FirstAnswer {
     if pending.first_person.is_empty() {
-        FirstAnswer::Nobody
-    } else if share_name(&pending.first_person, caller.own_names()) {
-        FirstAnswer::Herself
-    } else {
-        FirstAnswer::Another
+        return FirstAnswer::Nobody;
     }
+    if let Some(Question::StoppedCall(StoppedCall { first_limits: Some(first_limits), .. })) = &pending.question {
+        if !limits.iter().any(|name| first_limits.contains(name)) {
+            return FirstAnswer::Nobody;
+        }
+        limits.retain(|name| first_limits.contains(name));
+    }
+    if share_name(&pending.first_person, caller.own_names()) { FirstAnswer::Herself } else { FirstAnswer::Another }
 }
 
 fn add_item_facts(
@@ -242,14 +279,20 @@ pub(crate) fn obstacle(change: &Change, step: StepIndex, caller: &Caller) -> Res
     Ok(excluded.reason(caller.own_names()).cloned().map(Denial::Excluded))
 }
 
-fn not_named_by(change: &Change, rules: &RunRules, pending: &PendingQuestion, caller: &Caller) -> Option<AllowedBy> {
-    let Some(Question::StoppedCall(stopped)) = &pending.question else { return None };
-    let rule = rules.controls.tools.rule(&change.process().steps[pending.step].id, &stopped.tool)?.action()?;
-    let mut named = stopped.causes.iter().filter_map(|cause| match cause {
-        StopCause::Limit { name, .. } => rule.limits.get(name)?.allowed_by.clone(),
+/// The names of the limits that have stopped a call, each with its present rule if it still has one.
+fn stopping_limits<'a>(
+    change: &Change,
+    rules: &'a RunRules,
+    pending: &'a PendingQuestion,
+) -> Vec<(&'a String, Option<&'a Limit>)> {
+    let Some(Question::StoppedCall(stopped)) = &pending.question else { return Vec::new() };
+    let rule =
+        rules.controls.tools.rule(&change.process().steps[pending.step].id, &stopped.tool).and_then(ToolRule::action);
+    let limits = stopped.causes.iter().filter_map(|cause| match cause {
+        StopCause::Limit { name, .. } => Some((name, rule.and_then(|rule| rule.limits.get(name)))),
         StopCause::Announcement { .. } => None,
     });
-    named.find(|who| !matches!(who, AllowedBy::Group(group) if caller.groups.contains(group)))
+    limits.collect()
 }
 
 /// The approvals that the calls of a step depend on. Earlier releases look only at those of its actions.
@@ -262,7 +305,7 @@ fn approvals_of(
     let (id, tools) = (&change.process().steps[pending.step].id, &rules.controls.tools);
     let own = || tools.steps.get(id).into_iter().flat_map(BTreeMap::values);
     let mut found: Vec<(&str, Scope)> = Vec::new();
-    if matches!(release, Release::Present) {
+    if !matches!(release, Release::Earlier { .. }) {
         let of_gate = change.gates()?.get(id).into_iter().flatten().flat_map(Need::ids);
         let bound = own().map(|rule| &rule.approved).chain(tools.receipts.get(id));
         let named = bound.flat_map(|approved| &approved.approvals).map(String::as_str);

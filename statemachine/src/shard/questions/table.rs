@@ -5,14 +5,16 @@
 //! - An answer that can cause an effect needs what the approval of that effect needs, and shows what the approval shows.
 //! - Going past a rule needs at least as many people as changing it.
 //! - Only somebody who was shown a question answers it.
+//!
+//! A return means "judge again". It waives only the limits that name the person, so it is never a dead end.
 
 use quorate_proto::limits::AllowedBy;
 use quorate_proto::question::{Answer, QuestionKind};
 use quorate_proto::{Code, Refusal};
 
 use self::Check::{
-    Assignee, FourEyes, Manager, ManagerOrOnlyAssignee, NamedByLimit, NotBlind, NotChooser, NotOneByOne, Protection,
-    Shown, TwoIfProtected, TwoIfSecondPerson,
+    Assignee, FourEyes, Manager, ManagerOrOnlyAssignee, NotBlind, NotChooser, NotOneByOne, Protection, Shown,
+    TwoIfProtected, TwoIfSecondPerson,
 };
 use crate::shard::people::four_eyes::Reason;
 use crate::shard::refuse;
@@ -33,8 +35,8 @@ pub struct Person {
     pub excluded_from_approval: Option<Reason>,
     /// She has reassigned the work item.
     pub is_chooser: bool,
-    /// The `allowed_by` of a limit that does not name her.
-    pub not_named_by: Option<AllowedBy>,
+    /// None of the limits that have stopped the call names her in its `allowed_by`.
+    pub waives_no_limit: bool,
     /// Her client cannot show all calls that the answer allows.
     pub sees_only_a_part: bool,
     pub first_answer: FirstAnswer,
@@ -79,6 +81,7 @@ pub enum Denial {
     ExcludedFromApproval(Reason),
     Requester,
     Chooser,
+    /// Only below feature level 7.
     NotNamed(AllowedBy),
     NotShown,
     OneByOne,
@@ -98,7 +101,6 @@ pub enum Check {
     Protection,
     /// With `second_person`, she has not chosen the assignee.
     NotChooser,
-    NamedByLimit,
     Shown,
     NotOneByOne,
     NotBlind,
@@ -160,7 +162,7 @@ pub fn rows(question: QuestionKind) -> &'static [Row] {
         QuestionKind::DoneCall => &[HAPPENED, (Answer::Again, SECOND_EFFECT), (Answer::Free, SECOND_EFFECT)],
         QuestionKind::CallsBeforeBlock => &[(Answer::Return, RELEASE), COMPLETE, FAIL, REASSIGN],
         QuestionKind::Limit => &[
-            (Answer::Return, &[Assignee, FourEyes, Protection, NotChooser, NamedByLimit, Shown, TwoIfProtected]),
+            (Answer::Return, &[Assignee, FourEyes, Protection, NotChooser, Shown, TwoIfProtected]),
             SKIP,
             BY_HAND,
             COMPLETE,
@@ -181,6 +183,12 @@ pub(super) fn return_needs(question: &[QuestionKind], check: Check) -> bool {
     all.any(|(answer, checks)| *answer == Answer::Return && checks.contains(&check))
 }
 
+/// Whether the answer can cause a call, or ends a step with other calls than the approved ones. Such an answer needs four eyes.
+pub(super) fn changes_calls(question: &[QuestionKind], answer: Answer) -> bool {
+    let mut all = question.iter().flat_map(|kind| rows(*kind));
+    all.any(|(own, checks)| *own == answer && checks.contains(&FourEyes))
+}
+
 /// An answer to a question of several kinds needs what each of them needs.
 pub fn ruling(question: &[QuestionKind], answer: Answer, person: &Person, rules: Rules) -> Ruling {
     let row = |kind: &QuestionKind| rows(*kind).iter().find(|(own, _)| *own == answer).map(|(_, checks)| *checks);
@@ -194,7 +202,7 @@ pub(super) fn apply(checks: Option<&[Check]>, person: &Person, rules: Rules) -> 
     if let Some(denial) = checks.iter().find_map(|check| check.denial(person, rules)) {
         return Ruling::Refused(denial);
     }
-    let needs_two = (rules.protected && checks.contains(&TwoIfProtected))
+    let needs_two = (rules.protected && checks.contains(&TwoIfProtected) && !person.waives_no_limit)
         || (rules.second_person && checks.contains(&TwoIfSecondPerson));
     match person.first_answer {
         FirstAnswer::Nobody if needs_two => Ruling::NeedsSecondPerson,
@@ -214,7 +222,6 @@ impl Check {
             FourEyes => person.excluded_from_approval.clone().map(Denial::ExcludedFromApproval),
             Protection => (rules.protected && person.is_requester).then_some(Denial::Requester),
             NotChooser => (rules.second_person && person.is_chooser).then_some(Denial::Chooser),
-            NamedByLimit => person.not_named_by.clone().map(Denial::NotNamed),
             Shown => person.sees_only_a_part.then_some(Denial::NotShown),
             NotOneByOne => rules.one_by_one.then_some(Denial::OneByOne),
             NotBlind => rules.is_blind_sample.then_some(Denial::BlindSample),

@@ -4,7 +4,7 @@ use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::FeatureLevels;
 use quorate_proto::codec::{self, Named};
-use quorate_proto::question::{Question, StopCause};
+use quorate_proto::question::{Answer, Question, QuestionKind, StopCause};
 use serde::{Deserialize, Serialize};
 
 use super::released::subjects;
@@ -13,7 +13,7 @@ use crate::shard::actions::plan::Plan;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::run::head::StepHead;
+use crate::shard::run::head::{Completion, StepHead};
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
 use crate::store::Fatal;
@@ -27,12 +27,29 @@ pub(crate) enum Waiver {
     Announcement { name: String, number: u32 },
     /// The actions of the step still fit the tool with this schema.
     Schema { step: u32, attempt: usize, tool: String, schema: String },
-    /// Nobody has made the open actions of the step by hand.
+    /// Nobody has made the open actions of the step by hand. Only questions from below feature level 7 ask for it.
     PassedOver { step: u32, attempt: usize },
     /// The approval of the step's actions is valid again, from the time of the answer.
     Expiry { step: u32, approval: String },
     /// An approver has seen that an action does not fit a limit.
     Accepted(Acceptance),
+    /// The actions of this tool in the list of this [round](crate::shard::actions::effects::round) repeat no earlier effect.
+    EarlierEffects { step: u32, tool: String, round: u64, of_other_cluster: bool },
+    /// Allows nothing by itself. The entries of later calls name it as a consent.
+    Answer(StoredAnswer),
+}
+
+/// An answer that has changed which calls a step makes. Since feature level 7.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredAnswer {
+    pub(crate) revision: u64,
+    pub(crate) step: u32,
+    pub(crate) attempt: usize,
+    /// `None`: it is about all calls of this attempt.
+    pub(crate) action: Option<u32>,
+    pub(crate) question: Vec<QuestionKind>,
+    pub(crate) answer: Answer,
+    pub(crate) is_by_requester: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +77,26 @@ impl Waivers {
             let Waiver::Accepted(acceptance) = &granted.waiver else { return None };
             (acceptance.seen.action == action).then_some(acceptance)
         })
+    }
+
+    pub(crate) fn answers(&self) -> impl Iterator<Item = (&StoredAnswer, &Granted)> {
+        self.0.iter().filter_map(|granted| {
+            if let Waiver::Answer(answer) = &granted.waiver { Some((answer, granted)) } else { None }
+        })
+    }
+
+    /// The last renewal of an approval for the actions of each step. One from before the approval was last given is left out.
+    pub(crate) fn renewals(&self, facts: Facts<'_>, approval: &str) -> Result<Vec<(u32, &Granted)>, Fatal> {
+        let given = facts.process.step_index(approval).and_then(|step| facts.head.steps[step].current);
+        let mut found = Vec::new();
+        for granted in &self.0 {
+            let Waiver::Expiry { step, approval: own } = &granted.waiver else { continue };
+            let is_later = |given: Completion| facts.journal.with_row(given.at.revision, |row| row.at < granted.at);
+            if own == approval && given.map_or(Ok(true), is_later)? {
+                found.push((*step, granted));
+            }
+        }
+        Ok(found)
     }
 
     /// The highest number among the objects with this name that people have accepted.
@@ -93,7 +130,11 @@ pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec
         Question::ChangedTool { tool, schema, .. } => {
             vec![Waiver::Schema { step, attempt, tool: tool.clone(), schema: schema.clone() }]
         }
-        Question::PassedOverAction { .. } => vec![Waiver::PassedOver { step, attempt }],
+        Question::PassedOverAction { earlier: None, .. } => vec![Waiver::PassedOver { step, attempt }],
+        Question::PassedOverAction { tool, earlier: Some(earlier), .. } => {
+            let of_other_cluster = earlier.are_of_other_cluster();
+            vec![Waiver::EarlierEffects { step, tool: tool.clone(), round: earlier.round, of_other_cluster }]
+        }
         Question::ExpiredApproval { approval, .. } => vec![Waiver::Expiry { step, approval: approval.clone() }],
         Question::UnknownCall { .. }
         | Question::FailedAction { .. }
@@ -104,14 +145,26 @@ pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec
     }
 }
 
-/// Before a person returns the step of this question. `person` is her identity id.
-pub(crate) fn grant(change: &mut Change, step: StepIndex, question: &Question, person: &str) -> Result<(), Fatal> {
-    let waivers = asked_for(question, position(step)?, &change.head.steps[step]);
+/// Before a person returns the step of this question. `person` is her identity id. Of the question's limits, she waives only `limits`.
+pub(crate) fn grant(
+    change: &mut Change,
+    step: StepIndex,
+    question: &Question,
+    person: &str,
+    limits: &[String],
+) -> Result<(), Fatal> {
+    let mut waivers = asked_for(question, position(step)?, &change.head.steps[step]);
+    waivers.retain(|waiver| !matches!(waiver, Waiver::Limit { name, .. } if !limits.contains(name)));
     if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
         return subjects::grant(change, &waivers, person);
     }
     let first = if let Question::StoppedCall(stopped) = question { stopped.first_person.first() } else { None };
-    let by: Vec<_> = first.filter(|first| *first != person).cloned().into_iter().chain([person.to_owned()]).collect();
+    let by: Vec<_> = first
+        .filter(|first| *first != person && !limits.is_empty())
+        .cloned()
+        .into_iter()
+        .chain([person.to_owned()])
+        .collect();
     store(change, waivers, &by)
 }
 

@@ -121,6 +121,15 @@ impl Secrets {
         Ok(secrets)
     }
 
+    /// For a view that masks the arguments of this tool by its rule alone.
+    #[must_use]
+    pub(crate) fn except_arguments_of(mut self, tool: Option<&str>) -> Self {
+        if let Some(pointers) = tool.and_then(|tool| self.pointers.get_mut(tool)) {
+            pointers.clear();
+        }
+        self
+    }
+
     /// For any view of the run, or of its calls. An object whose `arguments` it masks gets their pointers in `secrets`.
     pub fn hide(&self, view: &mut Object) {
         self.hide_until(u64::MAX, view);

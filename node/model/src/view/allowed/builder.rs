@@ -76,6 +76,11 @@ impl<'a> Builder<'a> {
         if action.arguments.is_empty() {
             call.notes.insert(0, "It has no arguments.".to_owned());
         }
+        if let Some(takeover) = &action.passed_over {
+            call.tag = Some("Perhaps made by hand");
+            let by = visible(&self.format.person(&takeover.by));
+            call.notes.push(format!("{by} has completed its step without it, and may have made it by hand."));
+        }
         if !action.corrected.is_empty() {
             self.add_corrections(&mut call, action);
         }

@@ -129,7 +129,7 @@ impl Allowed {
                 allowed.sums.add(&call.sums);
             }
             if actions.is_again && action.state == "open" {
-                call.tag = Some(if action.is_new { "New" } else { "As before" });
+                call.tag = call.tag.or(Some(if action.is_new { "New" } else { "As before" }));
                 if let Some(old) = action.is_new.then(|| rework::take_replaced(action, &mut replaced)).flatten() {
                     let old = builder.action(old);
                     rework::compare(&mut call, old, &mut builder.budget.differ);

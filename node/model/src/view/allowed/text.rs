@@ -27,7 +27,7 @@ impl Allowed {
         let others = [
             ("Left out:", &self.left_out),
             ("No longer proposed:", &self.removed),
-            ("Begun earlier in this run:", &self.made),
+            ("Earlier in this run:", &self.made),
         ];
         let mut described = BTreeSet::new();
         for call in &self.calls {

@@ -17,6 +17,7 @@ use super::call::Call;
 use super::route::group_of;
 use crate::api::Api;
 use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
+use crate::api::runs::counters::reservations_of;
 use crate::api::runs::late_uses::can_count_late;
 use crate::api::runs::secrets::hide_secrets;
 use crate::api::signing::keys::KeyUse;
@@ -79,6 +80,7 @@ impl Api {
         let is_upload = matches!(write.action, Action::Upload { .. });
         let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };
         let can_count_late = can_count_late(&write.action);
+        let reservations = reservations_of(&write.action);
         let mut coordinator = Coordinator::new(write, home, target, self.attempts.last(home));
         // Held until the write has an outcome, so that a repeated call waits for this one.
         let mut evaluating = None;
@@ -105,6 +107,11 @@ impl Api {
                     self.attempts.update(coordinator.home(), coordinator.last_attempt());
                     if can_count_late && outcome.is_ok() {
                         Box::pin(self.count_own_late_uses(target)).await;
+                    }
+                    if !reservations.is_empty()
+                        && outcome.as_ref().is_ok_and(|reply| !matches!(reply, Reply::CallBegun { .. }))
+                    {
+                        Box::pin(self.release(target, reservations)).await;
                     }
                     return Ok(outcome?);
                 }

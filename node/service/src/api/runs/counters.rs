@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
-use quorate_proto::limits::{Clearance, CounterId, CounterPlace, LimitUse, Needs, Obstacle, Reserve, limit_name};
+use quorate_proto::limits::{
+    Clearance, CounterId, CounterPlace, Fate, Hold, LimitUse, Needs, Obstacle, Reserve, UseId, limit_name,
+};
 use quorate_proto::shard::{Action, ShardCommand, Token};
 use quorate_proto::tools::CallEntry;
 use quorate_proto::{Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, Reply};
@@ -17,6 +19,7 @@ use quorate_statemachine::shard::limits::counters::anchor;
 use quorate_statemachine::shard::read::feature_level;
 use tokio::time::{Instant, timeout};
 
+use super::late_uses::WAIT_MAX;
 use crate::api::Api;
 use crate::api::calls::call::Call;
 use crate::api::envelope::{retry, storage_error};
@@ -26,6 +29,17 @@ use crate::api::lists::query::QUERY_LIMIT;
 const RESERVATION_TIME: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 pub(super) const UNEXPECTED: &str = "unexpected answer of the shard";
+
+/// The reservations that the proposer of a call has made, as far as it knows.
+pub(crate) fn reservations_of(action: &Action) -> Vec<(UseId, Hold)> {
+    let Action::RecordCalls { entry, .. } = action else { return Vec::new() };
+    let CallEntry::Cleared(_, clearance) = &**entry else { return Vec::new() };
+    let is_full = |counter: &CounterId| {
+        clearance.obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::FullCounter(full, _) if full == counter))
+    };
+    let reserved = clearance.needs.reservations.iter().filter(|wanted| !is_full(&wanted.id.counter));
+    reserved.map(|wanted| (wanted.id.clone(), wanted.hold)).collect()
+}
 
 impl Api {
     /// Adds the [`Clearance`] to an entry that may begin a call. `state` is that of the run's shard.
@@ -118,6 +132,26 @@ impl Api {
                 Some(Obstacle::Unreachable(format!("The shard that counts the limit {name} does not answer.")))
             }
             Ok(_) | Err(_) => Some(Obstacle::Unreachable(format!("The shard that counts the limit {name}"))),
+        }
+    }
+
+    /// Gives back the room of a call that has not begun, so that the next run finds it. `shard` is that of its run.
+    pub(crate) async fn release(&self, shard: u16, reservations: Vec<(UseId, Hold)>) {
+        let release = async {
+            // Another copy of the request may have begun the call.
+            let query = CounterQuery::Fates(reservations.iter().map(|(_, hold)| *hold).collect());
+            let CounterAnswer::Fates(fates) = self.ask_counters(shard, query).await? else {
+                return Err(retry(UNEXPECTED));
+            };
+            let resolve = |((id, hold), fate): ((UseId, Hold), Fate)| async move {
+                let shard = self.locate_counter(&id.counter).await?;
+                self.change_counters(shard, CounterCommand::Resolve(vec![(id, hold, fate)])).await
+            };
+            let unused = reservations.into_iter().zip(fates).filter(|(_, fate)| *fate == Fate::NotMade);
+            join_all(unused.map(resolve).collect::<Vec<_>>()).await.into_iter().collect::<Result<(), _>>()
+        };
+        if !matches!(timeout(WAIT_MAX, release).await, Ok(Ok(()))) {
+            tracing::debug!(shard, "a counter has not answered, so the job of the limits releases a reservation");
         }
     }
 

@@ -15,8 +15,8 @@ use tokio::time::timeout;
 use crate::api::Api;
 use crate::api::envelope::retry;
 
-/// How long a write waits for its counters. After that, a job sends its late uses.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a write waits for its counters. After that, a job does the rest.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Whether a call can count afterwards that has no reservation.
 pub(crate) fn can_count_late(action: &Action) -> bool {

@@ -7,7 +7,7 @@ pub(crate) mod by_key;
 pub(crate) mod call_list;
 mod calls;
 mod cases;
-mod counters;
+pub(crate) mod counters;
 pub mod counting;
 pub(crate) mod deletion;
 pub(crate) mod escalation;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::TryStreamExt as _;
 use futures_util::future::try_join_all;
 use object_store::ObjectStore;
 use object_store::path::Path;
@@ -71,7 +72,7 @@ async fn copy_part(from: &dyn ObjectStore, to: &dyn ObjectStore, after: &str) ->
     prefixes.retain(|prefix| prefix.as_ref() > after || after.starts_with(prefix.as_ref()));
     prefixes.sort();
     for prefix in prefixes {
-        let listed = listed_in_time(from.list_with_delimiter(Some(&prefix))).await?.objects;
+        let listed = listed_in_time(from.list(Some(&prefix)).try_collect::<Vec<_>>()).await?;
         let mut paths: Vec<Path> = listed.into_iter().map(|object| object.location).collect();
         paths.retain(|path| path.as_ref() > after);
         paths.sort();

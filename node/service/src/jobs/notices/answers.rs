@@ -5,7 +5,13 @@ use quorate_proto::question::{Answer, Offer};
 /// A channel, or a person whom the server does not know as an assignee, learns what the assignees can answer.
 pub(super) fn sentences(offer: &Offer) -> Vec<String> {
     let is_assignee = offer.has(Answer::Fail);
-    let returning = if offer.has_stopped_call() { "allow the call" } else { "return the step with a note" };
+    let returning = if offer.checks_again {
+        "have the call checked again"
+    } else if offer.has_stopped_call() {
+        "allow the call"
+    } else {
+        "return the step with a note"
+    };
     let choices = [
         (Answer::Return, returning),
         (Answer::Skip, "skip the action"),

@@ -198,12 +198,18 @@ pub fn read(note: &str) -> Question {
             has_later_actions: note.contains(LATER_ACTIONS),
             can_skip,
             first_person: Vec::new(),
+            first_limits: None,
         })
     } else if note.starts_with(CHANGED) {
         let action = number("since action ", " ");
         Question::ChangedTool { action, tool: between(CHANGED, " "), schema: String::new(), can_skip, definition: None }
     } else if note.starts_with(PASSED_OVER) {
-        Question::PassedOverAction { action: number(PASSED_OVER, ","), tool: between(", of ", ".\n"), can_skip }
+        Question::PassedOverAction {
+            action: number(PASSED_OVER, ","),
+            tool: between(", of ", ".\n"),
+            can_skip,
+            earlier: None,
+        }
     } else if note.starts_with(ACTION) {
         // Without a skip, the two have the same note.
         let (action, why) = (number(ACTION, " "), between("\n", " The actions after it wait."));

@@ -48,7 +48,7 @@ fn subject(waiver: &Waiver) -> Option<String> {
         Waiver::Announcement { name, number } => Some(format!("announced {name} {number}")),
         Waiver::Schema { tool, schema, .. } => Some(format!("schema {tool} {schema}")),
         Waiver::PassedOver { step, attempt } => Some(format!("completed {step} {attempt}")),
-        Waiver::Expiry { .. } | Waiver::Accepted(_) => None,
+        Waiver::Expiry { .. } | Waiver::Accepted(_) | Waiver::EarlierEffects { .. } | Waiver::Answer(_) => None,
     }
 }
 

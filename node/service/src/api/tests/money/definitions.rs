@@ -60,8 +60,16 @@ fn a_definition_that_people_have_seen_needs_the_makers_confirmation() {
 fn one_answer_lets_a_maker_that_compares_nothing_make_all_actions() {
     let server = TestServer::new();
     let run = described(&server, "ok");
-    assert_has(&run.attempt("done"), "a masked argument may be no secret");
-    assert_eq!(run.allow_as(&treasurer("kim")), "");
+    assert_has(&run.attempt("done"), "ignores the proposer's titles and secrets");
+    let shown = run.shown();
+    assert_eq!(shown.actions[0].arguments.get("to"), Some(&"Thief".into()));
+    assert!(shown.definitions.is_empty());
+    // The stored text must not have a value that may be a secret.
+    assert!(!run.item().to_string().contains("Thief"));
+    assert_has(&run.allow_as(&treasurer("kim")), "cannot show all actions");
+    let mut on_page = treasurer("kim");
+    on_page.grant(quorate_proto::Grant::Actions);
+    assert_eq!(run.allow_as(&on_page), "");
     let claim = run.claim("pay");
     for action in [1, 2] {
         run.make(&claim, action, "done", "");

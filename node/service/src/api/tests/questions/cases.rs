@@ -137,13 +137,15 @@ fn a_limit_names_who_may_lift_it() {
     run.attempt("done");
     assert_eq!(text(&run.item(), "assignedTo.group"), "g_finance");
     run.answer(&caller("olga"), Way::Reassign("g_ops")).unwrap();
-    assert_has(&run.answer(&caller("olga"), Way::Return).unwrap_err(), "Only a member of g_finance");
+    run.answer(&caller("olga"), Way::Return).unwrap();
+    assert_has(&run.attempt("done"), "the limit none");
 
     // The present rule counts, also for an open question.
     let rule =
         |who| format!("actions: {{ shop/refund: {{ approval_if: {{ /amount: {{ above: 100 }} }}, {} }} }}", limit(who));
     run.bind(&rule("nobody"));
-    assert_has(&run.answer(&member("max"), Way::Return).unwrap_err(), "Nobody may let a call go past");
+    run.answer(&member("max"), Way::Return).unwrap();
+    assert_has(&run.attempt("done"), "Nobody may let a call go past");
     run.bind(&rule("group:g_finance"));
     run.answer(&member("max"), Way::Return).unwrap();
     assert!(begins(&run));

@@ -1,6 +1,9 @@
 //! Who may answer what the server asks (`docs/reference/who-may-answer.md`).
 
 mod cases;
+mod consents;
+mod effects;
+mod full_limits;
 mod notes;
 mod scenes;
 mod table;
@@ -21,6 +24,9 @@ use super::server::{TestGroups, TestServer, caller, wait};
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     if server.groups.feature_level() < FeatureLevels::QUESTIONS {
         return;
+    }
+    if server.groups.feature_level() >= FeatureLevels::EFFECTS {
+        effects::write_samples(server);
     }
     let limits = ONCE.replace("/invoice", "/invoice, allowed_by: group:g_ops");
     let mut payouts = Payouts::new(server, &format!("valid_for: 7d, {limits}")).after(100);

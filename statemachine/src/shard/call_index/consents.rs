@@ -1,0 +1,178 @@
+//! Names everybody whose consent has caused a call, when it begins.
+//!
+//! For example, Fin approves a payment, Flo renews that approval a week later, and Olga says that its first call did not happen. The entry
+//! of the second call names all three. So a list, or an export of any period, needs no other entry to judge it.
+
+use std::collections::BTreeSet;
+
+use agentprocess::StepIndex;
+use agentprocess::json::{Object, Value};
+use agentprocess::time::Timestamp;
+use quorate_proto::controls::Need;
+use quorate_proto::question::{Answer, QuestionKind};
+use quorate_proto::{FeatureLevels, share_name};
+
+use crate::shard::actions::plan::Plan;
+use crate::shard::people::four_eyes;
+use crate::shard::questions::waivers::{StoredAnswer, Waivers};
+use crate::shard::run::change::Change;
+use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
+use crate::shard::tools::announced;
+use crate::store::Fatal;
+
+#[derive(Default)]
+pub(super) struct Consents {
+    /// The people who have approved the call, renewed that, or let it pass a limit. The requester is here after any of her answers.
+    approvers: BTreeSet<String>,
+    /// `None` below feature level 7.
+    all: Option<Vec<Consent>>,
+    is_by_requester: bool,
+}
+
+struct Consent {
+    by: String,
+    at: Timestamp,
+    to: Subject,
+}
+
+enum Subject {
+    Approval(String),
+    Renewal(String),
+    Answer(StoredAnswer),
+}
+
+impl Consents {
+    /// For a call that begins now with this recorded rule.
+    pub(super) fn of(change: &Change, step: u32, rule: Option<&Object>) -> Result<Self, Fatal> {
+        let facts = Facts::of(change);
+        let has_level = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
+        let mut all = approvals(change, step, rule)?;
+        // The answers in this cluster have not caused the call of another one.
+        if has_level && rule.and_then(announced::time).is_none() {
+            let waivers = Waivers::of(facts, &Plan::of(facts)?, step as StepIndex)?;
+            all.extend(renewals(facts, &waivers, step, rule)?);
+            all.extend(answers(facts, &waivers, step, rule));
+        }
+        all.sort_by_key(|consent| consent.at);
+        let is_of_requester = |consent: &Consent| matches!(&consent.to, Subject::Answer(it) if it.is_by_requester);
+        let approving =
+            all.iter().filter(|consent| !matches!(consent.to, Subject::Answer(_)) || is_of_requester(consent));
+        let mut approvers: BTreeSet<_> = approving.map(|consent| consent.by.clone()).collect();
+        for name in ["allowedBy", "alsoAllowedBy"] {
+            approvers.extend(rule.into_iter().flat_map(|rule| texts(rule, name)).map(str::to_owned));
+        }
+        let mut found = Self::of_approvers(change, approvers)?;
+        found.is_by_requester |= all.iter().any(is_of_requester);
+        found.all = has_level.then_some(all);
+        Ok(found)
+    }
+
+    /// For a call of which nothing else is known.
+    pub(super) fn of_approvers(change: &Change, approvers: BTreeSet<String>) -> Result<Self, Fatal> {
+        let requester = four_eyes::requester(change.store, &change.head)?;
+        let mut is_by_requester = false;
+        for approver in &approvers {
+            let names = four_eyes::names_of(change.store, &change.head, approver)?;
+            is_by_requester |= share_name(&requester, names.iter().map(String::as_str));
+        }
+        Ok(Self { approvers, all: None, is_by_requester })
+    }
+
+    /// The identity ids by which the list of calls finds it.
+    pub(super) fn people(&self) -> BTreeSet<&String> {
+        self.approvers.iter().chain(self.all.iter().flatten().map(|consent| &consent.by)).collect()
+    }
+
+    pub(super) fn add_to(&self, entry: &mut Object) {
+        entry.set("approvedBy", self.approvers.iter().cloned().map(Value::from).collect::<Vec<_>>());
+        entry.set("samePerson", self.is_by_requester);
+        if let Some(all) = &self.all {
+            entry.set("consents", all.iter().map(Consent::to_json).collect::<Vec<_>>());
+        }
+    }
+}
+
+impl Consent {
+    fn to_json(&self) -> Value {
+        let names = |kinds: &[QuestionKind]| kinds.iter().map(|kind| kind.as_str().into()).collect::<Vec<Value>>();
+        let (question, answer, approval) = match &self.to {
+            Subject::Approval(id) => (names(&[QuestionKind::Approval]), Answer::Approve, Some(id)),
+            Subject::Renewal(id) => (names(&[QuestionKind::ExpiredApproval]), Answer::Return, Some(id)),
+            Subject::Answer(stored) => (names(&stored.question), stored.answer, None),
+        };
+        let mut fields = Object::new();
+        fields.set("by", self.by.as_str()).set("at", self.at.to_string());
+        fields.set("question", question).set("answer", answer.as_str());
+        if let Some(id) = approval {
+            fields.set("approval", id.as_str());
+        }
+        fields.into()
+    }
+}
+
+/// The answers that have let this call begin, and all those of the requester.
+fn answers(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Object>) -> Vec<Consent> {
+    let action = rule.and_then(|rule| rule.get("action")?.as_u64());
+    let attempt = facts.head.steps[step as StepIndex].history.len();
+    let mut found = Vec::new();
+    for (stored, granted) in waivers.answers().filter(|(stored, _)| stored.step == step) {
+        let is_about_call = stored.action.map_or(stored.attempt == attempt, |own| Some(u64::from(own)) == action);
+        let ends_action = matches!(stored.answer, Answer::Skip | Answer::MadeByHand | Answer::Complete);
+        // Only the last renewal counts, and `renewals` has that.
+        let is_renewal = stored.question == [QuestionKind::ExpiredApproval];
+        if stored.is_by_requester || (is_about_call && !ends_action && !is_renewal) {
+            let consent = |by: &String| Consent { by: by.clone(), at: granted.at, to: Subject::Answer(stored.clone()) };
+            found.extend(granted.by.iter().map(consent));
+        }
+    }
+    found
+}
+
+/// The ids of the approvals that the recorded rule of a call names. That of an action counts only if it has shown the action.
+pub(super) fn named_approvals(rule: &Object) -> BTreeSet<&str> {
+    let first = if rule.get("action").is_some() { "approvedIn" } else { "approval" };
+    texts(rule, first).chain(texts(rule, "alsoApprovedIn")).collect()
+}
+
+fn approvals(change: &Change, step: u32, rule: Option<&Object>) -> Result<Vec<Consent>, Fatal> {
+    let facts = Facts::of(change);
+    let mut ids = rule.map(named_approvals).unwrap_or_default();
+    if rule.is_none_or(|rule| rule.get("action").is_none()) {
+        let gate = change.gates()?.get(&facts.process.steps[step as StepIndex].id);
+        ids.extend(gate.into_iter().flatten().flat_map(Need::ids));
+    }
+    let announced_at = rule.and_then(announced::time);
+    let mut found = Vec::new();
+    for (id, approval) in ids.into_iter().filter_map(|id| Some((id, facts.process.step_index(id)?))) {
+        if let Some(given) = facts.head.steps[approval].current
+            && facts.counts(approval)?
+            && !announced_at.map_or(Ok(false), |at| announced::is_given_after(facts, approval, at))?
+            && let Some(by) = four_eyes::actor(facts.journal, given.at)?
+        {
+            let at = facts.journal.with_row(given.at.revision, |row| row.at)?;
+            found.push(Consent { by, at, to: Subject::Approval(id.to_owned()) });
+        }
+    }
+    Ok(found)
+}
+
+/// The last renewal of each tier of an action's rule.
+fn renewals(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Object>) -> Result<Vec<Consent>, Fatal> {
+    let Some(rule) = rule.filter(|rule| rule.get("valid_for").is_some()) else { return Ok(Vec::new()) };
+    let tiers = rule.get("approvals").and_then(Value::as_object).into_iter().flat_map(Object::iter);
+    let mut found = Vec::new();
+    for id in tiers.map(|(id, _)| id).chain(texts(rule, "approval")) {
+        for (_, renewal) in waivers.renewals(facts, id)?.into_iter().filter(|(own, _)| *own == step) {
+            let consent = |by: &String| Consent { by: by.clone(), at: renewal.at, to: Subject::Renewal(id.to_owned()) };
+            found.extend(renewal.by.iter().map(consent));
+        }
+    }
+    Ok(found)
+}
+
+/// A field with one text, or with a list of them.
+fn texts<'a>(rule: &'a Object, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let values = rule.get(name).map(|value| value.as_array().unwrap_or(std::slice::from_ref(value)));
+    values.unwrap_or_default().iter().filter_map(Value::as_str)
+}
