@@ -1,6 +1,5 @@
 //! What the comparison reports about one line or call.
 
-use quorate_model::admin::CallAnswer;
 use quorate_model::shell::quote;
 use serde::Serialize;
 
@@ -42,9 +41,9 @@ pub struct Finding {
     pub remark: String,
     /// Gives the suggested answer.
     pub command: Option<String>,
-    /// The same answer with its note, unless a person should check it first.
+    /// Where the call is booked, if the line proves that it happened. Otherwise a person must check it.
     #[serde(skip)]
-    pub(super) answer: Option<(CallAnswer, String)>,
+    pub(super) proof: Option<String>,
 }
 
 impl Kind {
@@ -73,7 +72,7 @@ impl Finding {
             text: line.texts.iter().collect::<Vec<_>>().join(" | "),
             remark: remark.to_owned(),
             command: None,
-            answer: None,
+            proof: None,
         }
     }
 
@@ -91,7 +90,7 @@ impl Finding {
             text: texts.collect::<Vec<_>>().join(" | "),
             remark: remark.to_owned(),
             command: None,
-            answer: None,
+            proof: None,
         }
     }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use jiff::ToSpan as _;
-use quorate_model::admin::CallAnswer;
 use quorate_model::sentence::quantity;
 use quorate_model::shell::quote;
 
@@ -158,10 +157,7 @@ impl Judge<'_> {
             let file = self.ledger.file_of(line).unwrap_or("the statement");
             let note = format!("Booked on {}, in line {} of {file}", line.date, line.number);
             let found = finding(Kind::Happened, remark)?.answered(&format!("happened --note {}", quote(&note)));
-            return Some(Finding {
-                answer: self.is_certain(position).then_some((CallAnswer::Happened, note)),
-                ..found
-            });
+            return Some(Finding { proof: self.is_certain(position).then_some(note), ..found });
         }
         if payment.amount().is_none() {
             return finding(Kind::NotCompared, "the call is booked, but the log lacks its amount");
@@ -199,12 +195,8 @@ impl Judge<'_> {
                 open(Subject::Outcomes, Kind::NotCompared, remark)
             }
             (Outcome::Unknown | Outcome::Failed, Due::Here) => {
-                let found = open(Subject::Outcomes, Kind::NotHappened, "")?.answered("not-happened");
-                let Periods { statement_start, statement_end, .. } = self.periods;
-                let note = format!("Not in the statement from {statement_start} to {statement_end}");
-                // A call that has failed would fail again.
-                let answer = (payment.call.outcome == Outcome::Unknown).then_some((CallAnswer::NotHappened, note));
-                Some(Finding { answer, ..found })
+                let remark = "that is no proof, so ask the bank before you answer";
+                Some(open(Subject::Outcomes, Kind::NotHappened, remark)?.answered("not-happened"))
             }
         }
     }

@@ -1,9 +1,8 @@
 //! The result of a comparison. `quorate audit reconcile --json` prints it as it is.
 
-use quorate_model::admin::CallAnswer;
 use serde::Serialize;
 
-use super::findings::{Finding, Kind};
+use super::findings::Finding;
 use crate::log::CallId;
 use crate::unchecked::Unchecked;
 
@@ -46,25 +45,17 @@ pub struct StatementSummary {
     pub reading: Vec<String>,
 }
 
-/// What the statements say about a call of unknown outcome.
+/// A call of unknown outcome that happened, as a booked line proves.
 pub struct Settlement<'a> {
     pub call: &'a CallId,
-    pub answer: CallAnswer,
     pub note: &'a str,
 }
 
 impl Report {
-    /// The answers that need no check by a person.
+    /// A statement never proves that a call did not happen: the bank can still book it, or can have used another account.
     pub fn settlements(&self) -> impl Iterator<Item = Settlement<'_>> {
-        // A missing line proves nothing if the statement can be that of another account, or if a line can belong to another call.
-        let is_guess = |found: &Finding| {
-            found.kind == Kind::WithoutReference || (found.kind == Kind::Happened && found.answer.is_none())
-        };
-        let is_conclusive = self.differences == 0 && self.agreed > 0 && !self.findings.iter().any(is_guess);
-        let all = self.findings.iter().filter_map(|found| {
-            let (answer, note) = found.answer.as_ref()?;
-            Some(Settlement { call: found.call.as_ref()?, answer: *answer, note })
-        });
-        all.filter(move |settlement| settlement.answer == CallAnswer::Happened || is_conclusive)
+        self.findings
+            .iter()
+            .filter_map(|found| Some(Settlement { call: found.call.as_ref()?, note: found.proof.as_ref()? }))
     }
 }

@@ -84,10 +84,10 @@ async fn one_statement_settles_the_calls_of_the_lost_time() {
     // The bank can still book the third call.
     cluster.operate(0, &format!("{reconcile} --settle --yes")).unwrap();
     assert_eq!(marks(), [None, None, Some(1), Some(0)]);
-    let settle_all = format!("{reconcile} --settle --yes --until 2099-01-01");
-    assert!(cluster.operate(0, &settle_all).unwrap_err().contains("may still make this call"));
     cluster.operate(0, &format!("cluster release --yes --replaces {old}")).unwrap();
-    cluster.operate(0, &settle_all).unwrap();
+    cluster.operate(0, &format!("{reconcile} --settle --yes --until 2099-01-01")).unwrap();
+    assert_eq!(marks(), [None, None, Some(1), Some(0)], "a missing line proves nothing");
+    cluster.operate(0, &format!("runs settle-call {not_booked} pay 1 not-happened --yes")).unwrap();
     assert_eq!(marks(), [None, None, Some(0), Some(0)]);
 
     cluster.export("/audit").await;

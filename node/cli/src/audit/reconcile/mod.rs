@@ -23,7 +23,7 @@ pub(super) struct Reconcile {
     /// Files from the bank or the shop: CSV, CAMT.053 or MT940. Add the previous statement, so that the calls between both are checked
     #[arg(required = true, value_name = "STATEMENT")]
     statements: Vec<PathBuf>,
-    /// Also settle the calls of unknown outcome that the statements decide. This needs the server. --json then prints only the answers
+    /// Also answer `happened` for each call of unknown outcome that the statements have booked. This needs the server. --json then prints only the answers
     #[arg(long)]
     settle: bool,
     /// Do not ask

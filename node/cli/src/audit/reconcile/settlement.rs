@@ -1,4 +1,4 @@
-//! Settles the calls of unknown outcome that a statement decides.
+//! Settles the calls of unknown outcome that a statement has booked.
 
 use std::collections::HashSet;
 use std::fs::OpenOptions;
@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use quorate_audit::reconcile::{ReconcileOptions, Report, Settlement, reconcile};
-use quorate_model::admin::SettleCallRequest;
+use quorate_model::admin::{CallAnswer, SettleCallRequest};
 use quorate_model::sentence::quantity;
 
 use super::options::StatementArgs;
@@ -43,11 +43,16 @@ pub(super) async fn settle(client: &Client, report: &Report, yes: bool) -> anyho
     let waiting = unsettled(client, None).await?.items;
     let ids: HashSet<_> = waiting.iter().map(|call| (&*call.run, &*call.step, u64::from(call.call))).collect();
     let mut answers = Vec::new();
-    for Settlement { call: id, answer, note } in report.settlements() {
+    for Settlement { call: id, note } in report.settlements() {
         if ids.contains(&(&*id.run, &*id.step, id.call)) {
             let call = u32::try_from(id.call)?;
-            let request =
-                SettleCallRequest { step: id.step.to_string(), call, answer, note: note.to_owned(), dry_run: false };
+            let request = SettleCallRequest {
+                step: id.step.to_string(),
+                call,
+                answer: CallAnswer::Happened,
+                note: note.to_owned(),
+                dry_run: false,
+            };
             answers.push(Answer { run: run_id(&id.run)?, request });
         }
     }
