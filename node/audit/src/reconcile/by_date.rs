@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use quorate_proto::amount::Amount;
+
 use super::matching::{Pairs, differences};
 use super::payments::Payment;
-use super::periods::{Due, Periods, ZONE_DAYS, days};
+use super::periods::{Due, Periods};
 use crate::log::calls::Outcome;
-use crate::statement::Line;
+use crate::statement::{Currency, Line};
 
 /// A line without a reference is compared with this many payments of its amount, and a payment with this many lines.
 const SCAN_MAX: usize = 1000;
@@ -30,22 +32,31 @@ impl ByDate<'_> {
     /// `lines` has their positions, by date.
     pub(super) fn pair(&self, pairs: &mut Pairs, lines: &[usize]) {
         for outcomes in OUTCOMES {
-            self.pair_equal_amounts(pairs, lines, outcomes);
+            self.pair_equal_amounts(pairs, lines, outcomes, Line::instructed_money);
+            self.pair_equal_amounts(pairs, lines, outcomes, Line::booked_money);
         }
         for outcomes in OUTCOMES {
             self.pair_erased(pairs, lines, outcomes);
         }
     }
 
-    fn pair_equal_amounts(&self, pairs: &mut Pairs, lines: &[usize], outcomes: &[Outcome]) {
+    fn pair_equal_amounts(
+        &self,
+        pairs: &mut Pairs,
+        lines: &[usize],
+        outcomes: &[Outcome],
+        money: fn(&Line) -> (Amount, Currency),
+    ) {
         let mut groups = BTreeMap::<_, Group>::new();
         for position in lines.iter().filter(|line| pairs.payment_of[**line].is_none()) {
-            let line = &self.lines[*position];
-            groups.entry((Some(line.amount), line.currency.code())).or_default().lines.push(*position);
+            let (amount, currency) = money(&self.lines[*position]);
+            groups.entry((Some(amount), currency.assumed())).or_default().lines.push(*position);
         }
         for position in self.unpaired(pairs, outcomes) {
             let payment = &self.payments[position];
-            groups.entry((payment.amount(), payment.currency.code())).and_modify(|group| group.payments.push(position));
+            groups
+                .entry((payment.amount(), payment.currency.assumed()))
+                .and_modify(|group| group.payments.push(position));
         }
         for group in groups.values() {
             self.pair_group(pairs, group);
@@ -54,19 +65,25 @@ impl ByDate<'_> {
 
     fn pair_erased(&self, pairs: &mut Pairs, lines: &[usize], outcomes: &[Outcome]) {
         let group = Group {
-            payments: self.unpaired(pairs, outcomes).filter(|it| self.payments[*it].call.is_erased).collect(),
+            payments: self
+                .unpaired(pairs, outcomes)
+                .into_iter()
+                .filter(|it| self.payments[*it].call.is_erased)
+                .collect(),
             lines: lines.to_vec(),
         };
         self.pair_group(pairs, &group);
     }
 
-    fn unpaired(&self, pairs: &Pairs, outcomes: &[Outcome]) -> impl Iterator<Item = usize> {
-        let all = 0..self.payments.len();
-        all.filter(|it| pairs.line_of[*it].is_none() && outcomes.contains(&self.payments[*it].call.outcome))
+    fn unpaired(&self, pairs: &Pairs, outcomes: &[Outcome]) -> Vec<usize> {
+        let is_open = |it: &usize| pairs.line_of[*it].is_none() && outcomes.contains(&self.payments[*it].call.outcome);
+        let mut open: Vec<_> = (0..self.payments.len()).filter(is_open).collect();
+        open.sort_by_key(|payment| self.payments[*payment].start());
+        open
     }
 
     fn is_early(&self, payment: usize, line: usize) -> bool {
-        days(self.lines[line].date, self.payments[payment].day) > ZONE_DAYS
+        self.payments[payment].is_after(self.lines[line].date)
     }
 
     fn is_late(&self, payment: usize, line: usize) -> bool {

@@ -9,7 +9,6 @@ use quorate_model::sentence::list;
 use super::ledger::Ledger;
 use super::matching::{Pairs, has_amount};
 use super::payments::Payment;
-use super::periods::{ZONE_DAYS, days};
 use crate::statement::money::Currency;
 use crate::statement::words::{fold, is_account_number};
 use crate::statement::{Line, PayeeColumn, Statement};
@@ -86,11 +85,11 @@ impl Payees {
 /// Gives a currency to the lines and calls that name none. Returns what it has assumed, for people.
 pub(super) fn assume_currency(
     payments: &mut [Payment<'_>],
-    lines: &mut [Line],
+    ledger: &mut Ledger,
     given: Option<Currency>,
 ) -> anyhow::Result<Option<String>> {
     let of_payments = payments.iter_mut().filter(|it| it.amount().is_some()).map(|payment| &mut payment.currency);
-    let all = of_payments.chain(lines.iter_mut().map(|line| &mut line.currency));
+    let all = of_payments.chain(ledger.all_lines_mut().map(|line| &mut line.currency));
     let (open, known): (Vec<_>, Vec<_>) = all.partition(|currency| currency.code().is_empty());
     let known: BTreeSet<Currency> = known.into_iter().map(|currency| *currency).collect();
     let only = known.first().map(|currency| currency.assumed());
@@ -113,7 +112,7 @@ pub(super) fn check_signs(ledger: &Ledger, payments: &[Payment<'_>], pairs: &Pai
         let could_book = |named: &usize| {
             let payment = &payments[*named];
             let is_return = pairs.line_of[*named].is_some_and(|first| ledger.lines[first].date < line.date);
-            has_amount(payment, line) && days(line.date, payment.day) <= ZONE_DAYS && !is_return
+            has_amount(payment, line) && !payment.is_after(line.date) && !is_return
         };
         if pairs.payment_of[position].is_some() {
             votes_for_negative[line.file] += 1;

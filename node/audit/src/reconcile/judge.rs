@@ -1,20 +1,20 @@
 //! Judges each pair, and each line and payment that has no partner. Each of them agrees, is a difference, or counts as unchecked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::ToSpan as _;
 use quorate_model::sentence::quantity;
 use quorate_model::shell::quote;
+use quorate_proto::spelling::{grouped, joined};
 
 use super::findings::{Finding, Kind};
 use super::ledger::Ledger;
-use super::matching::{Pairs, differences, has_amount};
+use super::matching::{Pairs, differences, has_amount, has_money};
 use super::payments::Payment;
 use super::periods::{Due, Periods, ZONE_DAYS, days};
 use crate::log::calls::Outcome;
 use crate::log::export::Export;
-use crate::statement::Line;
-use crate::statement::words::fold;
+use crate::statement::{Line, Status};
 use crate::unchecked::{Subject, Unchecked};
 
 pub(super) struct Judge<'a> {
@@ -23,19 +23,23 @@ pub(super) struct Judge<'a> {
     pub(super) ledger: &'a Ledger,
     pub(super) pairs: &'a Pairs,
     pub(super) periods: &'a Periods,
+    /// The runs of `--accept-different`.
+    pub(super) accepted: &'a BTreeSet<String>,
 }
 
 impl Judge<'_> {
     /// Returns the findings by kind, and how many lines agree with their payment.
     pub(super) fn findings(&self, unchecked: &mut Unchecked) -> (Vec<Finding>, usize) {
         let duplicates = self.duplicates();
+        let pending = self.ledger.pending();
+        let pending_of = self.pairs.find_pending(self.payments, &pending);
         let mut findings = Vec::new();
         let mut agreed = 0;
         for (position, payment) in self.payments.iter().enumerate() {
             let line = self.pairs.line_of[position];
             let mut found = match line {
                 Some(line) => self.of_pair(payment, line, duplicates.get(&position).copied(), unchecked),
-                None => self.of_payment(payment, unchecked),
+                None => self.of_payment(payment, pending_of.get(&position).map(|at| pending[*at]), unchecked),
             };
             let is_difference = |found: &Finding| found.kind.is_difference();
             if !found.as_ref().is_some_and(is_difference) {
@@ -55,6 +59,15 @@ impl Judge<'_> {
                 findings.push(found);
             }
         }
+        let explained: BTreeSet<_> = pending_of.into_values().collect();
+        for position in (0..pending.len()).filter(|position| !explained.contains(position)) {
+            findings.push(self.finding(
+                Kind::NotCompared,
+                pending[position],
+                None,
+                "the line is pending, and has no call",
+            ));
+        }
         findings.sort_by(|a, b| (a.kind, &a.date, a.line).cmp(&(b.kind, &b.date, b.line)));
         (findings, agreed)
     }
@@ -73,11 +86,12 @@ impl Judge<'_> {
     }
 
     /// Maps each payment to an earlier one of another run with the same references, amount and payee.
+    /// Spellings count as equal if `once_for` takes them as equal.
     fn duplicates(&self) -> BTreeMap<usize, usize> {
         let mut paid: Vec<_> = (0..self.payments.len()).filter(|payment| self.is_paid(*payment)).collect();
         let terms = |position: &usize| {
             let payment = &self.payments[*position];
-            (payment.amount(), payment.currency.code(), payment.payee())
+            (payment.amount(), payment.currency.code())
         };
         paid.sort_by_cached_key(terms);
         let mut duplicates = BTreeMap::new();
@@ -85,15 +99,17 @@ impl Judge<'_> {
             let mut first_with = BTreeMap::new();
             for &position in equal {
                 let payment = &self.payments[position];
-                let references: Vec<_> = payment.references().map(fold).collect();
-                if references.is_empty() {
-                    continue;
-                }
                 // Without the call's amount, that of its line tells two refunds of one order apart.
                 let amount = payment.amount().or_else(|| Some(self.line_of(position)?.amount));
-                let first = *first_with.entry((references, amount)).or_insert(position);
-                if self.payments[first].call.id.run != payment.call.id.run {
-                    duplicates.insert(position, first);
+                for form in [joined, grouped] {
+                    let references: BTreeSet<_> = payment.references().map(form).filter(|it| !it.is_empty()).collect();
+                    if references.is_empty() {
+                        continue;
+                    }
+                    let first = *first_with.entry((references, payment.payee().map(form), amount)).or_insert(position);
+                    if self.payments[first].call.id.run != payment.call.id.run {
+                        duplicates.insert(position, first);
+                    }
                 }
             }
         }
@@ -129,31 +145,40 @@ impl Judge<'_> {
     ) -> Option<Finding> {
         let line = &self.ledger.lines[position];
         let finding = |kind, remark: &str| Some(self.finding(kind, line, Some(payment), remark));
-        let different = differences(payment, line);
-        if !different.is_empty() {
-            return finding(Kind::Differs, &different.join("; "));
-        }
-        if let Some(first) = duplicate_of {
-            let run = &self.payments[first].call.id.run;
-            return finding(Kind::MadeTwice, &format!("also in {}, which the run {run} allowed", self.place_of(first)));
-        }
-        if self.periods.may_be_second_line(payment, line.date) {
-            let delay = days(payment.last_day, line.date);
-            let remark = format!("booked {delay} days after the call, maybe a second time; add the earlier statement");
-            return finding(Kind::Differs, &remark);
+        let difference = self.difference(payment, line, duplicate_of);
+        if let Some((kind, remark)) = &difference {
+            let run = &*payment.call.id.run;
+            // No check by hand makes this right: the run can pay again.
+            if payment.call.outcome == Outcome::NotMade {
+                return finding(*kind, remark);
+            }
+            if !self.accepted.contains(run) {
+                return finding(*kind, &format!("{remark}; if that is right, add --accept-different {run}"));
+            }
         }
         let is_named = !self.pairs.named[position].is_empty();
-        unchecked.add_if(Subject::EarlierCalls, payment.day < self.periods.statement_start);
+        unchecked.add_if(Subject::EarlierCalls, payment.start() < self.periods.statement_start);
         unchecked.add_if(Subject::Amounts, payment.amount().is_none());
+        let is_converted = has_amount(payment, line) && !has_money(payment, line.booked_money());
+        unchecked.add_if(Subject::FeesAndRates, is_converted);
         unchecked.add_if(Subject::Currencies, !payment.currency.is_stated() || !line.currency.is_stated());
         unchecked.add_if(Subject::Payees, payment.payee().is_none() || line.payee.is_none());
+        unchecked.add_if(Subject::Accounts, payment.iban().is_none() || line.iban.is_none());
         unchecked.add_if(Subject::References, !is_named);
         unchecked.add_if(Subject::Outcomes, payment.call.outcome != Outcome::Done);
+        if let Some((_, remark)) = difference {
+            unchecked.add(Subject::AcceptedDifferences, 1);
+            return finding(Kind::NotCompared, &format!("accepted: {remark}"));
+        }
         if payment.call.is_erased {
             return finding(Kind::NotCompared, "the run is erased, so the log lacks the call's arguments");
         }
         if payment.call.outcome != Outcome::Done {
-            let remark = if is_named { "" } else { "only the amount and the date agree, so check it first" };
+            let remark = match (is_named, line.status) {
+                (false, _) => "only the amount and the date agree, so check it first",
+                (true, Status::Booked) => "",
+                (true, Status::Pending | Status::Unknown) => "check first that the line's status means booked",
+            };
             let file = self.ledger.file_of(line).unwrap_or("the statement");
             let note = format!("Booked on {}, in line {} of {file}", line.date, line.number);
             let found = finding(Kind::Happened, remark)?.answered(&format!("happened --note {}", quote(&note)));
@@ -165,16 +190,38 @@ impl Judge<'_> {
         if is_named { None } else { finding(Kind::WithoutReference, "") }
     }
 
-    /// Whether the line names its payment, and fits no other that lacks a line.
+    /// The remark has all reasons, so that an auditor accepts none unseen.
+    fn difference(&self, payment: &Payment<'_>, line: &Line, duplicate_of: Option<usize>) -> Option<(Kind, String)> {
+        let mut reasons = differences(payment, line);
+        let kind = if reasons.is_empty() && duplicate_of.is_some() { Kind::MadeTwice } else { Kind::Differs };
+        if let Some(first) = duplicate_of {
+            let run = &self.payments[first].call.id.run;
+            reasons.push(format!("also in {}, which the run {run} allowed", self.place_of(first)));
+        }
+        if self.periods.may_be_second_line(payment, line.date) {
+            let delay = days(payment.last_day, line.date);
+            reasons.push(format!("booked {delay} days after the call, maybe a second time; add the earlier statement"));
+        }
+        (!reasons.is_empty()).then(|| (kind, reasons.join("; ")))
+    }
+
+    /// Whether the line is booked, names its payment, and fits no other that lacks a line.
     fn is_certain(&self, line: usize) -> bool {
         let is_rival = |payment: &usize| {
             self.pairs.line_of[*payment].is_none()
                 && differences(&self.payments[*payment], &self.ledger.lines[line]).is_empty()
         };
-        !self.pairs.named[line].is_empty() && !self.pairs.named[line].iter().any(is_rival)
+        self.ledger.lines[line].status == Status::Booked
+            && !self.pairs.named[line].is_empty()
+            && !self.pairs.named[line].iter().any(is_rival)
     }
 
-    fn of_payment(&self, payment: &Payment<'_>, unchecked: &mut Unchecked) -> Option<Finding> {
+    fn of_payment(&self, payment: &Payment<'_>, pending: Option<&Line>, unchecked: &mut Unchecked) -> Option<Finding> {
+        if let Some(line) = pending {
+            unchecked.add(Subject::LaterCalls, 1);
+            let remark = "the line is pending, so the bank can still book or decline it";
+            return Some(self.finding(Kind::NotCompared, line, Some(payment), remark));
+        }
         let mut open = |subject, kind, remark: &str| {
             unchecked.add(subject, 1);
             Some(Finding::of_payment(kind, payment, remark))
@@ -188,6 +235,10 @@ impl Judge<'_> {
             }
             (_, Due::MaybeLater) => {
                 open(Subject::LaterCalls, Kind::NotCompared, "the call may be booked after the statement's end")
+            }
+            (Outcome::Done, Due::Here) if payment.call.details.is_by_hand => {
+                let remark = "it was made by hand; if it was recorded late, raise --booking-days";
+                Some(Finding::of_payment(Kind::Missing, payment, remark))
             }
             (Outcome::Done, Due::Here) => Some(Finding::of_payment(Kind::Missing, payment, "")),
             (Outcome::Unknown | Outcome::Failed, Due::Here) if payment.amount().is_none() => {
@@ -223,7 +274,7 @@ impl Judge<'_> {
     fn of_incoming(&self, position: usize) -> Option<Finding> {
         let line = &self.ledger.lines[position];
         let came_back = |payment: &usize| {
-            let paid_on = self.line_of(*payment).map_or(self.payments[*payment].day, |first| first.date);
+            let paid_on = self.line_of(*payment).map_or(self.payments[*payment].start(), |first| first.date);
             self.is_paid(*payment) && self.repeats(*payment, line) && paid_on <= line.date
         };
         let payment = self.pairs.named[position].iter().copied().find(came_back)?;
@@ -253,6 +304,9 @@ impl Judge<'_> {
             }
             _ if self.log.unchecked.count(Subject::Restores) > 0 => {
                 finding(Kind::NeverAllowed, "or a restore has lost its call; see quorate cluster undone")
+            }
+            _ if days(line.date, log_end) < booking_days => {
+                finding(Kind::NeverAllowed, "or it was made by hand, and recorded after the log's end")
             }
             Some(_) | None => finding(Kind::NeverAllowed, ""),
         }

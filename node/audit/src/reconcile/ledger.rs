@@ -10,7 +10,7 @@ use quorate_proto::amount::Amount;
 use super::periods::{Periods, days};
 use super::report::StatementSummary;
 use crate::statement::money::{self, Currency};
-use crate::statement::{Line, PayeeColumn, Source, Statement, StatementOptions, count_gaps};
+use crate::statement::{Line, PayeeColumn, Source, Statement, StatementOptions, check_breaks, count_gaps};
 use crate::unchecked::{Subject, Unchecked};
 
 #[derive(Default)]
@@ -44,6 +44,23 @@ impl Ledger {
         Ok(())
     }
 
+    pub(super) fn check_pages(&self) -> anyhow::Result<()> {
+        let files = self.names.iter().zip(&self.statements);
+        check_breaks(files.flat_map(|(name, it)| it.completeness.breaks.iter().map(|found| (name.as_str(), found))))
+    }
+
+    /// The pending lines of the latest statements. A later statement shows what has become of an earlier one's.
+    pub(super) fn pending(&self) -> Vec<&Line> {
+        let end = self.days().map(|(_, last)| last);
+        let latest = self.statements.iter().filter(|it| it.days.is_none_or(|(_, last)| Some(last) == end));
+        latest.flat_map(|statement| &statement.pending).collect()
+    }
+
+    /// Booked and pending ones.
+    pub(super) fn all_lines_mut(&mut self) -> impl Iterator<Item = &mut Line> {
+        self.lines.iter_mut().chain(self.statements.iter_mut().flat_map(|statement| &mut statement.pending))
+    }
+
     /// The first and the last day of all statements.
     pub(super) fn days(&self) -> Option<(Date, Date)> {
         let all = self.statements.iter().filter_map(|statement| statement.days);
@@ -69,8 +86,9 @@ impl Ledger {
         let mut unchecked = Unchecked::default();
         for statement in &self.statements {
             unchecked.add_all(&statement.unchecked);
+            unchecked.add(Subject::StatementsWithoutBalances, statement.completeness.without_balances);
         }
-        let balances = self.statements.iter().flat_map(|statement| &statement.balances);
+        let balances = self.statements.iter().flat_map(|statement| &statement.completeness.balances);
         unchecked.add(Subject::MissingStatements, count_gaps(balances));
         unchecked.add(Subject::DaysBetweenStatements, self.days_between());
         unchecked

@@ -3,12 +3,16 @@
 //! Better evidence comes first, so that a wrong line never takes the payment of a right one: an equal line with an id or a reference, then
 //! a differing one, then an equal line without a known reference. Last, an erased call takes any line of its days.
 
+use std::collections::BTreeMap;
+
+use quorate_proto::amount::Amount;
+
 use super::by_date::ByDate;
 use super::payments::Payment;
-use super::periods::{Periods, ZONE_DAYS, days};
+use super::periods::Periods;
 use crate::log::calls::Outcome;
 use crate::statement::Line;
-use crate::statement::money::format;
+use crate::statement::money::{Currency, format};
 use crate::statement::words::{References, is_same_payee};
 
 /// All numbers are positions in the lists of lines and payments.
@@ -32,7 +36,12 @@ pub(super) fn differences(payment: &Payment<'_>, line: &Line) -> Vec<String> {
     {
         found.push(format!("the call pays {ours}"));
     }
-    if days(line.date, payment.day) > ZONE_DAYS {
+    if let (Some(ours), Some(theirs)) = (payment.iban(), &line.iban)
+        && ours != theirs
+    {
+        found.push(format!("the call pays the account {ours}, and the line {theirs}"));
+    }
+    if payment.is_after(line.date) {
         found.push(format!("the call began later, on {}", payment.day));
     }
     if payment.call.outcome == Outcome::NotMade {
@@ -42,17 +51,28 @@ pub(super) fn differences(payment: &Payment<'_>, line: &Line) -> Vec<String> {
 }
 
 pub(super) fn has_amount(payment: &Payment<'_>, line: &Line) -> bool {
-    payment.amount() == Some(line.amount) && payment.currency.code() == line.currency.code()
+    has_money(payment, line.booked_money()) || has_money(payment, line.instructed_money())
+}
+
+pub(super) fn has_money(payment: &Payment<'_>, (amount, currency): (Amount, Currency)) -> bool {
+    payment.amount() == Some(amount) && payment.currency.code() == currency.code()
 }
 
 impl Pairs {
     pub(super) fn find(payments: &[Payment<'_>], lines: &[Line], periods: &Periods) -> Self {
-        let named = named(payments, lines);
+        let named = named(payments, lines.iter());
         let mut pairs = Self { line_of: vec![None; payments.len()], payment_of: vec![None; lines.len()], named };
         let mut order: Vec<_> = (0..lines.len()).filter(|line| lines[*line].is_payment).collect();
         order.sort_by_key(|line| (pairs.named[*line].len(), lines[*line].date));
         let is_equal = |payment: &Payment<'_>, line: &Line| differences(payment, line).is_empty();
         let passes: [fn(&Payment<'_>, &Line) -> bool; 2] = [has_amount, |_, _| true];
+        // Each line of a rent names the calls of all months.
+        pairs.pair_named(&order, |payment, line| {
+            let payment = &payments[payment];
+            payment.call.outcome == Outcome::Done
+                && !periods.is_late(payment, lines[line].date)
+                && is_equal(payment, &lines[line])
+        });
         pairs.pair_named(&order, |payment, line| {
             let payment = &payments[payment];
             payment.call.outcome == Outcome::Done
@@ -66,6 +86,30 @@ impl Pairs {
         order.retain(|line| pairs.named[*line].is_empty());
         ByDate { payments, lines, periods }.pair(&mut pairs, &order);
         pairs
+    }
+
+    /// Maps payments without a booked line to the position of their pending one. That has their reference, or else their amount.
+    pub(super) fn find_pending(&self, payments: &[Payment<'_>], pending: &[&Line]) -> BTreeMap<usize, usize> {
+        let mut pending_of = BTreeMap::new();
+        if pending.is_empty() {
+            return pending_of;
+        }
+        let is_open = |it: &usize| self.line_of[*it].is_none() && payments[*it].call.outcome != Outcome::NotMade;
+        let open: Vec<_> = (0..payments.len()).filter(is_open).collect();
+        let named = named(payments, pending.iter().copied());
+        let mut order: Vec<_> = (0..pending.len()).collect();
+        order.sort_by_key(|line| named[*line].is_empty());
+        for line in order {
+            let is_named = !named[line].is_empty();
+            let candidates = if is_named { &named[line][..] } else { &open };
+            let fits = |it: &&usize| {
+                is_open(it) && !pending_of.contains_key(*it) && (is_named || has_amount(&payments[**it], pending[line]))
+            };
+            if let Some(&newest) = candidates.iter().rfind(fits) {
+                pending_of.insert(newest, line);
+            }
+        }
+        pending_of
     }
 
     pub(super) fn pair(&mut self, payment: usize, line: usize) {
@@ -83,7 +127,7 @@ impl Pairs {
     }
 }
 
-fn named(payments: &[Payment<'_>], lines: &[Line]) -> Vec<Box<[usize]>> {
+fn named<'a>(payments: &[Payment<'_>], lines: impl Iterator<Item = &'a Line>) -> Vec<Box<[usize]>> {
     let (mut ids, mut references) = (References::default(), References::default());
     for (position, payment) in payments.iter().enumerate() {
         payment.call.details.ids().for_each(|id| ids.add(id, position));
@@ -100,5 +144,5 @@ fn named(payments: &[Payment<'_>], lines: &[Line]) -> Vec<Box<[usize]>> {
         by_reference.extend(by_id);
         by_reference
     };
-    lines.iter().map(of_line).map(|found| found.as_slice().into()).collect()
+    lines.map(of_line).map(|found| found.as_slice().into()).collect()
 }

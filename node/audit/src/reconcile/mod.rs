@@ -33,15 +33,16 @@ use terms::TermsReader;
 
 /// Differences are part of the report. An error means that the files cannot be compared.
 pub fn reconcile(log: SignedFile<'_>, mut ledger: Ledger, options: &ReconcileOptions) -> anyhow::Result<Report> {
+    ledger.check_pages()?;
     let mut calls = Calls::new();
     let mut terms = TermsReader::new(&options.calls, options.matching.currency);
     let export = options.trust.read(log, &mut |_, entry| calls.add(entry, || terms.read(entry)))?;
     let is_log = matches!(export.report.content, Content::Log { .. });
     ensure!(is_log, "{} is the record of one run; export all calls with quorate audit log", export.name);
     let tools = payments::tools(&terms.tools, &options.calls)?;
-    let mut payments = payments::collect(&calls.all, &tools);
+    let mut payments = payments::collect(&calls.all, &tools, options.matching.booking_days);
 
-    let assumption = doubts::assume_currency(&mut payments, &mut ledger.lines, options.matching.currency)?;
+    let assumption = doubts::assume_currency(&mut payments, &mut ledger, options.matching.currency)?;
     doubts::find_payee_columns(&mut ledger, &payments)?;
     let periods = Periods::new(&export, ledger.days(), &options.matching)?;
     let pairs = Pairs::find(&payments, &ledger.lines, &periods);
@@ -51,7 +52,14 @@ pub fn reconcile(log: SignedFile<'_>, mut ledger: Ledger, options: &ReconcileOpt
     unchecked.add_all(&export.unchecked);
     unchecked.add(Subject::DaysOutsideLog, periods.days_outside(&export));
     unchecked.add(Subject::OtherTools, calls.all.iter().filter(|call| !call.is_of(&tools)).count());
-    let judge = Judge { log: &export, payments: &payments, ledger: &ledger, pairs: &pairs, periods: &periods };
+    let judge = Judge {
+        log: &export,
+        payments: &payments,
+        ledger: &ledger,
+        pairs: &pairs,
+        periods: &periods,
+        accepted: &options.matching.accepted_differences,
+    };
     let (findings, agreed) = judge.findings(&mut unchecked);
 
     let mut warnings = ledger.warnings();

@@ -1,5 +1,7 @@
 //! What to compare. Errors name these options as the command does.
 
+use std::collections::BTreeSet;
+
 use jiff::civil::Date;
 
 use crate::log::Trust;
@@ -35,12 +37,20 @@ pub struct MatchOptions {
     pub since: Option<Date>,
     /// The day after the statements.
     pub until: Option<Date>,
-    /// How many days the other system may take to book a call.
+    /// How many days the other system may take to book a call, and a person to record a payment by hand.
     pub booking_days: u16,
+    /// The runs whose payments pass, although they differ from their lines or repeat those of another run.
+    pub accepted_differences: BTreeSet<String>,
 }
 
 impl Default for MatchOptions {
     fn default() -> Self {
-        Self { currency: None, since: None, until: None, booking_days: BOOKING_DAYS }
+        Self {
+            currency: None,
+            since: None,
+            until: None,
+            booking_days: BOOKING_DAYS,
+            accepted_differences: BTreeSet::new(),
+        }
     }
 }

@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
 use anyhow::{bail, ensure};
+use jiff::ToSpan as _;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 use quorate_model::sentence::list;
 use quorate_proto::amount::Amount;
 
 use super::options::CallOptions;
+use super::periods::{ZONE_DAYS, days};
 use super::terms::{Terms, Tool};
 use crate::log::calls::{Call, Outcome};
+use crate::statement::iban::Iban;
 use crate::statement::money::Currency;
 
 /// One intended effect. Retries have the key of the first call, so they are one payment.
@@ -22,6 +25,8 @@ pub(super) struct Payment<'a> {
     pub(super) day: Date,
     /// Of `call`.
     pub(super) last_day: Date,
+    /// The first day on which `call` can have paid. A person records a payment by hand after she has made it.
+    pub(super) last_start: Date,
     /// That of the call, or an assumed one.
     pub(super) currency: Currency,
 }
@@ -33,6 +38,20 @@ impl<'a> Payment<'a> {
 
     pub(super) fn payee(&self) -> Option<&'a str> {
         self.call.details.payee.as_deref()
+    }
+
+    pub(super) fn iban(&self) -> Option<&'a Iban> {
+        self.call.details.iban.as_ref()
+    }
+
+    /// The first day on which any of its calls can have paid.
+    pub(super) fn start(&self) -> Date {
+        self.day.min(self.last_start)
+    }
+
+    /// Whether it began too late for a line of this day.
+    pub(super) fn is_after(&self, booked: Date) -> bool {
+        days(booked, self.start()) > ZONE_DAYS
     }
 
     pub(super) fn references(&self) -> impl Iterator<Item = &'a str> {
@@ -79,13 +98,14 @@ fn check_arguments(tools: &[&Tool], options: &CallOptions) -> anyhow::Result<()>
 }
 
 /// Oldest first.
-pub(super) fn collect<'a>(calls: &'a [Call<Terms>], tools: &[String]) -> Vec<Payment<'a>> {
+pub(super) fn collect<'a>(calls: &'a [Call<Terms>], tools: &[String], booking_days: u16) -> Vec<Payment<'a>> {
     let mut payments = Vec::<Payment<'a>>::with_capacity(calls.len());
     let mut positions = BTreeMap::new();
     for call in calls.iter().filter(|call| call.is_of(tools)) {
         let position = *positions.entry((&call.id.run, &call.details.key)).or_insert(payments.len());
         let day = day(call.at);
-        let payment = Payment { call, day, last_day: day, currency: call.details.currency };
+        let last_start = if call.details.is_by_hand { day.saturating_sub(i64::from(booking_days).days()) } else { day };
+        let payment = Payment { call, day, last_day: day, last_start, currency: call.details.currency };
         match payments.get_mut(position) {
             None => payments.push(payment),
             Some(first) if first.call.outcome == Outcome::Done || call.outcome == Outcome::NotMade => {}

@@ -63,7 +63,7 @@ impl Periods {
     pub(super) fn due(&self, payment: &Payment<'_>) -> Due {
         // If a much later retry counted from its first try, no pair of statements would ever judge it.
         let is_late_retry = days(payment.day, payment.last_day) > self.booking_days;
-        let start = if is_late_retry { payment.last_day } else { payment.day };
+        let start = if is_late_retry { payment.last_start } else { payment.start() };
         if start < self.statement_start {
             Due::MaybeEarlier
         } else if days(payment.last_day, self.statement_end) < self.booking_days {
@@ -79,7 +79,7 @@ impl Periods {
 
     /// Whether the line is late, and the call can have a punctual one before the statements.
     pub(super) fn may_be_second_line(&self, payment: &Payment<'_>, booked: Date) -> bool {
-        self.is_late(payment, booked) && days(self.statement_start, payment.day) < ZONE_DAYS
+        self.is_late(payment, booked) && days(self.statement_start, payment.start()) < ZONE_DAYS
     }
 
     /// Counts the days of the statements of which the log lacks any part.

@@ -1,4 +1,4 @@
-//! Reads from the entry of a call what a statement can repeat: its amount, its payee and its references.
+//! Reads from the entry of a call what a statement can repeat: its amount, its payee with the account, and its references.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,7 @@ use super::amounts::AmountReader;
 use super::options::CallOptions;
 use crate::log::calls::Details;
 use crate::log::export::{is_set, text};
+use crate::statement::iban::Iban;
 use crate::statement::money::Currency;
 use crate::statement::words::Texts;
 
@@ -34,6 +35,8 @@ const REFERENCES: [&str; 16] = [
     "transactionid",
 ];
 const PAYEES: [&str; 5] = ["payee", "payeename", "recipient", "recipientname", "beneficiary"];
+/// An IBAN is the payer's own if the name of its argument has one of these.
+const PAYER_WORDS: [&str; 7] = ["from", "source", "sender", "origin", "debit", "debtor", "payer"];
 /// Of one result.
 const IDS_MAX: usize = 8;
 
@@ -42,7 +45,9 @@ pub(super) struct Terms {
     pub(super) amount: Option<Amount>,
     pub(super) currency: Currency,
     pub(super) payee: Option<Box<str>>,
+    pub(super) iban: Option<Iban>,
     pub(super) references: Texts,
+    pub(super) is_by_hand: bool,
     /// The idempotency key.
     pub(super) key: Box<str>,
     result: CallResult,
@@ -105,13 +110,16 @@ impl<'a> TermsReader<'a> {
         let payees = values(arguments, options.payee.as_slice(), &PAYEES);
         let references = values(arguments, &options.references, &REFERENCES)
             .into_iter()
-            .filter_map(|value| value.as_str().or_else(|| Some(value.as_number()?.as_str())))
-            .filter(is_known);
+            .filter_map(|value| value.as_str().map(str::to_owned).or_else(|| Some(value.as_number()?.canonical())))
+            .collect::<Vec<_>>();
+        let payee = payees.into_iter().filter_map(Value::as_str).find(is_known);
         Terms {
             amount,
             currency,
-            payee: payees.into_iter().filter_map(Value::as_str).find(is_known).map(Box::from),
-            references: references.collect(),
+            payee: payee.map(Box::from),
+            iban: payee.and_then(Iban::read).or_else(|| only_iban(arguments)),
+            references: references.iter().map(String::as_str).filter(is_known).collect(),
+            is_by_hand: text(entry, "what") == "call_made_by_hand",
             key: text(entry, "key").into(),
             result: CallResult::Awaited { arguments: arguments.to_string().into() },
         }
@@ -140,6 +148,23 @@ impl Details for Terms {
         let words = result.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
         self.result = CallResult::Ids(words.filter(is_id).take(IDS_MAX).collect());
     }
+}
+
+/// `None` if the arguments have several IBANs that can be the payee's.
+fn only_iban(arguments: &Value) -> Option<Iban> {
+    let mut found = BTreeSet::new();
+    let mut open = vec![(String::new(), arguments)];
+    while let Some((name, value)) = open.pop() {
+        if PAYER_WORDS.iter().any(|word| name.contains(word)) {
+            continue;
+        }
+        let iban = value.as_str().and_then(Iban::read);
+        found.extend(iban.filter(|iban| name.contains("iban") || iban.has_valid_check_digits()));
+        let fields = value.as_object().into_iter().flat_map(Object::iter);
+        open.extend(fields.map(|(name, value)| (name.to_ascii_lowercase(), value)));
+        open.extend(value.as_array().unwrap_or_default().iter().map(|item| (name.clone(), item)));
+    }
+    found.pop_first().filter(|_| found.is_empty())
 }
 
 /// The values at these pointers. Without any, those of the arguments with a usual name.

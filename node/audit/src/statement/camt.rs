@@ -7,8 +7,9 @@ use anyhow::{Context, bail, ensure};
 use jiff::civil::Date;
 use quorate_proto::amount::Amount;
 
-use super::bank::{Balance, BankFile, Booking, Remittance, signed_amount};
+use super::bank::{Balance, BankFile, Booking, Position, Remittance, signed_amount};
 use super::money::Currency;
+use super::pages::{Break, Link, Side};
 use super::xml::{self, Element};
 
 const TEXTS: [&str; 5] = [
@@ -18,6 +19,7 @@ const TEXTS: [&str; 5] = [
     "RmtInf/Strd/AddtlRmtInf",
     "AddtlTxInf",
 ];
+const BALANCE_DATES: [&str; 2] = ["Dt/Dt", "Dt/DtTm"];
 
 pub(super) fn is_xml(text: &str) -> bool {
     let start = text.trim_start();
@@ -27,13 +29,24 @@ pub(super) fn is_xml(text: &str) -> bool {
 pub(super) fn read(text: &str) -> anyhow::Result<BankFile> {
     let mut file = BankFile::default();
     let mut has_statement = false;
+    let mut balance_day = None;
+    let mut entries = 0;
     xml::read(text, &mut |parent, element| {
         match (parent, element.name.as_str()) {
+            ("GrpHdr", "MsgPgntn") => file.completeness.breaks.extend(page_breaks(element, None)?),
             ("Stmt", "Acct") => element.first(&["Id/IBAN", "Id/Othr/Id"]).clone_into(&mut file.account),
-            ("Stmt", "Ntry") => add_entry(&mut file, element)?,
+            ("Stmt", "Bal") => {
+                balance_day = balance_day.max(date(element, &BALANCE_DATES).ok());
+                return Ok(false);
+            }
+            ("Stmt", "Ntry") => {
+                entries += 1;
+                add_entry(&mut file, element, balance_day)?;
+            }
             (_, "Stmt") => {
                 has_statement = true;
                 close(&mut file, element)?;
+                check_summary(&file, element, std::mem::take(&mut entries))?;
             }
             _ => return Ok(false),
         }
@@ -52,36 +65,76 @@ fn close(file: &mut BankFile, statement: &Element) -> anyhow::Result<()> {
     let closing = with_code("CLBD").next().or_else(|| interim.next());
     let balance = |element: &&Element| {
         let (amount, currency) = money(element)?;
-        anyhow::Ok(Balance { date: date(element, &["Dt/Dt", "Dt/DtTm"])?, amount, currency })
+        let is_interim = element.first(&["Tp/CdOrPrtry/Cd"]) == "ITBD" || element.first(&["Tp/SubTp/Cd"]) == "INTM";
+        anyhow::Ok(Balance { date: date(element, &BALANCE_DATES)?, amount, currency, is_interim })
     };
     if statement.first(&["FrToDt/FrDtTm"]).contains("T00:00:00") {
         file.cover(date(statement, &["FrToDt/FrDtTm"])?);
     }
+    for pagination in statement.all("StmtPgntn") {
+        file.completeness.breaks.extend(page_breaks(pagination, Some(&file.account))?);
+    }
+    file.position = Position {
+        statement: number(statement, &["LglSeqNb", "ElctrncSeqNb"]),
+        page: number(statement, &["StmtPgntn/PgNb"]),
+    };
     file.opening = opening.map(balance).transpose()?;
-    file.close(closing.map(balance).transpose()?)
+    file.close(statement.line, closing.map(balance).transpose()?)
 }
 
-fn add_entry(file: &mut BankFile, entry: &Element) -> anyhow::Result<()> {
-    if matches!(entry.first(&["Sts", "Sts/Cd"]), "PDNG" | "INFO" | "FUTR") {
+/// `account` is `None` for the pagination of the whole message.
+fn page_breaks(pagination: &Element, account: Option<&str>) -> anyhow::Result<Vec<Break>> {
+    let page = number(pagination, &["PgNb"]).with_context(|| lacks(pagination, "a number in <PgNb>"))?;
+    let new = |side, number| {
+        let link = Link::Page { account: account.map(str::to_owned), number };
+        Break { line: pagination.line, side, link }
+    };
+    let start = (page > 1).then(|| new(Side::Start, page - 1));
+    let end = matches!(pagination.first(&["LastPgInd"]), "false" | "0").then(|| new(Side::End, page));
+    Ok(start.into_iter().chain(end).collect())
+}
+
+/// The balances do not show that a payment and its return are both missing, but the number of entries does.
+fn check_summary(file: &BankFile, statement: &Element, entries: u64) -> anyhow::Result<()> {
+    let count = |kind: &str| number(statement, &[&format!("TxsSummry/{kind}/NbOfNtries")]).unwrap_or(0);
+    let stated = count("TtlNtries").max(count("TtlDbtNtries").saturating_add(count("TtlCdtNtries")));
+    // The summary on a page can count the entries of all pages.
+    let has_pages = !file.completeness.breaks.is_empty();
+    ensure!(
+        has_pages || stated <= entries,
+        "the summary counts {stated} entries, but the statement has {entries}; get a complete file from the bank"
+    );
+    Ok(())
+}
+
+/// A pending entry without a date gets `balance_day`.
+fn add_entry(file: &mut BankFile, entry: &Element, balance_day: Option<Date>) -> anyhow::Result<()> {
+    let status = entry.first(&["Sts", "Sts/Cd", "Sts/Prtry"]);
+    if status == "INFO" {
         file.skip(entry.line);
         return Ok(());
     }
+    let is_pending = !matches!(status, "BOOK" | "");
     let (amount, currency) = money(entry)?;
-    let date = date(entry, &["BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm"])?;
+    let date = date(entry, &["BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm"]);
+    let date = date.or_else(|error| balance_day.filter(|_| is_pending).ok_or(error))?;
     let kind = entry.first(&["BkTxCd/Domn/Fmly/SubFmlyCd", "BkTxCd/Prtry/Cd"]);
-    let booking = |line: u64, amount: Amount, sources: &[&Element]| {
+    let booking = |line: u64, amount: Amount, instructed, sources: &[&Element]| {
         let references = sources.iter().flat_map(|source| source.texts(&["Refs", "AcctSvcrRef"]));
         let reference = references.filter(|text| *text != "NOTPROVIDED").collect::<Vec<_>>().join(" ");
         let remittance = remittance(sources, amount.is_negative());
-        Booking { line, date, amount, currency, reference, kind: kind.to_owned(), remittance }
+        Booking { line, date, amount, currency, instructed, is_pending, reference, kind: kind.to_owned(), remittance }
     };
     let mut transactions = entry.all("NtryDtls/TxDtls");
     let Some(parts) = split_batch(&transactions, amount, currency) else {
+        // One transaction does not explain the sum of a batch.
+        let is_batch = transactions.len() > 1 || number(entry, &["NtryDtls/Btch/NbOfTxs"]) > Some(1);
         transactions.push(entry);
-        return file.add(&booking(entry.line, amount, &transactions));
+        let instructed = transactions.iter().copied().find_map(instructed).filter(|_| !is_batch);
+        return file.add(&booking(entry.line, amount, instructed, &transactions));
     };
     for (transaction, part) in transactions.into_iter().zip(parts) {
-        file.add(&booking(transaction.line, part, &[transaction]))?;
+        file.add(&booking(transaction.line, part, instructed(transaction), &[transaction]))?;
     }
     Ok(())
 }
@@ -97,6 +150,12 @@ fn split_batch(transactions: &[&Element], total: Amount, currency: Currency) -> 
     let parts: Vec<_> = transactions.iter().map(part).collect::<Option<_>>()?;
     let sum = parts.iter().copied().try_fold(Amount::default(), Amount::checked_add)?;
     (parts.len() > 1 && sum == total).then_some(parts)
+}
+
+/// Of a transaction or an entry.
+fn instructed(element: &Element) -> Option<(Amount, Currency)> {
+    let amount = signed_amount(element.first(&["AmtDtls/InstdAmt/Amt"]), '.', false);
+    amount.zip(Currency::read(element.first(&["AmtDtls/InstdAmt/Amt/Ccy"])))
 }
 
 /// `sources` are transactions, or their entry.
@@ -127,6 +186,10 @@ fn money(element: &Element) -> anyhow::Result<(Amount, Currency)> {
         bail!(lacks(element, r#"an amount such as <Amt Ccy="EUR">48.00</Amt>"#));
     };
     Ok(money)
+}
+
+fn number(element: &Element, paths: &[&str]) -> Option<u64> {
+    element.first(paths).parse().ok()
 }
 
 fn date(element: &Element, paths: &[&str]) -> anyhow::Result<Date> {

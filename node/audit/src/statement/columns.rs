@@ -42,6 +42,12 @@ const PAYEE: Headers = &[
      name zahlungsbeteiligter, bénéficiaire, beneficiario, naam tegenpartij, tegenpartij, mottagare, odbiorca",
     "name, naam, naam omschrijving",
 ];
+const IBAN: Headers = &[
+    "payee iban, beneficiary iban, recipient iban, creditor iban, counterparty iban, partner iban, payee account, \
+     beneficiary account, recipient account, counterparty account, empfänger iban, iban empfänger, iban zahlungsbeteiligter, \
+     kontonummer iban, gegenkonto, tegenrekening, tegenrekening iban bban, iban bénéficiaire, iban beneficiario",
+    "iban",
+];
 const STATUS: Headers = &["status, state, statut, estado, stato"];
 const OTHER_NUMBERS: Headers =
     &["balance, running balance, closing balance, saldo, solde, kontostand, guthaben, fee, gebühr, time, uhrzeit"];
@@ -57,6 +63,9 @@ pub(super) struct Columns {
     pub(super) credit: Option<usize>,
     pub(super) currency: Option<usize>,
     pub(super) payee: Option<usize>,
+    pub(super) iban: Option<usize>,
+    /// Only the banks' formats have it.
+    pub(super) instructed: Option<usize>,
     pub(super) status: Option<usize>,
     /// These are searched for references.
     pub(super) texts: Vec<usize>,
@@ -95,7 +104,10 @@ impl Columns {
         }
         let is_debit = debits.contains(&amount);
         let credit = credits.first().copied().filter(|_| is_debit);
-        Ok(Self { date, amount, is_debit, credit, currency, payee, status: usual(header, STATUS).pop(), texts })
+        // Of two such columns, either can have the payer's own account.
+        let iban = <[usize; 1]>::try_from(usual(header, IBAN)).ok().map(|[at]| at);
+        let status = usual(header, STATUS).pop();
+        Ok(Self { date, amount, is_debit, credit, currency, payee, iban, instructed: None, status, texts })
     }
 }
 

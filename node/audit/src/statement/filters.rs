@@ -6,9 +6,27 @@ use anyhow::ensure;
 use quorate_model::sentence::list;
 use quorate_model::shell::quote;
 
+use super::Status;
 use super::columns::{column, label};
 use super::options::StatementOptions;
 use super::table::{Row, Table};
+
+const BOOKED: [&str; 12] = [
+    "",
+    "book",
+    "booked",
+    "posted",
+    "cleared",
+    "settled",
+    "completed",
+    "executed",
+    "paid",
+    "succeeded",
+    "gebucht",
+    "umsatz gebucht",
+];
+const PENDING: [&str; 7] =
+    ["pdng", "pending", "processing", "scheduled", "vorgemerkt", "umsatz vorgemerkt", "en attente"];
 
 /// `--only` and `--ignore`, with the positions of their columns.
 pub(super) struct Filters<'a> {
@@ -45,7 +63,20 @@ impl<'a> Filters<'a> {
         warnings
     }
 
-    /// A line that is pending or was declined must not pass for a payment. Returns how many lines have a status that no option
+    /// `--only` confirms that an unusual word means “booked”.
+    pub(super) fn status(&self, row: &Row, column: Option<usize>) -> Status {
+        let Some(at) = column else { return Status::Booked };
+        let word = row.cell(at).to_lowercase();
+        if PENDING.contains(&word.as_str()) {
+            Status::Pending
+        } else if BOOKED.contains(&word.as_str()) || self.only.contains(&(at, &word)) {
+            Status::Booked
+        } else {
+            Status::Unknown
+        }
+    }
+
+    /// A line that was declined must not pass for a payment. Returns how many lines have a status that no option
     /// has confirmed.
     pub(super) fn check_status(
         &self,
@@ -55,6 +86,7 @@ impl<'a> Filters<'a> {
     ) -> anyhow::Result<usize> {
         let is_filtered = |at: &usize| self.only.iter().chain(&self.ignore).any(|(column, _)| column == at);
         let Some(at) = status.filter(|at| !is_filtered(at)) else { return Ok(0) };
+        let rows: Vec<_> = rows.iter().filter(|row| self.status(row, status) != Status::Pending).collect();
         let values: BTreeSet<_> = rows.iter().map(|row| row.cell(at)).collect();
         let shown: Vec<_> = values.iter().take(8).map(|value| format!("“{value}”")).collect();
         ensure!(

@@ -7,11 +7,12 @@ use quorate_proto::amount::Amount;
 
 use super::columns::{Columns, currency_in, label, only};
 use super::filters::Filters;
+use super::iban::Iban;
 use super::money::{self, Currency, Written};
 use super::options::Sign;
 use super::table::{DATE_ORDERS, Format, Row, Table, is_date};
 use super::words::fold;
-use super::{Line, PayeeColumn, Source, Statement};
+use super::{Completeness, Line, PayeeColumn, Source, Statement, Status};
 use crate::unchecked::{Subject, Unchecked};
 
 /// This many rows show whether a column has currencies.
@@ -44,10 +45,9 @@ pub(super) fn read(table: Table, source: &Source<'_>, lines: &mut Vec<Line>) -> 
     let options = source.options;
     let is_csv = matches!(table.format, Format::Csv);
     let filters = Filters::new(header, options)?;
-    let Bookings { rows, dates, days, skipped } = Bookings::find(&table, &filters, options.date_order)?;
+    let Bookings { rows, dates, days, mut skipped } = Bookings::find(&table, &filters, options.date_order)?;
     let mut unchecked = Unchecked::default();
     unchecked.add(Subject::Statuses, filters.check_status(header, &rows, columns.status)?);
-    unchecked.add(Subject::SkippedRows, skipped.len());
     unchecked.add(Subject::IgnoredLines, table.left_out + table.rows.len() - skipped.len() - rows.len());
 
     let amounts = read_amounts(&rows, columns, if is_csv { options.decimal_mark } else { Some('.') })?;
@@ -58,25 +58,39 @@ pub(super) fn read(table: Table, source: &Source<'_>, lines: &mut Vec<Line>) -> 
         || columns.currency.is_some()
         || amounts.iter().all(|written| written.currency.or(header_currency).is_stated());
     let currency_column = if has_currency { columns.currency } else { find_currencies(header, &rows)? };
+    let mut pending = Vec::new();
     lines.reserve(rows.len());
     for ((row, date), written) in rows.iter().zip(dates).zip(amounts) {
-        lines.push(Line {
+        let instructed = columns.instructed.and_then(|at| Written::read(row.cell(at), '.'));
+        let line = Line {
             file: source.file,
             number: row.line,
             date,
             amount: written.size,
             currency: written.currency.or(read_currency(row, currency_column)?).or(header_currency),
+            instructed: instructed.map(|it| Box::new((it.size, it.currency))),
             is_payment: written.size != Amount::default() && direction.is_payment(row, &written),
+            status: filters.status(row, columns.status),
             // In the banks' formats, the name is optional.
             payee: columns.payee.map(|at| row.cell(at)).filter(|name| is_csv || !name.is_empty()).map(Box::from),
+            iban: columns.payee.into_iter().chain(columns.iban).find_map(|at| Iban::read(row.cell(at))),
             texts: columns.texts.iter().map(|at| row.cell(*at)).collect(),
-        });
+        };
+        if line.status == Status::Pending {
+            skipped.push(line.number);
+            pending.extend(line.is_payment.then_some(line));
+        } else {
+            lines.push(line);
+        }
     }
+    skipped.sort_unstable();
+    unchecked.add(Subject::SkippedRows, skipped.len());
 
     let payee = columns.payee.map(|at| label(header, at));
     let is_by_header = is_csv && options.payee_column.is_none();
     Ok(Statement {
         days,
+        pending,
         skipped,
         is_sign_assumed: has_minus && options.payments.is_none() && !columns.is_debit,
         payee_column: if is_by_header { PayeeColumn::ByHeader(payee) } else { PayeeColumn::Certain(payee) },
@@ -84,7 +98,10 @@ pub(super) fn read(table: Table, source: &Source<'_>, lines: &mut Vec<Line>) -> 
         reading: describe(&table, direction, currency_column),
         warnings: filters.unmatched(&table),
         unchecked,
-        balances: if let Format::Bank { balances, .. } = table.format { balances } else { Vec::new() },
+        completeness: match table.format {
+            Format::Bank { completeness, .. } => completeness,
+            Format::Csv => Completeness::default(),
+        },
     })
 }
 
@@ -103,7 +120,8 @@ impl<'a> Bookings<'a> {
         }
         let dates = read_dates(&rows, columns.date, order)?;
         let stated = if let Format::Bank { days, .. } = table.format { days } else { None };
-        let all_days = dates.iter().copied().chain(stated.into_iter().flat_map(<[Date; 2]>::from));
+        let booked = rows.iter().zip(&dates).filter(|(row, _)| filters.status(row, columns.status) != Status::Pending);
+        let all_days = booked.map(|(_, date)| *date).chain(stated.into_iter().flat_map(<[Date; 2]>::from));
         let days = all_days.clone().min().zip(all_days.max());
         let (rows, dates) = rows.into_iter().zip(dates).filter(|(row, _)| filters.keep(row)).unzip();
         Ok(Self { rows, dates, days, skipped })

@@ -8,10 +8,12 @@ pub mod bookings;
 mod camt;
 mod columns;
 mod filters;
+pub(crate) mod iban;
 mod lines;
 pub(crate) mod money;
 mod mt940;
 mod options;
+mod pages;
 mod table;
 mod text;
 pub(crate) mod words;
@@ -21,9 +23,11 @@ use jiff::civil::Date;
 use quorate_proto::amount::Amount;
 
 use crate::unchecked::Unchecked;
-pub(crate) use bank::{Balances, count_gaps};
+pub(crate) use bank::{Completeness, count_gaps};
+use iban::Iban;
 pub use money::Currency;
 pub use options::{Sign, StatementOptions};
+pub(crate) use pages::check_breaks;
 use table::Table;
 use words::Texts;
 
@@ -32,8 +36,10 @@ pub(crate) struct Statement {
     /// Its first and its last day. Lines that options leave out count, too.
     pub(crate) days: Option<(Date, Date)>,
     /// Empty for a CSV file.
-    pub(crate) balances: Vec<Balances>,
-    /// The numbers of the rows without a booking, such as sums.
+    pub(crate) completeness: Completeness,
+    /// The payments that the bank has not booked yet.
+    pub(crate) pending: Vec<Line>,
+    /// The numbers of the rows without a booking, such as sums and pending lines.
     pub(crate) skipped: Vec<u64>,
     /// Whether only the custom of banks says that its negative amounts are the payments.
     pub(crate) is_sign_assumed: bool,
@@ -60,11 +66,24 @@ pub(crate) struct Line {
     pub(crate) date: Date,
     pub(crate) amount: Amount,
     pub(crate) currency: Currency,
+    /// What the payer has ordered, if the bank has converted it or has added a fee.
+    pub(crate) instructed: Option<Box<(Amount, Currency)>>,
     /// Whether the money went out.
     pub(crate) is_payment: bool,
+    pub(crate) status: Status,
     pub(crate) payee: Option<Box<str>>,
+    /// The payee's account.
+    pub(crate) iban: Option<Iban>,
     /// The cells that can have a reference.
     pub(crate) texts: Texts,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Status {
+    Booked,
+    Pending,
+    /// Any other word of a CSV file. It can mean that the payment was declined.
+    Unknown,
 }
 
 /// How to read one of the files.
@@ -75,6 +94,15 @@ pub(crate) struct Source<'a> {
 }
 
 impl Line {
+    pub(crate) fn booked_money(&self) -> (Amount, Currency) {
+        (self.amount, self.currency)
+    }
+
+    /// The booked amount, if the bank states no other.
+    pub(crate) fn instructed_money(&self) -> (Amount, Currency) {
+        self.instructed.as_deref().copied().unwrap_or_else(|| self.booked_money())
+    }
+
     pub(crate) fn is_incoming(&self) -> bool {
         !self.is_payment && self.amount != Amount::default()
     }

@@ -2,16 +2,18 @@
 //!
 //! ```text
 //! :25:DE89370400440532013000            the account
-//! :60F:C270228EUR1000,00                the opening balance
+//! :28C:3/1                              the numbers of the statement and of its page
+//! :60F:C270228EUR1000,00                the opening balance, or :60M: after a page break
 //! :61:2703030303D48,00NTRFINV-42//B17   value date, booking day, debit, amount, type and references
 //! :86:116?20SVWZ+INV-42?32Acme          the details of that booking
-//! :62F:C270331EUR952,00                 the closing balance
+//! :62F:C270331EUR952,00                 the closing balance, or :62M: before a page break
 //! ```
 
 use anyhow::{Context, bail, ensure};
 use jiff::civil::Date;
+use quorate_proto::amount::Amount;
 
-use super::bank::{Balance, BankFile, Booking, Remittance, signed_amount};
+use super::bank::{Balance, BankFile, Booking, Position, Remittance, signed_amount};
 use super::money::Currency;
 
 /// The first statement begins within this many lines.
@@ -35,14 +37,16 @@ pub(super) fn is_mt940(text: &str) -> bool {
 pub(super) fn read(text: &str) -> anyhow::Result<BankFile> {
     let mut file = BankFile::default();
     let mut fields = fields(text).peekable();
+    let mut is_closed = true;
     while let Some(field) = fields.next() {
+        is_closed = matches!(field.tag, "62F" | "62M" | "64" | "65");
         let mut details = Vec::new();
         while let Some(next) = fields.next_if(|next| matches!(next.tag, "86" | "NS")) {
             details.push(next.text);
         }
         add(&mut file, &field, &details.join("\n")).with_context(|| format!("line {}", field.line))?;
     }
-    ensure!(file.opening.is_none(), "it ends without a closing balance (:62F:); {ADVICE}");
+    ensure!(is_closed && file.opening.is_none(), "it ends without a closing balance (:62F:); {ADVICE}");
     Ok(file)
 }
 
@@ -66,9 +70,16 @@ fn fields(text: &str) -> impl Iterator<Item = Field<'_>> {
 
 fn add(file: &mut BankFile, field: &Field<'_>, details: &str) -> anyhow::Result<()> {
     let first = field.text.lines().next().unwrap_or_default().trim();
-    let balance = || balance(first).with_context(|| format!("“{first}” is no balance like C270331EUR952,00; {ADVICE}"));
+    let balance = || {
+        balance(first, field.tag.ends_with('M'))
+            .with_context(|| format!("“{first}” is no balance like C270331EUR952,00; {ADVICE}"))
+    };
     match (field.tag, file.opening) {
         ("25" | "25P", None) => first.clone_into(&mut file.account),
+        ("28" | "28C", None) => {
+            let mut numbers = first.split('/').map(|number| number.parse().ok());
+            file.position = Position { statement: numbers.next().flatten(), page: numbers.next().flatten() };
+        }
         ("34F", _) => bail!("it is an interim report (MT942); {ADVICE}"),
         ("60F" | "60M", None) => file.opening = Some(balance()?),
         ("60F" | "60M", Some(_)) => bail!("the statement before it has no closing balance (:62F:); {ADVICE}"),
@@ -77,19 +88,20 @@ fn add(file: &mut BankFile, field: &Field<'_>, details: &str) -> anyhow::Result<
             let booking = booking(field, details, opening.currency);
             file.add(&booking.with_context(|| format!("“{first}” is no booking like 270303D48,00NTRF; {ADVICE}"))?)?;
         }
-        ("62F" | "62M", Some(_)) => file.close(Some(balance()?))?,
+        ("62F" | "62M", Some(_)) => file.close(field.line, Some(balance()?))?,
         _ => {}
     }
     Ok(())
 }
 
-fn balance(text: &str) -> Option<Balance> {
+fn balance(text: &str, is_interim: bool) -> Option<Balance> {
     let (date, rest) = text.strip_prefix(['C', 'D'])?.split_at_checked(6)?;
     let (currency, amount) = rest.split_at_checked(3)?;
     Some(Balance {
         date: full_date(date)?,
         amount: signed_amount(split_amount(amount).0, ',', text.starts_with('D'))?,
         currency: Currency::read(currency)?,
+        is_interim,
     })
 }
 
@@ -107,10 +119,19 @@ fn booking(field: &Field<'_>, details: &str, currency: Currency) -> Option<Booki
         date: booking_date(full_date(value_date)?, booking_day.trim())?,
         amount: signed_amount(amount, ',', is_debit)?,
         currency,
+        instructed: original_amount(references),
+        is_pending: false,
         reference: references.trim_start_matches("NONREF").replace("//", " ").replace('\n', " "),
         kind: kind.to_owned(),
         remittance: remittance(details),
     })
+}
+
+/// Reads `/OCMT/JPY900000,/` in the second line of `:61:`. The payer can write the first line, and the text of `:86:`.
+fn original_amount(references: &str) -> Option<(Amount, Currency)> {
+    let (_, by_bank) = references.split_once('\n')?;
+    let (currency, amount) = by_bank.split_once("/OCMT/")?.1.split_at_checked(3)?;
+    signed_amount(split_amount(amount).0, ',', false).zip(Currency::read(currency))
 }
 
 fn split_amount(text: &str) -> (&str, &str) {

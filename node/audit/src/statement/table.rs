@@ -8,7 +8,7 @@ use quorate_model::input::{DateOrder, date_in_order};
 use super::columns::{Columns, is_header, position};
 use super::money::Written;
 use super::options::StatementOptions;
-use super::{Balances, Source};
+use super::{Completeness, Source};
 
 const DELIMITERS: [u8; 4] = *b";\t,|";
 /// The header is among the first rows.
@@ -31,7 +31,7 @@ pub(super) enum Format {
     Bank {
         name: &'static str,
         days: Option<(Date, Date)>,
-        balances: Vec<Balances>,
+        completeness: Completeness,
     },
 }
 

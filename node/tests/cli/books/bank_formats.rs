@@ -54,18 +54,23 @@ fn both_formats_are_read_in_their_variants() {
         format!("{{1:F01BANK}}{{4:{}}}", MT940.replace('\n', "\r\n")),
     ] {
         let report = report(&[log().as_bytes(), file.as_bytes()], &[]);
-        assert_eq!(findings_in(&report), ["never_allowed 11 -"], "{file}");
+        let with_pending =
+            |found| Vec::from_iter([found].into_iter().chain(file.contains("PDNG").then_some("not_compared 10 -")));
+        assert_eq!(findings_in(&report), with_pending("never_allowed 11 -"), "{file}");
         assert_eq!(report["findings"][0]["amount"], "0.50");
         assert_eq!(["firstDay", "lastDay"].map(|name| &report["statement"][name]), ["2027-03-01", "2027-03-31"]);
         let other_payee = file.replace("Acme", "Offshore");
-        assert_eq!(findings(&log(), other_payee.as_bytes(), &WITHOUT_FEES), ["differs 8 r_2"]);
+        assert_eq!(findings(&log(), other_payee.as_bytes(), &WITHOUT_FEES), with_pending("differs 8 r_2"));
     }
 }
 
 #[test]
 fn a_batch_whose_parts_do_not_add_up_is_one_line() {
     let file = CAMT.replace("1298.00", "2298.00").replace("1198.5", "2198.5");
-    assert_eq!(findings(&log(), file.as_bytes(), &WITHOUT_FEES), ["missing - r_2", "differs 5 r_1"]);
+    assert_eq!(
+        findings(&log(), file.as_bytes(), &WITHOUT_FEES),
+        ["missing - r_2", "differs 5 r_1", "not_compared 10 -"]
+    );
 }
 
 #[test]

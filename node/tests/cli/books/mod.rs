@@ -1,11 +1,15 @@
 //! `quorate audit verify` and `quorate audit reconcile`, with logs that the tests sign and with that of the sample month.
 
 mod bank_formats;
+mod camt;
 mod generated;
+mod pages;
 mod periods;
 mod reading;
 mod reconcile;
 pub mod sample;
+mod settle;
+mod terms;
 mod verify;
 
 use agentprocess::json::{self, Object};

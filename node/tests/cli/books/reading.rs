@@ -104,7 +104,10 @@ fn the_last_line_names_what_reconcile_has_not_compared() {
     let last = |file: &str, options: &[&str]| not_checked("reconcile", &[log().as_bytes(), file.as_bytes()], options);
     let good = "Date,Amount,Currency,Payee,Text\n2027-03-02,-1250,EUR,Jonas Müller,INV-0042\n";
     let of_good = last(good, &[]);
-    assert!(of_good.starts_with("Not checked: calls that the log lacks"), "{of_good}");
+    assert!(
+        of_good.starts_with("Not checked: the payee's account of 1 payment; calls that the log lacks"),
+        "{of_good}"
+    );
     for (file, options, expected) in [
         (good.replace("Payee", "Saaja").replace("Jonas", "Kim"), &[][..], "the payee of 1 payment"),
         (good.to_owned(), &["--payee-column", "none"], "the payee of 1 payment"),

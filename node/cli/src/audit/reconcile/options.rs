@@ -90,9 +90,12 @@ pub(super) struct MatchArgs {
     /// The day after the statements, such as 2027-04-01 (default: the day after their latest line)
     #[arg(long, value_name = "DATE")]
     until: Option<Date>,
-    /// How many days the other system may take to book a call
+    /// How many days the other system may take to book a call, and a person to record a payment by hand
     #[arg(long, value_name = "DAYS", default_value_t = BOOKING_DAYS, value_parser = clap::value_parser!(u16).range(..=366))]
     booking_days: u16,
+    /// Let the payments of these runs pass, although they differ from their lines or repeat another run's, as a rent does. Can be repeated
+    #[arg(long, value_name = "RUNS", value_delimiter = ',')]
+    accept_different: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -129,8 +132,14 @@ impl StatementArgs {
 
 impl MatchArgs {
     pub(super) fn into_options(self) -> MatchOptions {
-        let Self { currency, since, until, booking_days } = self;
-        MatchOptions { currency, since, until, booking_days }
+        let Self { currency, since, until, booking_days, accept_different } = self;
+        MatchOptions {
+            currency,
+            since,
+            until,
+            booking_days,
+            accepted_differences: accept_different.into_iter().collect(),
+        }
     }
 }
 
