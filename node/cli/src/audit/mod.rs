@@ -17,7 +17,7 @@ use quorate_model::admin::AuditKeys;
 use quorate_service::operations::{Operations, who};
 use sha2::{Digest, Sha256};
 
-pub(crate) use self::reconcile::settlement::settle_by_statements;
+pub(crate) use self::reconcile::settlement::{compare_with_server, settle};
 use crate::client::{Client, Connection, Invalid};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);

@@ -4,11 +4,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use quorate_audit::reconcile::{Kind as FindingKind, Report};
 use quorate_model::admin::{ChecklistScope, RestoreChecklist, RestoreStatus, RestoreTask, RestoreTaskKind as Kind};
+use quorate_model::sentence::quantity;
 use quorate_statemachine::undone::UndoneKind;
 
 use super::undone;
-use crate::audit::settle_by_statements;
+use crate::audit::{compare_with_server, settle};
 use crate::client::Client;
 use crate::output::as_progress;
 use crate::output::suggestion::suggest;
@@ -39,7 +41,7 @@ pub struct FinishRestore {
     release: bool,
     #[command(flatten)]
     consent: undone::Consent,
-    /// Settle the calls that this statement of the bank decides: CSV, CAMT.053 or MT940. Can be repeated
+    /// Compare this statement of the bank with the log, and settle the calls that it has booked: CSV, CAMT.053 or MT940. A difference stops the command. Can be repeated
     #[arg(long = "statement", value_name = "FILE")]
     statements: Vec<PathBuf>,
     /// Accept the counters of limits, in each process whose calls are settled
@@ -71,7 +73,10 @@ impl FinishRestore {
             guide.introduce(&list).await?;
         }
         let worked = as_progress(guide.work_through(&mut list)).await;
-        Client { json, ..guide.client }.print(&list, print_tasks)?;
+        // “Nothing is left to do” must not stand above an error.
+        if json || worked.is_ok() || !list.tasks.is_empty() {
+            Client { json, ..guide.client }.print(&list, print_tasks)?;
+        }
         worked?;
         ensure!(list.tasks.is_empty(), "the restore is not finished");
         Ok(())
@@ -122,6 +127,11 @@ impl Guide<'_> {
     async fn work_through(&self, list: &mut RestoreChecklist) -> anyhow::Result<()> {
         for kind in KINDS.into_iter().filter(|kind| self.asks || self.options.names(*kind)) {
             let of_kind = || list.tasks.iter().filter(|task| task.kind == kind);
+            let ready: Vec<_> = of_kind().filter(|task| task.obstacle.is_none() && task.waits_for.is_none()).collect();
+            // Even if no call can be settled, the statement can have a payment that the restore has lost.
+            if kind == Kind::SettleCalls && !self.asks && (ready.is_empty() || self.options.dry_run) {
+                ensure_agreement(&compare_with_server(&self.client, &self.options.statements).await?)?;
+            }
             if self.options.dry_run {
                 of_kind().for_each(|task| println!("Without --dry-run, it tries in its turn: {}.", task.title()));
                 continue;
@@ -129,7 +139,6 @@ impl Guide<'_> {
             // The release cannot be taken back, and would send what the caller wants to skip.
             let cannot_skip = kind == Kind::SkipRepeats && of_kind().any(|task| task.obstacle.is_some());
             ensure!(self.asks || !cannot_skip, "cannot skip the repeats, so nothing was changed");
-            let ready: Vec<_> = of_kind().filter(|task| task.obstacle.is_none() && task.waits_for.is_none()).collect();
             if !ready.is_empty() {
                 let done = self.do_tasks(&ready).await;
                 *list = checklist(&self.client).await?;
@@ -182,8 +191,9 @@ impl Guide<'_> {
             }
             statements.push(file.into());
         }
-        println!("Comparing the statement with the audit log.");
-        settle_by_statements(&self.client, statements, !self.asks).await
+        let report = compare_with_server(&self.client, &statements).await?;
+        settle(&self.client, &report, !self.asks).await?;
+        ensure_agreement(&report)
     }
 
     async fn confirm_limits(&self, process: &str) -> anyhow::Result<()> {
@@ -214,6 +224,18 @@ impl Guide<'_> {
         }
         Ok(())
     }
+}
+
+/// A confirmed run can repeat any payment that the log lacks. So a line without a call counts even if it is pending, or is dated tomorrow.
+fn ensure_agreement(report: &Report) -> anyhow::Result<()> {
+    let unexplained = report.findings.iter().filter(|it| it.kind == FindingKind::NotCompared && it.call.is_none());
+    let count = report.differences + unexplained.count();
+    ensure!(
+        count == 0,
+        "the statement and the log have {}; check each, cancel the runs that would pay again, and go on without --statement",
+        quantity(count as u64, "difference")
+    );
+    Ok(())
 }
 
 fn print_tasks(list: &RestoreChecklist) {

@@ -85,3 +85,38 @@ async fn one_command_settles_the_calls_and_confirms_the_limits_before_the_runs()
     let end = cluster.operate(0, "cluster finish-restore").unwrap();
     assert!(end.contains("Nothing is left to do.") && end.contains("paused"), "{end}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_statement_is_compared_although_no_call_waits() {
+    let mut cluster = with_payouts().await;
+    let run = propose(&cluster, "INV-1001").await;
+    cluster.decide(&run, "approved").await;
+    let at = time_between_writes().await;
+    cluster.back_up_now(0);
+    cluster.destroy();
+    cluster.command(&["restore", "--at", &at], 0).unwrap();
+    cluster.start_and_wait(0).await;
+
+    let day = &at[..10];
+    let finish_with = |row: &str, options: &str| {
+        let lines = format!("Date,Amount,Currency,Reference,Status\n{day},0,EUR,,\n{row}");
+        let statement = cluster.folder.file("bank.csv", &lines);
+        cluster.operate(0, &format!("cluster finish-restore --statement {} {options}", statement.display()))
+    };
+    let paid = format!("{day},-48.00,EUR,INV-1001,");
+    let all = "--skip-repeats --release --confirm-runs Checked";
+    for (row, options) in [
+        (paid.as_str(), "--dry-run"),
+        (&paid, "--confirm-limits"),
+        (&paid, all),
+        (&format!("{paid}Pending"), all),
+        ("2099-01-01,-48.00,EUR,INV-1001,", all),
+    ] {
+        let error = finish_with(row, options).unwrap_err();
+        assert!(error.contains("INV-1001") && error.contains("the log have 1 difference"), "{row} {options}: {error}");
+    }
+    assert_eq!(finish(&cluster, &[]), ["confirm_runs 1"]);
+    assert!(finish_with("", all).unwrap().contains("Nothing is left to do."));
+    let error = finish_with(&paid, all).unwrap_err();
+    assert!(error.contains("1 difference") && !error.contains("Nothing is left"), "{error}");
+}

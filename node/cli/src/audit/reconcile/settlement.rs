@@ -11,35 +11,33 @@ use quorate_model::admin::{CallAnswer, SettleCallRequest};
 use quorate_model::sentence::quantity;
 
 use super::options::StatementArgs;
-use super::statements;
+use super::{report, statements};
 use crate::audit::signed_file::open;
 use crate::client::Client;
 use crate::output::suggestion::suggest;
 use crate::runs::escalations::run_id;
 use crate::runs::settle::{Answer, SettleOptions, settle_several, unsettled};
 
-/// Like `audit reconcile --settle`, with the server's present log and the default options.
-pub(crate) async fn settle_by_statements(client: &Client, statements: Vec<PathBuf>, yes: bool) -> anyhow::Result<()> {
+/// Like `audit reconcile`, with the server's present log and the default options. It prints the report.
+pub(crate) async fn compare_with_server(client: &Client, statements: &[PathBuf]) -> anyhow::Result<Report> {
+    println!("Comparing the statement with the audit log.");
     let log = std::env::temp_dir().join(format!("quorate-log-{}.jsonl", uuid::Uuid::new_v4()));
     let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&log);
     let mut file = created.with_context(|| format!("cannot create {}", log.display()))?;
     let compare = || {
-        let ledger = statements::read(&statements, &StatementArgs::default())?;
+        let ledger = statements::read(statements, &StatementArgs::default())?;
         reconcile(open(&log)?, ledger, &ReconcileOptions::default())
     };
     let advice = "cannot compare the statement; for its options, use quorate audit reconcile --settle";
     let compared = client.download("/audit", &[], &mut file).await.and_then(|()| compare().context(advice));
     std::fs::remove_file(&log).with_context(|| format!("cannot delete {}", log.display()))?;
     let report = compared?;
-    if report.differences > 0 {
-        let differences = quantity(report.differences as u64, "difference");
-        eprintln!("The statement and the log have {differences}. quorate audit reconcile shows them.");
-    }
-    settle(client, &report, yes).await
+    report::print(&report);
+    Ok(report)
 }
 
 /// Answers only about calls that still wait, since the log can be older than another person's answer.
-pub(super) async fn settle(client: &Client, report: &Report, yes: bool) -> anyhow::Result<()> {
+pub(crate) async fn settle(client: &Client, report: &Report, yes: bool) -> anyhow::Result<()> {
     let waiting = unsettled(client, None).await?.items;
     let ids: HashSet<_> = waiting.iter().map(|call| (&*call.run, &*call.step, u64::from(call.call))).collect();
     let mut answers = Vec::new();
