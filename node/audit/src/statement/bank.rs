@@ -148,8 +148,8 @@ impl BankFile {
         let opening = self.opening.take();
         for (side, balance) in [(Side::Start, opening), (Side::End, closing)] {
             if let Some(Balance { amount, currency, is_interim: true, .. }) = balance {
-                let link = Link::InterimBalance { account: self.account.clone(), currency, amount };
-                self.completeness.breaks.push(Break { line, side, link });
+                let interim = Link::InterimBalance { account: self.account.clone(), currency, amount };
+                self.completeness.breaks.push(Break { line, side, link: interim });
             }
         }
         let Some((opening, closing)) = opening.zip(closing) else {
