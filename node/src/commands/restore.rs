@@ -22,7 +22,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 ///
 /// Writes to the empty data folder in the settings. Then start the node, and let other nodes join as usual. The new cluster is
 /// held until `quorate cluster finish-restore` releases it: schedules, messages, deletion and steps with writing tools wait.
-/// Exits with status 1 and restores nothing if the backup has a gap, or ends before --at.
+/// Exits with status 1 and restores nothing if the backup has a gap, ends before --at, or continues in another store.
 ///
 ///   quorate restore --config quorate.yaml
 ///   quorate restore --config quorate.yaml --at 2026-12-24T18:00:00Z
@@ -36,7 +36,7 @@ pub(super) struct Restore {
     /// Restore the state as of this time (RFC 3339). Default: the latest state
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     at: Option<Timestamp>,
-    /// Restore although the backup has a gap, or ends before --at, or that of a related cluster is not readable. The missing writes are lost
+    /// Restore although the backup has a gap, ends before --at or continues in another store, or that of a related cluster is not readable. The missing writes are lost
     #[arg(long)]
     accept_data_loss: bool,
     /// Do not apply the cancellations, retirements, revocations, legal holds, erasures, stricter bindings and pauses after --at
@@ -83,6 +83,8 @@ impl Restore {
             now: system_time(),
             keeps_protections: !self.without_protections,
             copy: self.copy.then(|| self.send_to.into_iter().collect()),
+            // Opening a folder can create it, and a copy changes no store.
+            backup_url: config.backup.filter(|_| !self.copy).map(|backup| backup.url),
         };
         let report = restore_to(&folder, &storage, options, node).await?;
         print_report(&report);
@@ -134,7 +136,16 @@ pub(super) fn print_report(report: &Report) {
     for run in &report.cancelled {
         println!("A restore cancels run {run}: the backup lacks its end, but has a newer run with its key.");
     }
+    for cluster in &report.relatives {
+        println!("Compared with another backup, of cluster {cluster}.");
+    }
     for problem in report.gaps.iter().chain(&report.problems) {
         println!("PROBLEM: {problem}");
+    }
+    if let Some(later) = &report.later_backup {
+        println!("NOTE: {later}");
+    }
+    for unchecked in &report.unchecked {
+        println!("NOT CHECKED: {unchecked}");
     }
 }

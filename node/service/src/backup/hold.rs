@@ -7,13 +7,13 @@ use quorate_model::bindings::stricter;
 use quorate_proto::{FeatureLevels, GroupId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::divergence::Divergence;
-use quorate_statemachine::catalog::held::{self, RestoreRow};
+use quorate_statemachine::catalog::held::{self, RestoreRow, SourceRow};
 use quorate_statemachine::catalog::restore::{adopt_rules, missing_rules};
 use quorate_statemachine::catalog::{self, protections, restore_log};
 use quorate_statemachine::shard;
 use quorate_statemachine::shard::restored::announcements;
 use quorate_statemachine::shard::restored::compare::Comparison;
-use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read};
+use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read, Store as _};
 use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
 
 use super::related::Related;
@@ -39,6 +39,7 @@ pub(super) fn hold(
     later: &States,
     related: &Related,
     mut row: RestoreRow,
+    source: Option<SourceRow>,
 ) -> Result<(BTreeMap<GroupId, Changes>, UndoneList), Fatal> {
     let mut changed: BTreeMap<_, _> = own.iter().map(|(group, state)| (*group, Overlay::new(state))).collect();
     let mut catalog = changed.remove(&GroupId::Catalog).ok_or_else(|| Fatal("there is no catalog".to_owned()))?;
@@ -115,7 +116,11 @@ pub(super) fn hold(
     } else {
         protections::separate_copy(&mut catalog, secret)?;
     }
-    row.problems.extend(related.gaps.iter().chain(&related.problems).cloned());
+    if let Some((key, source)) = source.map(|source| related.complete(source).encode()) {
+        catalog.put(key, source);
+    }
+    row.backup_end = row.backup_end.max(related.later_end);
+    row.problems.extend(related.gaps.iter().chain(&related.problems).chain(&related.unchecked).cloned());
     hold_catalog(&mut catalog, &other_catalogs, row, &mut list)?;
     changed.insert(GroupId::Catalog, catalog);
     Ok((changed.into_iter().map(|(group, rows)| (group, rows.into_writes().0)).collect(), list))

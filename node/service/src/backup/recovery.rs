@@ -14,7 +14,7 @@ use quorate_env::engine::{Batch, Engine, Table, flush};
 use quorate_env::volume::{Store, Volume};
 use quorate_proto::{GroupId, codec};
 use quorate_raft::raft::{rewrite_state, stored_replicas, stored_state};
-use quorate_statemachine::catalog::held::{RestoreRow, restore_row};
+use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, restore_row};
 use quorate_statemachine::catalog::read::feature_level;
 use quorate_statemachine::store::Fatal;
 use quorate_statemachine::undone::UndoneList;
@@ -79,13 +79,8 @@ impl Recovery<'_> {
         for run in repair(self.own.identity.shards, |group| stored_state(&*engine, group), write)? {
             report(format!("Cancelled run {run}: these folders lack its end, but have a newer run with its key."));
         }
-        let undone = hold_cluster(&engine, &scratch, self.backup.as_ref().ok(), keeps_protections, &report).await?;
-        if let Some((key, row)) = source.map(|source| source.encode()) {
-            let mut batch = Batch::default();
-            rewrite_state(&*engine, GroupId::Catalog, [(key, Some(row))], &mut batch)?;
-            engine.write(batch)?;
-            flush(&*engine).await?;
-        }
+        let undone =
+            hold_cluster(&engine, &scratch, self.backup.as_ref().ok(), source, keeps_protections, &report).await?;
         engine.close()?;
         scratch.close()?;
         volume.delete(Store::Latest)?;
@@ -123,6 +118,7 @@ async fn hold_cluster(
     engine: &Arc<dyn Engine>,
     scratch: &Arc<dyn Engine>,
     backup: Option<&Storage>,
+    source: Option<SourceRow>,
     keeps_protections: bool,
     report: impl Fn(String),
 ) -> anyhow::Result<UndoneList> {
@@ -143,13 +139,16 @@ async fn hold_cluster(
     }
     // After an interruption, the node has the id of the new cluster already.
     let related = match backup.zip(row.ancestors.last()).map(|(backup, old)| backup.of_cluster(old)) {
-        Some(source) => Box::pin(Related::read(&source, scratch, &own, &later, &row)).await?,
+        Some(backup) => Box::pin(Related::read(&backup, None, scratch, &own, &later, &row)).await?,
         None => Related::without_backup(&own, &later)?,
     };
-    for problem in related.gaps.iter().chain(&related.problems) {
+    for problem in related.gaps.iter().chain(&related.problems).chain(&related.unchecked) {
         report(format!("PROBLEM: {problem}"));
     }
-    let (changes, undone) = hold(&own, &later, &related, RestoreRow { keeps_protections, ..row })?;
+    for relative in &related.relatives {
+        report(format!("Compared with another backup, of cluster {}.", relative.cluster));
+    }
+    let (changes, undone) = hold(&own, &later, &related, RestoreRow { keeps_protections, ..row }, source)?;
     write_groups(&**engine, changes)?;
     flush(&**engine).await?;
     Ok(undone)

@@ -3,7 +3,7 @@
 //! For example, cluster A is restored as B, which pays a refund and revokes a key. Then A is restored again, as C. The backup of A knows
 //! neither, but B is a relative of C: its backup has both, and its announcement of the refund is in one of the family's stores.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -13,14 +13,15 @@ use quorate_env::engine::{Batch, Engine, Table, keys};
 use quorate_proto::limits::Announcement;
 use quorate_proto::stores::History;
 use quorate_proto::{FeatureLevels, GroupId, RunId};
-use quorate_statemachine::catalog::held::{RestoreRow, restore_row};
+use quorate_raft::groups::GroupState;
+use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, is_held, restore_row};
 use quorate_statemachine::catalog::restore::{adopt_rules, total_shards};
 use quorate_statemachine::catalog::{read, stores};
 use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, Found};
 use quorate_statemachine::store::{Fatal, Overlay};
 
 use super::hold::States;
-use super::ownership::Family;
+use super::ownership::{Family, FoundBackup, Search};
 use super::restore::Source;
 use super::{Storage, folder};
 
@@ -34,16 +35,22 @@ const FAILED_LOOKUPS_MAX: usize = 32;
 pub(super) struct Related {
     pub(super) history: History,
     pub(super) relatives: Vec<Relative>,
+    /// The source's own backup in another store, if that has later writes. It is also one of the relatives.
+    pub(super) later_backup: Option<FoundBackup>,
+    /// Every write that was answered before this time is in that backup.
+    pub(super) later_end: Option<Timestamp>,
     /// The announcements of the actions that open runs can still make.
     pub(super) announced: BTreeMap<GroupId, BTreeMap<RunId, Found>>,
     /// The backups of relatives that exist, and cannot be read completely.
     pub(super) gaps: Vec<String>,
     pub(super) problems: Vec<String>,
+    /// What cannot be read, although the family may have no fault.
+    pub(super) unchecked: Vec<String>,
 }
 
 /// The end of a relative's backup.
 pub(super) struct Relative {
-    cluster: String,
+    pub(super) cluster: String,
     /// Has the catalog.
     pub(super) states: States,
     /// It has nothing that the restored cluster did after this time.
@@ -53,32 +60,45 @@ pub(super) struct Relative {
 impl Related {
     /// Only what the catalog remembers.
     pub(super) fn without_backup(own: &States, later: &States) -> Result<Self, Fatal> {
-        let latest = later.get(&GroupId::Catalog).unwrap_or(&own[&GroupId::Catalog]);
-        Ok(Self { history: stores::history(latest)?, ..Self::default() })
+        Ok(Self { history: stores::history(latest_catalog(own, later))?, ..Self::default() })
     }
 
-    /// `own` and `later` are as for [`hold`](super::hold::hold). The relatives are restored to `scratch`.
+    /// `own` and `later` are as for [`hold`](super::hold::hold). The relatives are restored to `scratch`. `backup_url` is the
+    /// setting of the new cluster.
     pub(super) async fn read(
         source: &Storage,
+        backup_url: Option<String>,
         scratch: &Arc<dyn Engine>,
         own: &States,
         later: &States,
         row: &RestoreRow,
     ) -> Result<Self, Fatal> {
-        let family = Family::find(source, Self::without_backup(own, later)?.history).await;
-        let mut related =
-            Self { history: family.history.clone(), problems: family.unreadable.clone(), ..Self::default() };
+        let catalog = latest_catalog(own, later);
+        let search = Search {
+            history: stores::history(catalog)?,
+            restored_at: restore_row(catalog)?.map(|row| row.at),
+            is_held: is_held(catalog)?,
+            backup_url,
+            now: row.at,
+        };
+        let family = Family::find(source, &search).await;
+        let mut related = Self {
+            history: family.history.clone(),
+            later_backup: family.later_backup.clone(),
+            problems: family.unreadable.clone(),
+            unchecked: family.unchecked.clone(),
+            ..Self::default()
+        };
         for cluster in &family.without_backup {
             related.problems.push(unknown(cluster, "its backup is gone"));
         }
-        let mut reader = Reader { scratch, now: row.at, places: PLACES, gaps: Vec::new() };
-        for storage in &family.relatives {
-            match reader.read(storage).await {
-                Ok(relative) => related.relatives.push(relative),
-                Err(error) => reader.gaps.push(unknown(storage.cluster(), &format!("{error:#}"))),
-            }
+        let known = &family.history.replaced;
+        let mut reader = Reader { scratch, now: row.at, places: PLACES, known, related: &mut related };
+        for storage in &family.backups {
+            reader.add(storage).await;
         }
-        related.gaps = reader.gaps;
+        let continuation = related.relatives.iter().find(|relative| relative.cluster == source.cluster());
+        related.later_end = continuation.map(|relative| relative.diverged_at);
         related.find_divergences(source.cluster(), own)?;
         // A copy repeats the calls of production, at test systems.
         let is_copy = row.copy.is_some() || restore_row(&own[&GroupId::Catalog])?.is_some_and(|row| row.copy.is_some());
@@ -86,6 +106,15 @@ impl Related {
             related.find_announcements(&family, own).await?;
         }
         Ok(related)
+    }
+
+    /// Adds how far the later backup goes, so that the release objects only to writes that the restore has not seen.
+    pub(super) fn complete(&self, mut source: SourceRow) -> SourceRow {
+        for group in self.later_backup.iter().flat_map(|backup| &backup.progress) {
+            let stored = source.stored.entry(group.group.clone()).or_default();
+            *stored = (group.index, group.through).max(*stored);
+        }
+        source
     }
 
     /// Two histories have diverged with the earliest restore that only one of them descends from.
@@ -143,6 +172,10 @@ impl Related {
     }
 }
 
+fn latest_catalog<'a>(own: &'a States, later: &'a States) -> &'a GroupState {
+    later.get(&GroupId::Catalog).unwrap_or(&own[&GroupId::Catalog])
+}
+
 fn unknown(cluster: &str, why: &str) -> String {
     format!("protections and tool calls of the related cluster {cluster} may be unknown: {why}")
 }
@@ -166,16 +199,36 @@ struct Reader<'a> {
     scratch: &'a Arc<dyn Engine>,
     now: Timestamp,
     places: Range<u16>,
-    gaps: Vec<String>,
+    /// The clusters of the history. Another one is related if it descends from one of them.
+    known: &'a BTreeSet<String>,
+    related: &'a mut Related,
 }
 
 impl Reader<'_> {
-    /// Fails only without the catalog.
-    async fn read(&mut self, storage: &Storage) -> anyhow::Result<Relative> {
+    async fn add(&mut self, storage: &Storage) {
+        let cluster = storage.cluster();
+        match self.read(storage).await {
+            Ok(relative) => self.related.relatives.extend(relative),
+            Err(error) if self.known.contains(cluster) => {
+                self.related.gaps.push(unknown(cluster, &format!("{error:#}")));
+            }
+            Err(error) => self.related.unchecked.push(format!(
+                "cluster {cluster}: {error:#}. That matters only if it was restored from this cluster or a related one"
+            )),
+        }
+    }
+
+    /// Fails only without the catalog. Returns `None` for an unrelated cluster.
+    async fn read(&mut self, storage: &Storage) -> anyhow::Result<Option<Relative>> {
         let source = Source::latest(storage, self.scratch, self.now).await?;
         let cluster = storage.cluster().to_owned();
         let found = source.restore_group_as(GroupId::Catalog, self.next_place()?, &mut Vec::new()).await?;
         let (catalog, base, report) = found.ok_or_else(|| anyhow::anyhow!("its backup has no catalog"))?;
+        let ancestors = restore_row(&catalog.rows())?.unwrap_or_default().ancestors;
+        if !ancestors.iter().chain([&cluster]).any(|id| self.known.contains(id)) {
+            return Ok(None);
+        }
+        let is_held = is_held(&catalog.rows())?;
         let mut gaps = Vec::from_iter(report.gap);
         let mut end = report.through;
         let mut states = States::from([(GroupId::Catalog, catalog.rows())]);
@@ -187,7 +240,11 @@ impl Reader<'_> {
                     end = end.min(report.through);
                     states.insert(group, shard.rows());
                 }
-                Ok(None) => gaps.push(format!("{} has no backup", folder(group))),
+                Ok(None) => {
+                    // An operator who notices a wrong restore does not wait for its first backup.
+                    let list = if is_held { &mut self.related.unchecked } else { &mut self.related.gaps };
+                    list.push(unknown(&cluster, &format!("{} has no backup", folder(group))));
+                }
                 Err(error) => gaps.push(error.to_string()),
             }
         }
@@ -196,8 +253,8 @@ impl Reader<'_> {
             adopt_rules(&mut rules, shard)?;
         }
         catalog.write(rules.into_writes().0)?;
-        self.gaps.extend(gaps.iter().map(|why| unknown(&cluster, why)));
-        Ok(Relative { cluster, states, diverged_at: end })
+        self.related.gaps.extend(gaps.iter().map(|why| unknown(&cluster, why)));
+        Ok(Some(Relative { cluster, states, diverged_at: end }))
     }
 
     /// An interrupted recovery can have left rows there.

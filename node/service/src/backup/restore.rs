@@ -59,11 +59,13 @@ pub struct RestoreOptions {
     pub keeps_protections: bool,
     /// Makes a copy that sends only to these destinations.
     pub copy: Option<BTreeSet<String>>,
+    /// The setting of the new cluster. That store is also searched for related backups.
+    pub backup_url: Option<String>,
 }
 
 impl RestoreOptions {
     pub fn latest(now: Timestamp) -> Self {
-        Self { at: None, accept_data_loss: false, now, keeps_protections: true, copy: None }
+        Self { at: None, accept_data_loss: false, now, keeps_protections: true, copy: None, backup_url: None }
     }
 }
 
@@ -79,6 +81,20 @@ pub struct GroupReport {
     pub gap: Option<String>,
 }
 
+/// The restored cluster's own backup in another store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LaterBackup {
+    pub url: String,
+    pub end: Timestamp,
+}
+
+impl std::fmt::Display for LaterBackup {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { url, end } = self;
+        write!(f, "this cluster has a later backup in {url}, up to {end}. To get its writes, restore with --from {url}")
+    }
+}
+
 /// What was restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
@@ -88,6 +104,12 @@ pub struct Report {
     pub gaps: Vec<String>,
     /// Damaged files that the restore did not need, and times in the future.
     pub problems: Vec<String>,
+    /// Stores and backups that cannot be read, although this cluster and its relatives may have no fault.
+    pub unchecked: Vec<String>,
+    /// Only if it has writes that the restore was asked for.
+    pub later_backup: Option<LaterBackup>,
+    /// The clusters whose backups were compared with the restored state.
+    pub relatives: Vec<String>,
     /// Runs whose end the backup lacks, although it has a newer run with their key.
     pub cancelled: Vec<RunId>,
     pub undone: UndoneList,
@@ -110,7 +132,7 @@ pub(super) async fn restore(
 ) -> Result<Report, RestoreError> {
     let (until, now) = (options.at, options.now);
     // First, so that the release notices each write that this restore may lack.
-    let source_row = storage.source().await?.map(|row| row.encode());
+    let source_row = storage.source().await?;
     let source = Source { storage, engine, until, now, progress: storage.progress().await? };
     let (mut groups, mut gaps, mut problems) = (Vec::new(), Vec::new(), Vec::new());
     let catalog = source.restore_group(GroupId::Catalog, &mut problems).await?;
@@ -118,7 +140,6 @@ pub(super) async fn restore(
         .ok_or_else(|| RestoreError::Impossible("the backup has no catalog yet; it is incomplete".to_owned()))?;
     restored(&report);
     groups.push(report);
-    catalog.write(source_row.map(|(key, row)| (key, Some(row)))).map_err(group_error(GroupId::Catalog))?;
     let total = total_shards(&catalog.rows(), base.initial_shards).map_err(group_error(GroupId::Catalog))?;
     let mut shards = Vec::new();
     for shard in 0..total {
@@ -146,7 +167,7 @@ pub(super) async fn restore(
     };
     let backup_end = later.end.map_or(through, |end| end.max(through));
     problems.extend(later.problems.iter().cloned());
-    let row = RestoreRow {
+    let mut row = RestoreRow {
         at: now,
         ancestors: vec![storage.cluster().to_owned()],
         restored_to: Some(through),
@@ -158,12 +179,18 @@ pub(super) async fn restore(
     };
     let own: States = own.into_iter().map(|(group, own)| (group, own.rows())).collect();
     let initial_shards = base.initial_shards;
-    let related = Box::pin(Related::read(storage, scratch, &own, &later.states, &row)).await;
+    let related =
+        Box::pin(Related::read(storage, options.backup_url.clone(), scratch, &own, &later.states, &row)).await;
     let related = related.map_err(group_error(GroupId::Catalog))?;
     problems.extend_from_slice(&related.problems);
     let gaps_of_relatives = related.gaps.clone();
+    let unchecked = related.unchecked.clone();
+    let relatives = related.relatives.iter().map(|relative| relative.cluster.clone()).collect();
+    let later_backup = related.later_backup.as_ref().filter(|_| until.is_none_or(|until| through < until));
+    let later_backup = later_backup.and_then(|found| Some(LaterBackup { url: found.url.clone(), end: found.end()? }));
+    row.problems.extend(later_backup.iter().map(LaterBackup::to_string));
     let finished = run_blocking(move || {
-        let (changes, undone) = hold(&own, &later.states, &related, row)?;
+        let (changes, undone) = hold(&own, &later.states, &related, row, source_row)?;
         for (group, changes) in [&catalog].into_iter().chain(&shards).zip(changes.into_values()) {
             group.write(changes)?;
         }
@@ -171,7 +198,8 @@ pub(super) async fn restore(
     });
     let (cancelled, undone) = finished.await?.map_err(group_error(GroupId::Catalog))?;
     create_node(engine, &base, total).await?;
-    let mut report = Report { groups, initial_shards, gaps, problems, cancelled, undone };
+    let mut report =
+        Report { groups, initial_shards, gaps, problems, unchecked, later_backup, relatives, cancelled, undone };
     if let Some(until) = until.filter(|until| through < *until && report.gaps.is_empty()) {
         report.gaps.push(format!("the backup ends at {through}, which is before {until}"));
     }

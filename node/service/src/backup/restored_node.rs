@@ -51,6 +51,13 @@ impl RestoredNode {
         scratch.close()?;
         volume.delete(Store::Latest)?;
         let report = report?;
+        // A copy replaces no cluster, and may be made from a replica that is behind.
+        if let Some(later) =
+            report.later_backup.as_ref().filter(|_| !options.accept_data_loss && options.copy.is_none())
+        {
+            engine.close()?;
+            bail!("nothing was restored, because {later}. To give them up, add --accept-data-loss");
+        }
         if !report.gaps.is_empty() && !options.accept_data_loss {
             engine.close()?;
             bail!(

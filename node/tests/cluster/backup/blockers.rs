@@ -20,7 +20,7 @@ impl Cluster {
     }
 
     /// In a folder, also during the proofs with object stores.
-    fn with_backup_folder(nodes: usize) -> Self {
+    pub(super) fn with_backup_folder(nodes: usize) -> Self {
         let cluster = Self::with_backup(nodes, 3600);
         for index in 0..nodes {
             cluster.set(index, "backup.url", &json!(cluster.folder_url()));
@@ -28,11 +28,11 @@ impl Cluster {
         cluster
     }
 
-    fn folder_url(&self) -> String {
+    pub(super) fn folder_url(&self) -> String {
         format!("file://{}", self.backup().display())
     }
 
-    async fn wait_for_blockers(&self, index: usize, expected: &[&str]) {
+    pub(super) async fn wait_for_blockers(&self, index: usize, expected: &[&str]) {
         let reasons = async || {
             let status = self.admin(index, "GET", "/cluster", "").await;
             status["blockers"].as_array().unwrap().iter().map(|blocker| blocker["reason"].clone()).collect::<Value>()
@@ -45,7 +45,7 @@ impl Cluster {
     }
 
     /// Also waits until the cluster has recorded its store, which an announced call needs.
-    async fn publish_and_pay(&self) {
+    pub(super) async fn publish_and_pay(&self) {
         self.apply(0, PAY, &json!({ "tools": { "pay": { "shop/refund": { "announce": true } } } })).await;
         self.pay(&self.start_payment().await).await;
     }

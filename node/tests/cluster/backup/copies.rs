@@ -89,7 +89,9 @@ async fn a_copy_changes_nothing_for_a_loaded_production_cluster() {
 
     cluster.kill(COPY);
     cluster.delete_data(COPY);
-    let reported = use_copy(&mut cluster, &["--cluster", &id, "--copy", "--send-to", &receiver.url], &with_file).await;
+    // The held cluster has left a backup with its erasure.
+    let options = ["--cluster", &id, "--copy", "--without-protections", "--send-to", &receiver.url];
+    let reported = use_copy(&mut cluster, &options, &with_file).await;
     cluster.operate(COPY, "cluster release --yes").unwrap();
     receiver.wait_for(1).await;
     assert_eq!(receiver.runs(), [reported]);

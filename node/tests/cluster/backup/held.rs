@@ -248,20 +248,20 @@ async fn a_payment_that_the_backup_knows_goes_to_a_person() {
 }
 
 /// What operators protect after the time that a cluster goes back to.
-struct Protected {
+pub(super) struct Protected {
     held: String,
     erased: String,
     key: String,
 }
 
 impl Protected {
-    async fn prepare(cluster: &Cluster) -> Self {
+    pub(super) async fn prepare(cluster: &Cluster) -> Self {
         let created = cluster.admin(0, "POST", "/agent-keys", r#"{"name":"bot"}"#).await;
         let [held, erased] = [cluster.start_run(0, "held").await, cluster.start_run(0, "erased").await];
         Self { held, erased, key: created["token"].as_str().unwrap().to_owned() }
     }
 
-    async fn protect(&self, cluster: &Cluster, index: usize) {
+    pub(super) async fn protect(&self, cluster: &Cluster, index: usize) {
         let Self { held, erased, .. } = self;
         let key = cluster.admin(index, "GET", "/agent-keys", "").await["items"][0]["key"]["id"].clone();
         cluster.admin(index, "DELETE", &format!("/agent-keys/{}", key.as_str().unwrap()), "").await;
@@ -278,7 +278,7 @@ impl Protected {
         cluster.admin(index, "DELETE", "/keys/1", "").await;
     }
 
-    async fn check(&self, cluster: &Cluster, holds: bool) {
+    pub(super) async fn check(&self, cluster: &Cluster, holds: bool) {
         let held = cluster.admin(0, "GET", &format!("/runs/{}", self.held), "").await.to_string();
         let erased = cluster.as_operator("get_run", json!({ "runId": self.erased })).await;
         let (status, _) = http("GET", &cluster.mcp_url(0).replace("/mcp", "/api/v1/runs"), &self.key, "").await;

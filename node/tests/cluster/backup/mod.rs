@@ -8,7 +8,9 @@ mod finish;
 mod held;
 mod keys;
 mod mistakes;
+mod moves;
 mod owners;
+mod relatives;
 mod stores;
 
 use std::path::PathBuf;

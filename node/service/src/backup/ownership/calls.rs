@@ -51,6 +51,7 @@ impl CallStores for Stores {
 
     async fn confirm(&self) -> Result<(), BlockReason> {
         self.note_effect();
+        self.ensure_own_mark().await?;
         let history = self.findings().history.clone();
         let mut needed = self.roles(&history);
         needed.retain(|url, role| *role != Role::Files && !history.is_waived(url));
@@ -110,13 +111,12 @@ impl Stores {
     /// Reads the chain only if the last check is too old, as with a slow store.
     async fn confirm_store(&self, url: &str, role: Role) -> Result<(), BlockReason> {
         let history = self.findings().history.clone();
-        let has_lease = {
+        let leased_chain = {
             let mut findings = self.findings();
             let found = findings.of(url);
-            let is_recent = found.owned_until.is_some_and(|until| Instant::now() < until);
-            is_recent && self.missing_link(role, &found.chain, &history).is_none()
+            found.owned_until.is_some_and(|until| Instant::now() < until).then(|| found.chain.clone())
         };
-        if has_lease {
+        if leased_chain.is_some_and(|chain| self.missing_link(role, &chain, &history).is_none()) {
             // The store can have been emptied or exchanged since the last check.
             let mark = async { anyhow::Ok(read_mark(&*self.open(url).await?).await?) };
             let mark = mark.await.map_err(|error| self.report(Some(url), error))?;

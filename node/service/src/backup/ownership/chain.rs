@@ -63,6 +63,7 @@ pub(super) enum Link {
     Uses {
         cluster: String,
         url: String,
+        /// Without it, the store can have a backup, but no announcement yet. Release 0.5.0 also names stores that never worked.
         mark: Option<String>,
     },
     Acted {

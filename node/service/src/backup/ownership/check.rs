@@ -10,7 +10,7 @@ use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::codec::Named;
 use quorate_proto::stores::{History, StoreChange};
 use quorate_proto::{Command, FeatureLevels, GroupId};
-use quorate_raft::blocker::REPLACED;
+use quorate_raft::blocker::{BlockReason, REPLACED};
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::Replacement;
 use tokio::time::Instant;
@@ -145,11 +145,28 @@ impl Stores {
             return Some(Link::Acted { cluster });
         }
         let url = self.own_url().filter(|_| role == Role::Earlier)?;
-        let mark = history.mark(&url).cloned();
+        let mark = self.known_mark(&url);
+        // Until a node has written there, the URL can be a typo.
+        if mark.is_none() && self.findings().of(&url).chain.first.is_none() {
+            return None;
+        }
         let is_named = chain
             .stores_of(std::slice::from_ref(&cluster))
             .any(|(named, named_mark)| *named == url && (mark.is_none() || named_mark == mark.as_ref()));
         (!is_named).then_some(Link::Uses { cluster, url, mark })
+    }
+
+    /// The history lacks the mark of a waived store, and that of a new one below feature level 6.
+    fn known_mark(&self, url: &str) -> Option<String> {
+        let mut findings = self.findings();
+        findings.history.mark(url).cloned().or_else(|| findings.of(url).chain.mark.clone())
+    }
+
+    /// Call it before a check of an earlier store that must leave the link to `backup.url` there.
+    pub(super) async fn ensure_own_mark(&self) -> Result<(), BlockReason> {
+        let lacks_mark = |url: &String| self.known_mark(url).is_none() && !self.findings().history.is_waived(url);
+        let Some(url) = self.own_url().filter(lacks_mark) else { return Ok(()) };
+        self.check(&url, Role::Own).await.map_or(Ok(()), |fault| Err(fault.reason(Role::Own)))
     }
 
     async fn keep_first(&self, store: &dyn ObjectStore, chain: &Chain, history: &History) -> anyhow::Result<()> {

@@ -34,7 +34,7 @@ use super::Seal;
 use crate::jobs::settings::BACKUP;
 use crate::standing::{Standing, is_copy};
 use chain::{Chain, Store};
-pub use family::Family;
+pub use family::{Family, FoundBackup, Search};
 use findings::Findings;
 pub use takeover::{Consent, Takeover};
 

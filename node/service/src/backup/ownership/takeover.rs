@@ -337,12 +337,15 @@ impl<'a> Attempt<'a> {
 
     /// Returns whether the backup that the restore has read is gone. That shows an emptied store of a release without marks.
     async fn compare_source(&self, store: &Store) -> anyhow::Result<bool> {
-        let Some(source) = self.source() else { return Ok(false) };
-        let progress = self.stores.backup_of(&source.cluster, store).progress_with_any_key().await?;
+        let Some(source) = self.takeover.source.as_ref().filter(|_| self.role != Role::Files) else { return Ok(false) };
+        let mut progress = self.stores.backup_of(&source.cluster, store).progress_with_any_key().await?;
+        let is_source = self.source().is_some();
+        // The old cluster can have moved to this store. Or the source is its replica, and lacks only idle time.
+        progress.retain(|now| is_source || source.stored.get(&now.group).is_none_or(|(index, _)| *index < now.index));
         if let Some(later) = later_than(source, &progress).filter(|_| !self.accepts_data_loss()) {
             bail!(Objection::HasRun(later));
         }
-        Ok(self.chain.first.is_none() && progress.is_empty() && !source.stored.is_empty())
+        Ok(is_source && self.chain.first.is_none() && progress.is_empty() && !source.stored.is_empty())
     }
 
     /// Fails if a cluster without a successor answers at its address. Returns the objection if the address is silent.

@@ -57,6 +57,7 @@ impl Stores {
         if history.is_waived(&to) {
             return Err(refusal(&format!("{to} is waived")));
         }
+        self.ensure_own_mark().await.map_err(|reason| refusal(reason.cause()))?;
         // Without the earlier store, this cluster would not see that its takeover was undone.
         self.note_effect();
         Ok(to)

@@ -150,7 +150,7 @@ async fn a_store_that_was_left_counts_again_if_a_relative_has_used_it() {
     assert_eq!(world.successor("b", NEW).await.call("b2").await, Call::Made);
     let mut known = History::default();
     known.apply(&StoreChange::Move { url: NEW.to_owned() });
-    let family = Family::find(&world.backup(), known).await;
+    let family = Family::find(&world.backup(), &Search { history: known, ..Search::default() }).await;
     let found = family.announcement(&Announcement { name: "b2".to_owned(), number: 0 }).await.unwrap();
     assert_eq!(found.unwrap().cluster.unwrap(), "b");
 }
@@ -177,4 +177,81 @@ async fn a_refused_release_names_each_store_that_the_next_one_would_waive() {
     for url in [OLD, NEW] {
         assert_refused(third.release(Consent::None).await, &format!("cannot take over {url}, which"));
     }
+}
+
+impl World {
+    /// The stores that a restore of `a` would need.
+    async fn needed_stores(&self) -> Vec<String> {
+        Family::find(&self.backup(), &Search::default()).await.history.needed().cloned().collect()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_store_is_needed_only_once_it_can_have_announcements() {
+    for behaviour in [Behaviour::Throttled, Behaviour::ReadOnly(""), Behaviour::ReadOnly("calls/")] {
+        let world = World::new();
+        let cluster = world.first().await;
+        cluster.set(NEW, behaviour);
+        let cluster = cluster.start_at(Some(NEW)).await;
+        assert_eq!(world.needed_stores().await, [OLD], "{behaviour:?}");
+        cluster.set(NEW, Behaviour::Works);
+        sleep(ROUND).await;
+        assert_eq!(world.needed_stores().await, [NEW, OLD], "{behaviour:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_call_and_a_move_leave_the_link_to_the_new_store() {
+    for moves in [false, true] {
+        let world = World::new();
+        let cluster = world.first().await;
+        // The new store has passed its test. It gets its mark only after the last regular check.
+        cluster.set(NEW, Behaviour::ReadOnly("calls/mark"));
+        cluster.set(OLD, Behaviour::ReadOnly(""));
+        let cluster = cluster.start_at(Some(NEW)).await.stop();
+        cluster.set(OLD, Behaviour::Works);
+        cluster.set(NEW, Behaviour::Slow(100));
+        cluster.stores.note(|findings| {
+            for url in [OLD, NEW] {
+                findings.of(url).fault = None;
+            }
+        });
+        if moves {
+            cluster.stores.copy_announcements(OLD, "").await.unwrap();
+        } else {
+            assert_eq!(cluster.call("a1").await, Call::Made);
+        }
+        let mut history = History { replaced: ["a".to_owned()].into(), ..History::default() };
+        let mut chain = Chain::default();
+        chain.update(&world.buckets[OLD]).await.unwrap();
+        family::learn(&mut history, &chain);
+        assert!(history.mark(NEW).is_some(), "{moves}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_without_a_mark_leads_to_a_store_that_has_one() {
+    let world = World::new();
+    drop(world.first().await);
+    let link = format!(r#"{{"uses":{{"cluster":"a","url":"{NEW}","mark":null}}}}"#);
+    world.buckets[OLD].put(&".quorate-owner-1".into(), link.into()).await.unwrap();
+    assert_eq!(world.needed_stores().await, [OLD]);
+    world.buckets[NEW].put(&chain::MARK.into(), "0123".into()).await.unwrap();
+    assert_eq!(world.needed_stores().await, [NEW, OLD]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_release_notices_later_writes_in_another_store() {
+    let world = World::new();
+    drop(world.first().await.start_at(Some(NEW)).await);
+    let elsewhere = Storage::new(Arc::new(world.buckets[NEW].clone()), Arc::new(Seal::new(None)), "a".to_owned());
+    let mut groups = world.backup().progress().await.unwrap();
+    for (id, index, is_refused) in [("b", 2, true), ("c", 1, false)] {
+        let new = world.restore(id, THIRD).await;
+        groups[0] = GroupProgress { index, through: Timestamp(9), ..groups[0].clone() };
+        elsewhere.write_progress(&NodeProgress { node: 1, groups: groups.clone(), address: None }).await.unwrap();
+        let released = new.release(Consent::None).await;
+        assert_eq!(released.is_err_and(|why| why.contains("cluster a has run after the restore")), is_refused);
+    }
+    assert_eq!(world.owner().await, "c");
 }

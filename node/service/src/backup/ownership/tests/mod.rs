@@ -119,7 +119,7 @@ impl World {
 
     /// From the backup of `a`. It is not released.
     async fn restore(&self, id: &str, url: &str) -> TestCluster {
-        let family = Family::find(&self.backup(), History::default()).await;
+        let family = Family::find(&self.backup(), &Search::default()).await;
         let cluster = TestCluster { source: self.backup().source().await.unwrap(), ..self.cluster(id, url).await };
         cluster.propose(stores::replace(&family.history)).await;
         cluster
