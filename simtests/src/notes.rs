@@ -6,7 +6,7 @@ pub enum Question {
     Limit,
     Announcement,
     ChangedTool,
-    /// The step was completed before without this action.
+    /// The action could repeat an earlier effect.
     PassedOver,
     /// Its approval is no longer valid.
     Expired,
@@ -20,10 +20,11 @@ pub enum Question {
 }
 
 /// Each question with a part of the first line of its note. A note about a limit and an announcement counts as one about the limit.
-const WORDS: [(Question, &str); 10] = [
+const WORDS: [(Question, &str); 11] = [
     (Question::Limit, "the limit "),
     (Question::Announcement, "another cluster"),
     (Question::ChangedTool, "has changed since"),
+    (Question::PassedOver, "could repeat an earlier call"),
     (Question::PassedOver, "completed before without"),
     (Question::Expired, "has waited too long"),
     (Question::UnknownCall, "is unknown"),

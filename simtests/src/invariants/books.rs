@@ -10,7 +10,6 @@ use agentprocess::time::Timestamp;
 use quorate_audit::log::{Approvals, SignedFile, Trust, VerifyOptions, verify};
 use quorate_audit::reconcile::{Finding, Kind, Ledger, ReconcileOptions, Report, reconcile};
 use quorate_audit::statement::StatementOptions;
-use quorate_model::admin::CallAnswer;
 use quorate_proto::FeatureLevels;
 use serde_json::Value;
 
@@ -51,8 +50,7 @@ pub async fn check_settlements(bank: &Bank) {
         let Some(call) = bank.entries.iter().filter(is_asked).find(|entry| entry.kind == number) else { continue };
         // The bank's statement cannot tell the tries of one order apart.
         let is_paid = bank.entries.iter().any(|entry| entry.is_paid && entry.order.invoice == call.order.invoice);
-        let is_right = if settlement.answer == CallAnswer::Happened { is_paid } else { !call.is_paid };
-        require!(is_right, "reconcile settles a call as {:?}: {call:?}", settlement.answer);
+        require!(is_paid, "reconcile says that a call has happened: {call:?}");
     }
 }
 
