@@ -79,7 +79,7 @@ pub fn caller(name: &str) -> Caller {
     if group == Some(payments::PAYERS) {
         caller.grant(quorate_proto::Grant::Journal);
     }
-    if group == Some(payments::PAYERS) || id == payments::CONTROLLER {
+    if group == Some(payments::PAYERS) || id == payments::CONTROLLER || !people::groups(id).is_empty() {
         caller.grant(quorate_proto::Grant::Actions);
     }
     if name.ends_with(payments::AT_GATEWAY) { caller.through("gateway") } else { caller }

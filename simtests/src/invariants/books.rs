@@ -68,12 +68,14 @@ pub async fn check(bank: &Bank) {
     }
     check_finds_duplicates(bank, &report);
     let regular = (0..lines.len()).filter(|index| !irregular.contains(&lines[*index].order.invoice));
-    let Some(index) = dice().any(&Vec::from_iter(regular)) else { return };
+    let Some(index) = dice().any(&regular.collect::<Vec<_>>()) else { return };
     let invoice = lines[index].order.invoice;
     let error = plant_error(&mut lines, index);
     let Some(report) = compare(&whole, bank, &lines) else { return };
-    let is_found = differences(&report).any(|finding| invoices_of(bank, finding).contains(&invoice));
-    require!(is_found, "reconcile overlooks {error} for invoice {invoice}");
+    // A payment by hand can have the amount and the date of a missing one. The report then says that only those agree.
+    let mut doubts = differences(&report).chain(report.findings.iter().filter(|it| it.kind == Kind::WithoutReference));
+    let is_found = doubts.any(|finding| invoices_of(bank, finding).contains(&invoice));
+    require!(is_found, "reconcile overlooks {error} for invoice {invoice}: {}", serde_json::json!(report.findings));
 }
 
 /// The entry of a call names all people who have caused it. The report lists the requester's consents, and the payments by hand.

@@ -59,9 +59,9 @@ pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
     let has_typed = bank.policy.is_fully_protected && run.correctors.values().any(|corrector| *corrector == by);
     let has_level = feature_level() >= FeatureLevels::EFFECTS;
     require!(!has_typed || !has_level, "{what}, although she has typed one of its values");
-    let other_tier = run.consents.iter().filter(|other| other.approval != approval);
+    let mut other_tier = run.consents.iter().filter(|other| other.approval != approval);
     let mut holders = Vec::from_iter(other_tier.clone().find(|other| !other.is_renewal));
-    holders.extend(other_tier.filter(|other| other.is_renewal).next_back());
+    holders.extend(other_tier.rfind(|other| other.is_renewal));
     let needs_both = holders.iter().any(|other| !other.is_renewal);
     require!(!needs_both || holders.iter().all(|other| other.by != by), "{what}, and has consented to the other tier");
 }

@@ -32,7 +32,7 @@ pub fn check(run: &Run) {
             // An amendment sends the run back to approvals that were given.
             let is_voided = approved.remove(&step) && row.events.iter().any(|event| event.amendment().is_some());
             require!(
-                (is_voided || allowed.remove(&step) || blocked.remove(&step)) && open.insert(step),
+                (allowed.remove(&step) || blocked.remove(&step) || is_voided) && open.insert(step),
                 "nothing leads to step {step} of {id}"
             );
             if let StepKind::Parallel { branches, .. } = &process.steps[step].kind {

@@ -77,6 +77,7 @@ pub struct Waiver {
 
 /// Something that has happened to an order.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Entry {
     pub case: usize,
     pub run: &'static str,

@@ -1,6 +1,7 @@
 //! Tells the bank what a person has done with an accepted answer.
 
 use quorate_model::admin::CallAnswer;
+use quorate_proto::FeatureLevels;
 
 use super::Swarm;
 use super::bank::{Consent, Entry, EntryKind, Waiver};
@@ -10,6 +11,7 @@ use super::order::Order;
 use super::page::{Action, Page, limits_in};
 use super::people::Button;
 use super::policy::RECHECK;
+use super::requests::feature_level;
 use crate::dice::dice;
 use crate::invariants::consents;
 use crate::world::world;
@@ -159,7 +161,8 @@ impl Swarm {
         let is_asked = |entry: &&mut Entry| entry.case == case && entry.kind == EntryKind::Call(call) && !entry.is_lost;
         if let Some(entry) = self.bank.entries.iter_mut().find(is_asked) {
             entry.is_denied = !has_happened;
-            entry.retried_by = (answer == CallAnswer::NotHappened).then_some(person);
+            let is_stored = feature_level() >= FeatureLevels::EFFECTS;
+            entry.retried_by = (answer == CallAnswer::NotHappened && is_stored).then_some(person);
             self.bank.misreported.extend((entry.is_paid != has_happened).then_some(order.invoice));
         } else {
             // A restore has recorded the call of another cluster.

@@ -140,7 +140,7 @@ impl Swarm {
 
     async fn make_any_move(&mut self) {
         let open = self.open_cases();
-        let any_case = dice().any(&Vec::from_iter(0..self.bank.cases.len()));
+        let any_case = dice().any(&(0..self.bank.cases.len()).collect::<Vec<_>>());
         match (dice().between(1, 100), dice().any(&open).zip(any_case)) {
             (_, None) => self.add_case(),
             (1..=15, _) if open.len() < OPEN_CASES_MAX => self.add_case(),

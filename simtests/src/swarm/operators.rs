@@ -61,9 +61,9 @@ impl Swarm {
     /// Replaces one limit. It may count in the same way as before, or in another one.
     pub async fn change_limits(&mut self) {
         let policy = &mut self.bank.policy;
-        let old = policy.limits.remove(dice().of(&Vec::from_iter(0..policy.limits.len())));
+        let old = policy.limits.remove(dice().of(&(0..policy.limits.len()).collect::<Vec<_>>()));
         let unused = limit::NAMES.into_iter().filter(|name| policy.limits.iter().all(|limit| limit.name != *name));
-        let mut new = Limit::generate(dice().of(&Vec::from_iter(unused)), policy.weekend);
+        let mut new = Limit::generate(dice().of(&unused.collect::<Vec<_>>()), policy.weekend);
         if (new.name, new.period) == (old.name, old.period) {
             new.since = old.since;
         }

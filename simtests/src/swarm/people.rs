@@ -131,7 +131,9 @@ impl Swarm {
     async fn try_refused_button(&mut self, case: usize, page: &Page) {
         let all = [Button::Approve(Vec::new()), Button::Return, Button::Skip, Button::MadeByHand, Button::Complete];
         let refused: Vec<_> = all.into_iter().filter(|button| page.refuses(button.name())).collect();
-        if let Some(button) = dice().any(&refused) {
+        // A deputy can get the item at any moment.
+        let is_stable = page.item["assignedTo"]["person"].is_null();
+        if let Some(button) = dice().any(&refused).filter(|_| is_stable) {
             consents::check_refusal(page, &button, self.press(case, page, &button).await);
         }
     }
@@ -230,7 +232,7 @@ impl Swarm {
                         .await?;
                 }
                 Button::Skip => {
-                    _ = operations.skip_action(&human, id, &item, SkipActionRequest { snapshot, note }).await?
+                    operations.skip_action(&human, id, &item, SkipActionRequest { snapshot, note }).await?;
                 }
                 Button::MadeByHand => {
                     operations
