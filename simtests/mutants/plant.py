@@ -14,13 +14,20 @@ import tree_sitter_rust  # type: ignore[import-not-found]
 from tree_sitter import Language, Node, Parser  # type: ignore[import-not-found]
 
 HERE = Path(__file__).parent
-SOURCES = [
-    "node/raft/src/**/*.rs",
-    "node/cluster/src/**/*.rs",
-    "statemachine/src/shard/request_ids/*.rs",
-    "node/service/src/api/calls/write.rs",
-    "node/service/src/jobs/homes.rs",
-]
+# The code from which one draw takes its mutants.
+SUBJECTS = {
+    "cluster": [
+        "node/raft/src/**/*.rs",
+        "node/cluster/src/**/*.rs",
+        "statemachine/src/shard/request_ids/*.rs",
+        "node/service/src/api/calls/write.rs",
+        "node/service/src/jobs/homes.rs",
+    ],
+    "effects": [
+        f"statemachine/src/shard/{folder}/**/*.rs"
+        for folder in ("actions", "limits", "questions", "pauses", "restored")
+    ],
+}
 # Tests, their stand-in for Raft, and the migration of a release that the simulation does not run.
 EXCLUDED = re.compile(r"/tests/|tests\.rs$|/memory\.rs$|/format1/")
 COMPARISONS = {"==", "!=", "<", "<=", ">", ">="}
@@ -90,10 +97,10 @@ def find_changes(parent: Node, function: Node | None = None) -> Iterator[tuple[N
         is_test = False
 
 
-def find_mutants(tree: Path) -> Iterator[Mutant]:
+def find_mutants(tree: Path, subject: str) -> Iterator[Mutant]:
     parser = Parser(Language(tree_sitter_rust.language()))
     seen: Counter[str] = Counter()
-    for file in sorted({file.relative_to(tree) for pattern in SOURCES for file in tree.glob(pattern)}):
+    for file in sorted({file.relative_to(tree) for pattern in SUBJECTS[subject] for file in tree.glob(pattern)}):
         if EXCLUDED.search(file.as_posix()):
             continue
         for function, node, change in find_changes(parser.parse((tree / file).read_bytes()).root_node):

@@ -13,7 +13,7 @@ import tomllib
 from pathlib import Path
 
 from guard_list import GUARDS
-from plant import HERE, MUTANTS_MAX, find_mutants, plant
+from plant import HERE, MUTANTS_MAX, SUBJECTS, find_mutants, plant
 from plant_guards import check_list, switch
 
 ROOT = HERE.resolve().parents[1]
@@ -36,18 +36,19 @@ def main() -> None:
     parser.add_argument("tree", type=Path, help="the copy to change")
     parser.add_argument("--draw", type=int, required=True, help="the seed of the draw")
     parser.add_argument("--mutants", type=int, required=True, help="how many to draw")
+    parser.add_argument("--subject", choices=SUBJECTS, required=True, help="the code to draw from")
     options = parser.parse_args()
     if not 1 <= options.mutants <= MUTANTS_MAX - len(GUARDS):
         parser.error(f"--mutants must be from 1 to {MUTANTS_MAX - len(GUARDS)}")
     check_list()
-    lines = {mutant.name: mutant.line for mutant in find_mutants(options.tree)}
-    reasons = tomllib.loads((HERE / "survivors.toml").read_text())["harmless"]
+    lines = {mutant.name: mutant.line for mutant in find_mutants(options.tree, options.subject)}
+    reasons = tomllib.loads((HERE / "survivors.toml").read_text())[options.subject]
     for name in sorted(reasons.keys() - lines.keys()):
         print(f"survivors.toml: delete or correct this name, since its code has changed: {name}", file=sys.stderr)
 
     plant_bugs(options.tree)
     # The code that the bugs add is no part of the product.
-    possible = [mutant for mutant in find_mutants(options.tree) if mutant.name in lines]
+    possible = [mutant for mutant in find_mutants(options.tree, options.subject) if mutant.name in lines]
     possible.sort(key=lambda mutant: hashlib.sha256(f"{options.draw} {mutant.name}".encode()).digest())
     drawn = possible[: options.mutants]
     plant(options.tree, [switch(options.tree, guard) for guard in GUARDS] + drawn)
