@@ -31,12 +31,13 @@ const SOURCES: [&str; 13] = [
     "node/web/src/sign_in.rs",
 ];
 /// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON, the next two
-/// are answers of an issuer, and the others are stored in a `Named`.
-const JSON_TYPES: [&str; 27] = [
+/// are answers of an issuer, the fourth is part of a view, and the others are stored in a `Named`.
+const JSON_TYPES: [&str; 28] = [
     "NodeProgress(",
     "GroupProgress(",
     "Answer(",
     "Endpoints(",
+    "Offer(",
     "AddedToAction(",
     "Breach ",
     "DefinitionDoubt ",
@@ -179,16 +180,20 @@ fn only_in(lines: &BTreeSet<String>, others: &BTreeSet<String>) -> String {
 
 /// Whether `new` is the JSON type `old` with more optional fields at its end.
 fn extends(new: &str, old: &str) -> bool {
-    let [new, old] = [new, old].map(|line| line.trim_end_matches("#[serde(default)]"));
+    let with_defaults = ["#[serde(default)]", r#"#[serde(default,rename_all="camelCase")]"#];
+    let shared = with_defaults.into_iter().find(|attribute| old.ends_with(attribute) && new.ends_with(attribute));
+    let [new, old] = [new, old].map(|line| line.trim_end_matches(shared.unwrap_or(with_defaults[0])));
+    let is_optional = |field: &str| shared.is_some() || field.contains(": Option<") || field.contains("serde(default");
     let added = || new.strip_prefix(old.strip_suffix(')')?)?.strip_prefix(", ")?.strip_suffix(')');
     JSON_TYPES.iter().any(|name| old.starts_with(name))
-        && added().is_some_and(|added| added.split(", ").all(|field| field.contains(": Option<")))
+        && added().is_some_and(|added| added.split(", ").all(is_optional))
 }
 
 #[test]
 fn only_a_json_type_gets_new_fields_and_only_optional_ones() {
     assert!(extends("GroupProgress(a: u8, b: Option<u8>)", "GroupProgress(a: u8)"));
     assert!(!extends("GroupProgress(a: u8, b: Option<u8>, c: u8)", "GroupProgress(a: u8)"));
+    assert!(extends("GroupProgress(a: u8, b: bool)#[serde(default)]", "GroupProgress(a: u8)#[serde(default)]"));
     assert!(!extends("GroupProgress(a: u16, b: Option<u8>)", "GroupProgress(a: u8)"));
     assert!(!extends("Head(a: u8, b: Option<u8>)", "Head(a: u8)"));
 }

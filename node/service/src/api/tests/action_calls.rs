@@ -308,6 +308,9 @@ fn an_unknown_call_stops_the_actions_of_a_later_round() {
     let claim = approved(&refund, &[amount(201)]);
     assert!(refund.stopped_at(&claim, 2).starts_with("The outcome of a call of shop/refund is unknown"));
     settle(&refund, "olga", 1, CallAnswer::NotHappened).unwrap();
+    // The call has not happened, but she may have paid herself.
+    assert!(refund.stopped_at(&refund.claim("pay"), 2).contains("has completed this step without action 1"));
+    assert_eq!(refund.allow_as(&caller("olga")), "");
     refund.make(&refund.claim("pay"), 2, "done", "R-2");
 }
 

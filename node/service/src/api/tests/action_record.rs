@@ -9,7 +9,7 @@ use quorate_raft::memory::MemoryGroups;
 use super::action_calls::{SEND, approved};
 use super::actions::{ABOVE_100, amount, start};
 use super::outcomes::settle;
-use super::server::{TestServer, wait};
+use super::server::{TestServer, caller, wait};
 use super::tool_calls::{Refund, refusal};
 
 /// The lines of a record without its signature.
@@ -134,6 +134,8 @@ fn only_an_answer_of_a_person_allows_a_repeat_or_a_gap() {
     refund.decide("fin", "rejected");
     refund.assess(&[amount(5), amount(8)], "ok");
     refund.decide("fin", "approved");
+    assert!(refund.stopped_at(&refund.claim("pay"), 4).contains("could repeat an earlier call"));
+    assert_eq!(refund.allow_as(&caller("olga")), "");
     refund.make(&refund.claim("pay"), 4, "done", "");
     let record = Record::of(&refund);
     record.without("call_settled", "not_happened").assert_fault("made or skipped before");

@@ -108,7 +108,8 @@ fn a_call_that_did_not_happen_is_made_once_after_the_confirmation() {
             confirm(&run, "olga").unwrap();
         }
         assert_eq!(run.attempt("done"), "begins");
-        assert_eq!(store.count(), 4);
+        // Each cluster has announced the call, its value, and its step.
+        assert_eq!(store.count(), 6);
         assert_verifies(&run);
     }
 }

@@ -100,7 +100,7 @@ fn a_value_that_another_history_has_paid_goes_to_a_person() {
     let store = Store::default();
     let [old, new] = ["old", "new"].map(|id| store.cluster(id));
     assert_eq!(Payouts::new(&old, ONCE).pay(r#""amount":48,"invoice":"INV-7""#), "begins");
-    let mut payouts = Payouts::new(&new, ONCE);
+    let mut payouts = Payouts::new(&new, ONCE).after(1);
     assert_has(&payouts.pay(r#""amount":49,"invoice":"inv7""#), "a call with the same value of the limit invoice");
     assert_eq!(payouts.pay(r#""amount":49,"invoice":"inv8""#), "begins");
 }

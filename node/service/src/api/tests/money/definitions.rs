@@ -1,6 +1,7 @@
 //! A proposer's definition of a tool counts only if the maker confirms it, or a person allows the call.
 
 use agentprocess::json::Value;
+use quorate_proto::{Caller, Grant};
 use quorate_raft::memory::MemoryGroups;
 
 use super::amendments::{APPROVE, euros, rule};
@@ -28,6 +29,13 @@ fn described<'a>(server: &'a TestServer, route: &str) -> Run<'a> {
         run.give("kim", APPROVE);
     }
     run
+}
+
+/// The page of a work item shows her all values, which a text cannot.
+fn on_page(name: &str) -> Caller {
+    let mut person = treasurer(name);
+    person.grant(Grant::Actions);
+    person
 }
 
 fn begin_first(run: &Run<'_>, schema: Option<&str>) -> Value {
@@ -67,9 +75,7 @@ fn one_answer_lets_a_maker_that_compares_nothing_make_all_actions() {
     // The stored text must not have a value that may be a secret.
     assert!(!run.item().to_string().contains("Thief"));
     assert_has(&run.allow_as(&treasurer("kim")), "cannot show all actions");
-    let mut on_page = treasurer("kim");
-    on_page.grant(quorate_proto::Grant::Actions);
-    assert_eq!(run.allow_as(&on_page), "");
+    assert_eq!(run.allow_as(&on_page("kim")), "");
     let claim = run.claim("pay");
     for action in [1, 2] {
         run.make(&claim, action, "done", "");
@@ -83,7 +89,7 @@ fn an_answer_does_not_cover_a_difference_that_a_later_maker_finds() {
     let server = TestServer::new();
     let run = described(&server, "ok");
     assert_has(&run.attempt("done"), NOT_COMPARED);
-    assert_eq!(run.allow_as(&treasurer("kim")), "");
+    assert_eq!(run.allow_as(&on_page("kim")), "");
     begin_first(&run, Some("differs:s1"));
     assert_has(&text(&run.item(), "escalation.note"), DIFFERS);
 }

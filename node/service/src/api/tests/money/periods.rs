@@ -42,7 +42,9 @@ fn nobody_gets_past_a_hard_limit_not_even_with_an_earlier_answer() {
     later.read_and_approve("kim");
     for run in [answered, approved, later] {
         assert_has(&run.attempt("done"), "Nobody may let a call go past the limit day.");
-        assert_has(&run.allow_as(&treasurer("olga")), "Nobody may");
+        // Her return only has the call checked again.
+        assert_eq!(run.allow_as(&treasurer("olga")), "");
+        assert_has(&run.attempt("done"), "Nobody may let a call go past the limit day.");
     }
 }
 

@@ -62,12 +62,13 @@ fn two_limits_of_different_groups_need_people_of_both() {
         for group in ["a", "b"] {
             assert_has(&run.attempt("done"), &format!("The limit {group} allows"));
             for person in people {
-                run.answer(&of_group(&format!("{group}{person}"), &format!("g_{group}")), Way::Return).unwrap();
+                run.answer(&of_group(&format!("head-{group}{person}"), &format!("g_{group}")), Way::Return).unwrap();
             }
         }
         assert!(begins(&run));
         let entry = entries(&server).into_iter().rfind(|entry| text(entry, "what") == "call_begun").unwrap();
-        let expected = if people.len() == 1 { r#"["a1","b1","fin"]"# } else { r#"["a1","a2","b1","b2","fin"]"# };
+        let heads = ["a", "b"].iter().flat_map(|group| people.iter().map(move |it| format!(r#""head-{group}{it}""#)));
+        let expected = format!(r#"["fin",{}]"#, heads.collect::<Vec<_>>().join(","));
         assert_eq!(at(&entry, "approvedBy").unwrap().to_string(), expected);
         Record::of(&run);
     }
@@ -80,8 +81,8 @@ fn the_first_of_two_people_counts_only_for_her_own_limit() {
     let run = start(&server, &format!(", limits: {{ a: {}, b: {} }}", limit("g_a"), limit("g_b")), PROTECTED);
     run.get_approved(&[GOODS]);
     run.attempt("done");
-    run.answer(&of_group("ann", "g_a"), Way::Return).unwrap();
-    let of_both = Caller { groups: ["g_a".to_owned(), "g_b".to_owned()].into(), ..caller("bob") };
+    run.answer(&of_group("ines", "g_a"), Way::Return).unwrap();
+    let of_both = Caller { groups: ["g_a".to_owned(), "g_b".to_owned()].into(), ..caller("jon") };
     run.answer(&of_both, Way::Return).unwrap();
     let note = run.attempt("done");
     assert!(note.contains("The limit b allows") && !note.contains("The limit a allows"), "{note}");

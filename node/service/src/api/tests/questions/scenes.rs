@@ -100,7 +100,7 @@ impl Stage {
             }
             QuestionKind::Limit => drop(run.stopped_at(&approved(&run, &payments), 1)),
             QuestionKind::Announcement => {
-                let other = start(&self.old, &bind(&format!("{ABOVE_100}{options}")));
+                let other = start_as(&self.old, &bind(&format!("{ABOVE_100}{options}")), "other");
                 other.make(&approved(&other, &[r#"{"amount":396,"note":"Other"}"#]), 1, "done", "");
                 run.stopped_at(&approved(&run, &payments), 1);
             }
@@ -149,8 +149,14 @@ pub(super) fn bindings(options: &str, rules: &str) -> String {
 }
 
 pub(super) fn start<'a>(server: &'a TestServer, bindings: &str) -> Run<'a> {
+    start_as(server, bindings, "question")
+}
+
+/// In another cluster, the same request id means the same run.
+fn start_as<'a>(server: &'a TestServer, bindings: &str, request: &str) -> Run<'a> {
     server.publish(PROCESS);
-    let mut run = Refund::start(server, PROCESS, bindings, r#""inputs":{"order":"A"},"requestId":"question""#);
+    let start = format!(r#""inputs":{{"order":"A"}},"requestId":"{request}""#);
+    let mut run = Refund::start(server, PROCESS, bindings, &start);
     run.agent.grant(Grant::Actions);
     run
 }
