@@ -338,7 +338,7 @@ async fn a_command_records_an_action_as_made_by_hand() {
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let item = view["workItems"][0]["id"].as_str().unwrap();
     dev.says("ops", &format!("work show {item}"), "Your decisions: completed, returned, skipped, made-by-hand, failed");
-    dev.says("ops", &format!("work show {item}"), "Nobody may let a call go past");
+    dev.says("ops", &format!("work show {item}"), "returned: allows nothing");
     dev.says("ops", &format!("work decide {item} made-by-hand --yes"), "needs --reference");
     dev.says("ops", &format!("work decide {item} made-by-hand --reference T-4711 --yes"), "Sent.");
     dev.says("ops", &format!("runs actions {}", payout.run), "Action 2: bank/pay (made by hand)");

@@ -13,6 +13,14 @@ use crate::sample::{list, text};
 /// What was lost or changed. New fields are no difference, nor are the address and the expiry of a file's URL.
 pub fn differences(path: &str, old: &Value, new: &Value) -> Vec<String> {
     match (old, new) {
+        // Up to 0.5.0, whoever could lift no limit could not have the call checked again either.
+        _ if new["checksAgain"] == true && old["refused"]["returned"].is_string() => {
+            let mut released = new.clone();
+            released["answers"].as_array_mut().unwrap().retain(|answer| answer != "returned");
+            (released["refused"]["returned"], released["checksAgain"]) =
+                (old["refused"]["returned"].clone(), false.into());
+            differences(path, old, &released)
+        }
         (Value::Object(old), Value::Object(new)) => {
             let compare = |(key, old)| match new.get(key) {
                 Some(new) => differences(&format!("{path}/{key}"), old, new),

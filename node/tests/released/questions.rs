@@ -72,7 +72,6 @@ async fn answer(client: &Client, question: &Value) -> &'static [&'static str] {
             &["done"]
         }
         "limit_hard" => {
-            assert_may_not_allow(client, OWNER, run).await;
             answer_item(client, run, "made-by-hand", json!({ "reference": "T-4712" })).await;
             assert!(pay(client, run, SCHEMA).await.is_empty());
             &["made_by_hand"]

@@ -126,6 +126,9 @@ pub(super) fn choices_text(offer: &Offer) -> String {
         return format!("You cannot decide this. {}", line(offer.refusal(Answer::Fail).unwrap_or_default()));
     }
     let mut lines = vec![format!("Your decisions: {}", offered.join(", "))];
+    if offer.checks_again {
+        lines.push("  returned: allows nothing, and has the limits check the call again.".to_owned());
+    }
     for decision in Decision::value_variants() {
         if offer.needs_second_person(decision.answer()) {
             lines.push(format!("  {}: a second person must give it, too.", decision.name()));

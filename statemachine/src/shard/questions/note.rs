@@ -1,4 +1,4 @@
-//! The note of a question. It is never stored and never read, so a release can reword it.
+//! The note of a question. It is never stored and never read. But signed audit entries have it, so a released note keeps its words.
 
 use quorate_proto::limits::{AllowedBy, period_text};
 use quorate_proto::question::{DefinitionDoubt, EarlierEffect, EarlierEffects, Question, StopCause, StoppedCall};
@@ -70,8 +70,8 @@ fn of_definition(action: u32, tool: &str, doubt: DefinitionDoubt) -> Vec<String>
             )
         }
     };
-    let advice = "Its arguments may mean something else than the approver has read. This work item ignores the proposer's titles and \
-                  secrets. Give this step back to the agents only if its actions are right.";
+    let advice = "Its title and labels may be wrong, its arguments may mean something else, and a masked argument may be no secret. \
+                  Give this step back to the agents only if its actions are right, and you see each value that you need, such as the payee.";
     vec![cause, advice.to_owned()]
 }
 
@@ -91,12 +91,5 @@ fn choices(stopped: &StoppedCall) -> String {
         StopCause::Limit { name, allowed_by: Some(AllowedBy::Nobody), .. } => Some(name),
         StopCause::Limit { .. } | StopCause::Announcement { .. } => None,
     });
-    closed.map_or_else(
-        || CHOICES.to_owned(),
-        |name| {
-            format!(
-                "Nobody may let a call go past the limit {name}. Once it has room, choose “Check again” (returned)."
-            )
-        },
-    )
+    closed.map_or_else(|| CHOICES.to_owned(), |name| format!("Nobody may let a call go past the limit {name}."))
 }

@@ -68,7 +68,7 @@ fn a_definition_that_people_have_seen_needs_the_makers_confirmation() {
 fn one_answer_lets_a_maker_that_compares_nothing_make_all_actions() {
     let server = TestServer::new();
     let run = described(&server, "ok");
-    assert_has(&run.attempt("done"), "ignores the proposer's titles and secrets");
+    assert_has(&run.attempt("done"), NOT_COMPARED);
     let shown = run.shown();
     assert_eq!(shown.actions[0].arguments.get("to"), Some(&"Thief".into()));
     assert!(shown.definitions.is_empty());

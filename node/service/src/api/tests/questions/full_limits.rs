@@ -27,7 +27,7 @@ fn a_call_that_a_hard_limit_has_stopped_is_paid_once_there_is_room() {
     let mut payouts = Payouts::new(&server, &hard_limit(100));
     assert_eq!(payouts.pay(r#""amount":60"#), "begins");
     let run = payouts.via("pay", r#""amount":50"#);
-    assert_has(&run.attempt("done"), "choose “Check again”");
+    assert_has(&run.attempt("done"), "Nobody may let a call go past");
     let offer = run.offer(&caller("olga"));
     assert!(offer.has(Answer::Return) && offer.checks_again);
     run.answer(&caller("olga"), Way::Return).unwrap();
