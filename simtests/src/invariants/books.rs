@@ -82,6 +82,9 @@ pub async fn check(bank: &Bank) {
 fn check_consents(bank: &Bank, whole: &Download) {
     let lines: Vec<Value> = serde_json::Deserializer::from_slice(&whole.log).into_iter().flatten().collect();
     let report = serde_json::json!(approvals(whole));
+    for line in lines.iter().filter(|line| line["waivesNoLimit"] == true) {
+        require!(line["answer"] == "returned" && line["question"][0] == "limit", "no limit was asked about: {line}");
+    }
     let is_named = |entry: &&Entry| !entry.is_lost && !bank.erased_runs.contains(entry.run);
     for entry in bank.entries.iter().filter(is_named) {
         let has_run = |found: &&Value| found["run"] == entry.run;

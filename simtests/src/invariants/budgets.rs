@@ -22,7 +22,8 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
         return Vec::new();
     }
     let mut needed = Vec::new();
-    for limit in &bank.policy.limits {
+    let is_approved = bank.cases[call.case].run.is_approved(&call.order);
+    for limit in bank.policy.limits.iter().filter(|limit| !(limit.unless_approved && is_approved)) {
         let can_judge = !limit.is_sum() || bank.policy.can_judge(&call.order);
         let total = least_used(bank, limit, &call.order) + limit.taken_by(&call.order, &call.order);
         if can_judge && total <= limit.at_most() {
@@ -49,11 +50,16 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
 
 /// For a call that the limit has just stopped, or has made wait.
 pub fn check_stop(bank: &Bank, case: usize, order: &Order, limit: &Limit) {
+    let run = &bank.cases[case].run;
+    require!(
+        !(limit.unless_approved && run.is_approved(order)),
+        "{limit:?} stops the approved {order:?} of {:?}",
+        run.id
+    );
     // A restored counter also keeps the reservations of calls that were stopped.
     if bank.has_been_restored || (limit.is_sum() && !bank.policy.can_judge(order)) {
         return;
     }
-    let run = &bank.cases[case].run;
     let total = most_used(bank, limit, order) + limit.taken_by(order, order);
     require!(total > limit.at_most(), "{limit:?} stops {order:?} of {:?}, although the sum is only {total}", run.id);
     let is_promised = run.proposals == 1
@@ -105,7 +111,7 @@ fn can_be_recounted(bank: &Bank, entry: &Entry) -> bool {
 fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 + CLOCK_SLACK_MS);
     let mut counted = Vec::new();
-    for entry in bank.entries.iter().filter(|entry| entry.counts()) {
+    for entry in bank.entries.iter().filter(|entry| entry.counts() && !(limit.unless_approved && entry.has_consent)) {
         let is_known = limit.since <= entry.at || can_be_recounted(bank, entry);
         let is_judged = !limit.is_sum() || bank.policy.can_judge(&entry.order);
         // A completion counts only the actions without a call.

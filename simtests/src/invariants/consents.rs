@@ -6,13 +6,14 @@
 use quorate_model::admin::CallAnswer;
 use quorate_proto::FeatureLevels;
 
+use crate::clients::payments::OWNERS;
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::swarm::bank::{Bank, Consent, Entry};
 use crate::swarm::features::Feature;
 use crate::swarm::order::{Order, PIN};
 use crate::swarm::page::{Page, list};
-use crate::swarm::people::{Button, REQUESTER};
+use crate::swarm::people::{self, Button, REQUESTER};
 use crate::swarm::policy::{LOWER_TIER, VALID_MS};
 use crate::swarm::requests::feature_level;
 
@@ -95,6 +96,10 @@ pub fn check_refusal(page: &Page, button: &Button, is_accepted: bool) {
 
 /// The page of a tier shows the proposal with all amendments. No page shows a secret, unless the tool's definition is in doubt.
 pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
+    check_words(page);
+    let is_of_group = page.item["assignedTo"]["group"].is_string();
+    let may_reassign = !is_of_group || people::groups(page.reader).contains(&OWNERS);
+    require!(may_reassign || !page.offers("reassigned"), "{} can widen who decides {}", page.reader, page.id());
     if !page.asks("changed_tool") {
         for shown in [&page.content, page.item] {
             require!(!shown.to_string().contains(PIN), "{} reads a secret in {shown}", page.reader);
@@ -122,6 +127,14 @@ pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
         );
     }
     bank.cases[case].run.orders = shown;
+}
+
+/// A client that shows only the work item's text hides neither a choice nor a character.
+fn check_words(page: &Page) {
+    require!(!page.item.to_string().contains('\u{202e}'), "{} has a character that reorders text", page.item);
+    let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
+    let must_name_skip = page.offers("skipped") && !is_about_call;
+    require!(!must_name_skip || page.note().contains("(skipped)"), "the note of {} lacks a choice", page.item);
 }
 
 /// The first proposal of a run needs no more approvals than its sum does. `approvals` are those of the refused route.

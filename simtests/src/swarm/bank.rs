@@ -92,6 +92,8 @@ pub struct Entry {
     pub is_shown: bool,
     /// Whether a restore has gone back to a time before it.
     pub is_lost: bool,
+    /// Whether a person has approved it, or has let it pass a limit.
+    pub has_consent: bool,
     pub feature_level: u32,
     /// The people without whom it would not have happened.
     pub caused_by: BTreeSet<&'static str>,
@@ -108,6 +110,12 @@ pub enum EntryKind {
     /// A person has completed the step while it was open.
     Completion,
     Skip,
+}
+
+impl Run {
+    pub fn is_approved(&self, order: &Order) -> bool {
+        self.consents.iter().any(|consent| consent.orders.contains(order))
+    }
 }
 
 impl Entry {
@@ -150,9 +158,10 @@ impl Bank {
 
     /// A new entry that is not added yet.
     pub fn entry(&self, case: usize, order: &Order, kind: EntryKind, is_paid: bool) -> Entry {
+        let run = &self.cases[case].run;
         Entry {
             case,
-            run: self.cases[case].run.id.expect("a run"),
+            run: run.id.expect("a run"),
             order: order.clone(),
             at: crate::world::world().now(),
             kind,
@@ -160,6 +169,7 @@ impl Bank {
             is_denied: false,
             is_shown: false,
             is_lost: false,
+            has_consent: run.is_approved(order) || run.waivers.iter().any(|waiver| waiver.order == *order),
             feature_level: super::requests::feature_level(),
             caused_by: BTreeSet::new(),
             retried_by: None,

@@ -9,7 +9,9 @@ use super::people::{self, CONTROLLERS, DIRECTORS};
 use crate::dice::dice;
 use crate::world::world;
 
-pub const NAMES: [&str; 3] = ["total", "supplier", ONCE];
+pub const NAMES: [&str; 3] = [TOTALS[0], "supplier", ONCE];
+/// The names of the limit on the sum of all payments.
+const TOTALS: [&str; 2] = ["total", "overall"];
 /// The name of the limit with `once_for`.
 pub const ONCE: &str = "invoice";
 
@@ -20,6 +22,7 @@ pub struct Limit {
     /// For each currency.
     pub lots: u64,
     pub when_full: WhenFull,
+    pub unless_approved: bool,
     /// Since when it counts in this way.
     pub since: Timestamp,
 }
@@ -51,8 +54,19 @@ impl Limit {
             period: if name == ONCE { Period::OncePerInvoice } else { dice().of(&[Period::Hours(6), calendar]) },
             lots: dice().of(&[5, 8, 12]),
             when_full: dice().of(&choices),
+            unless_approved: name != ONCE && dice().percent(20),
             since: world().now(),
         }
+    }
+
+    /// The same limit under another name, for the one that has two.
+    pub fn renamed(self) -> Option<Self> {
+        let other = TOTALS.into_iter().find(|name| *name != self.name).filter(|_| TOTALS.contains(&self.name))?;
+        Some(Self { name: other, since: world().now(), ..self })
+    }
+
+    pub fn has_subject_of(&self, name: &str) -> bool {
+        self.name == name || (TOTALS.contains(&self.name) && TOTALS.contains(&name))
     }
 
     pub fn is_sum(&self) -> bool {
@@ -96,6 +110,9 @@ impl Limit {
         };
         if self.is_sum() {
             fields["at_most"] = by_currency(currencies, self.lots);
+        }
+        if self.unless_approved {
+            fields["unless_approved"] = json!(true);
         }
         if self.is_for_each_payee() {
             fields["for_each"] = json!("/payee");

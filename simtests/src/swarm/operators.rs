@@ -58,16 +58,16 @@ impl Swarm {
         !self.bank.policy.limits.is_empty() && self.restore_point.is_none()
     }
 
-    /// Replaces one limit. It may count in the same way as before, or in another one.
+    /// Replaces or renames one limit. It may count in the same way as before, or in another one.
     pub async fn change_limits(&mut self) {
         let policy = &mut self.bank.policy;
         let old = policy.limits.remove(dice().of(&(0..policy.limits.len()).collect::<Vec<_>>()));
-        let unused = limit::NAMES.into_iter().filter(|name| policy.limits.iter().all(|limit| limit.name != *name));
+        let unused = limit::NAMES.into_iter().filter(|name| !policy.limits.iter().any(|it| it.has_subject_of(name)));
         let mut new = Limit::generate(dice().of(&unused.collect::<Vec<_>>()), policy.weekend);
-        if (new.name, new.period) == (old.name, old.period) {
+        if (new.name, new.period, new.unless_approved) == (old.name, old.period, old.unless_approved) {
             new.since = old.since;
         }
-        policy.limits.push(new);
+        policy.limits.push(old.renamed().filter(|_| dice().percent(40)).unwrap_or(new));
         self.bind().await;
     }
 

@@ -100,7 +100,8 @@ impl Order {
     }
 }
 
-const WORDINGS: [&str; 4] = ["Goods as ordered", "Your delivery", "Supplies", "As agreed"];
+/// The last one would reverse the text behind it.
+const WORDINGS: [&str; 4] = ["Goods as ordered", "Your delivery", "Supplies", "As \u{202e}agreed"];
 
 pub fn any_amount() -> u64 {
     dice().of(&[1, 1, 2, 2, 3, 4, 5, 6]) * LOT + dice().of(&[0, 0, 0, 0, 1])
