@@ -114,7 +114,7 @@ pub enum EntryKind {
 
 impl Run {
     pub fn is_approved(&self, order: &Order) -> bool {
-        self.consents.iter().any(|consent| consent.orders.contains(order))
+        self.consents.iter().any(|consent| !consent.is_renewal && consent.orders.contains(order))
     }
 }
 
