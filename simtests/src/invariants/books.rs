@@ -82,8 +82,9 @@ pub async fn check(bank: &Bank) {
 fn check_consents(bank: &Bank, whole: &Download) {
     let lines: Vec<Value> = serde_json::Deserializer::from_slice(&whole.log).into_iter().flatten().collect();
     let report = serde_json::json!(approvals(whole));
-    for line in lines.iter().filter(|line| line["waivesNoLimit"] == true) {
-        require!(line["answer"] == "returned" && line["question"][0] == "limit", "no limit was asked about: {line}");
+    for given in lines.iter().map(|line| &line["answered"]).filter(|given| given["waivesNoLimit"] == true) {
+        let is_about_limit = list(&given["question"]).iter().any(|kind| kind == "limit");
+        require!(given["answer"] == "returned" && is_about_limit, "no limit was asked about: {given}");
     }
     let is_named = |entry: &&Entry| !entry.is_lost && !bank.erased_runs.contains(entry.run);
     for entry in bank.entries.iter().filter(is_named) {

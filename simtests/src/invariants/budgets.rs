@@ -5,14 +5,18 @@
 use std::collections::BTreeSet;
 
 use agentprocess::time::Timestamp;
+use quorate_model::view::instruction::in_utc;
+use quorate_service::operations::Inspector;
 
 use super::consents::CLOCK_SLACK_MS;
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::swarm::bank::{Bank, Entry, EntryKind};
 use crate::swarm::limit::{Limit, Period, WhenFull};
-use crate::swarm::order::Order;
+use crate::swarm::order::{CURRENCIES, Order, PAYEES};
 use crate::swarm::page::Page;
+use crate::swarm::policy::PROCESS;
+use crate::swarm::requests::operate;
 use crate::world::world;
 
 /// Before the bank books a call. Returns the people who have let it go past a limit, if no others have allowed that, too.
@@ -101,6 +105,34 @@ pub fn check_findings(bank: &Bank, case: usize, page: &Page) {
         require!(is_true, "{} says {finding} about {order:?} under {limit:?}", page.id());
         report::count("event", "TrueFinding");
     }
+}
+
+/// What an owner reads about each sum lies between the bounds, once the counters have got all calls.
+pub async fn check_usage(bank: &Bank) {
+    if bank.has_been_restored {
+        return;
+    }
+    eventually!(async || {
+        let usage = operate("director-1", |node, caller, _| async move {
+            let inspector: Inspector = node.operations.allow(&caller).await?;
+            node.operations.action_limits(&inspector, PROCESS, &in_utc).await
+        });
+        for item in usage.await.expect("an owner reads the limits").items {
+            let limit = bank.policy.limits.iter().find(|limit| limit.name == item.name).expect("a present limit");
+            let Some(currency) = CURRENCIES.into_iter().find(|it| item.currency.as_deref() == Some(it.code)) else {
+                continue;
+            };
+            let orders = PAYEES.map(|payee| Order { payee, ..Order::new(0, currency) });
+            let highest = |bound: fn(&Bank, &Limit, &Order) -> u64| {
+                orders.iter().map(|order| bound(bank, limit, order)).max().unwrap_or_default()
+            };
+            let bounds = highest(least_used)..=highest(most_used);
+            if !bounds.contains(&currency.minor_units(&item.used)) {
+                return Err(format!("{limit:?} has {} {}, and the bank expects {bounds:?}", item.used, currency.code));
+            }
+        }
+        Ok(())
+    });
 }
 
 /// A new limit finds the earlier calls in the list of calls. That lacks erased runs, and steps that people have completed.

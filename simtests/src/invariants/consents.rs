@@ -129,9 +129,15 @@ pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
     bank.cases[case].run.orders = shown;
 }
 
-/// A client that shows only the work item's text hides neither a choice nor a character.
+/// A client that shows only the work item's text hides no call, no choice and no character.
 fn check_words(page: &Page) {
     require!(!page.item.to_string().contains('\u{202e}'), "{} has a character that reorders text", page.item);
+    // The page alone shows what may be a secret.
+    let must_show_calls = page.offer["showsCalls"] == true && !page.asks("changed_tool");
+    for action in page.actions().iter().filter(|_| must_show_calls) {
+        let text = page.item["text"].as_str().unwrap_or_default();
+        require!(text.contains(&format!("Action {}: ", action.number)), "the text of {} lacks a call", page.item);
+    }
     let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
     let must_name_skip = page.offers("skipped") && !is_about_call;
     require!(!must_name_skip || page.note().contains("(skipped)"), "the note of {} lacks a choice", page.item);

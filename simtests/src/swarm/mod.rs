@@ -31,7 +31,7 @@ use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::payments::shown::to_json;
 use crate::dice::dice;
-use crate::invariants::{self, audit, books, digests, indexes, liveness, progress};
+use crate::invariants::{self, audit, books, budgets, digests, indexes, liveness, progress};
 use crate::ports::store::URL;
 use crate::report;
 use crate::succession::cluster::Cluster;
@@ -151,7 +151,8 @@ impl Swarm {
             (34..=35, _) => self.report_late_answer().await,
             (36..=37, _) => self.correct_denial().await,
             (38, _) if self.bank.has_been_restored => self.confirm_limits().await,
-            (39, _) if self.may_change_limits() => self.change_limits().await,
+            (39..=40, _) if self.may_change_limits() => self.change_limits().await,
+            (41..=45, _) => budgets::check_usage(&self.bank).await,
             (_, Some((case, _))) => _ = self.advance(case).await,
         }
     }

@@ -26,6 +26,12 @@ pub const ISK: Currency = Currency { code: "ISK", decimals: 2 };
 pub const CURRENCIES: [Currency; 4] = [EUR, JPY, KWD, ISK];
 
 impl Currency {
+    /// Reads a number such as `12.5`.
+    pub fn minor_units(self, major: &str) -> u64 {
+        let ((whole, fraction), width) = (major.split_once('.').unwrap_or((major, "")), self.decimals as usize);
+        format!("{whole}{fraction:0<width$}").parse().expect("an amount")
+    }
+
     /// Such as `12.50`.
     pub fn major_units(self, amount: u64) -> String {
         let (unit, width) = (10_u64.pow(self.decimals), self.decimals as usize);
