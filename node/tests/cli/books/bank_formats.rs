@@ -54,8 +54,8 @@ fn both_formats_are_read_in_their_variants() {
         format!("{{1:F01BANK}}{{4:{}}}", MT940.replace('\n', "\r\n")),
     ] {
         let report = report(&[log().as_bytes(), file.as_bytes()], &[]);
-        let with_pending =
-            |found| Vec::from_iter([found].into_iter().chain(file.contains("PDNG").then_some("not_compared 10 -")));
+        let pending = file.contains("PDNG").then_some("not_compared 10 -");
+        let with_pending = |found| [found].into_iter().chain(pending).collect::<Vec<_>>();
         assert_eq!(findings_in(&report), with_pending("never_allowed 11 -"), "{file}");
         assert_eq!(report["findings"][0]["amount"], "0.50");
         assert_eq!(["firstDay", "lastDay"].map(|name| &report["statement"][name]), ["2027-03-01", "2027-03-31"]);
