@@ -16,6 +16,8 @@ const AGED_NODES_MAX: u16 = 5;
 /// `simtests/mutants/hunt_guards.py` has the same two numbers.
 const PAYDAY_EVERY: u64 = 10;
 const PAYDAY_OF_ACTIONS_EVERY: u64 = 20;
+/// These paydays begin with the first release that has actions.
+const OLD_PAYDAY_EVERY: u64 = 40;
 const ACTIONS_EVERY: u64 = 4;
 
 /// What the clients of a seed do.
@@ -129,6 +131,10 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
     if seed % PAYDAY_EVERY == 1 || seed.is_multiple_of(PAYDAY_OF_ACTIONS_EVERY) {
         setup =
             Setup { nodes: 1, founders: 0, old_release: false, flush_ms: 1, latency_ms: 1, is_payday: true, ..setup };
+    }
+    if seed.is_multiple_of(OLD_PAYDAY_EVERY) {
+        // Only the members of a cluster can have an older feature level.
+        setup = Setup { founders: 1, old_release: true, old_level: FeatureLevels::ACTIONS, ..setup };
     }
     match setup.story {
         Story::Mixed => mixed(seed, setup, dice),
@@ -310,10 +316,11 @@ fn stop_button(setup: &Setup, mut dice: Dice) -> Option<Fault> {
 }
 
 /// These faults are possible only in some clusters, so the free choice seldom leads to one. For example, a node is removed only
-/// from a healthy cluster with a spare node. So each mixed seed, except a payday, gets one that fits its cluster.
+/// from a healthy cluster with a spare node. So each mixed seed gets one that fits its cluster. A payday gets only an upgrade.
 fn fitting_fault(setup: &Setup, mut dice: Dice) -> Option<Fault> {
     if setup.is_payday {
-        return None;
+        let at = Duration::from_millis(setup.duration_ms / 2);
+        return setup.old_release.then(|| Fault { kind: Kind::Upgrade, at, lasts: Duration::ZERO, dice });
     }
     let has_spare_node = setup.nodes > setup.replication_factor;
     let is_redundant = setup.nodes.min(setup.replication_factor) >= 3;

@@ -4,6 +4,7 @@
 //! These rules depend on the order of events, which the [bank](super::payouts) does not know.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use agentprocess::StepKind;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
@@ -16,7 +17,8 @@ use crate::clients::payments::shown::to_json;
 use crate::notes::Question;
 use crate::record::{Run, server_note};
 use crate::report;
-use crate::rules::{ActionRule, PAY};
+use crate::rules::{self, ActionRule, PAY, Rules};
+use crate::world::elapsed;
 
 #[derive(Clone, Debug, PartialEq)]
 struct Proposal {
@@ -78,6 +80,23 @@ pub fn check(run: &Run) {
             approved.clear();
         }
     }
+}
+
+/// For a payment that a person has just completed. If the rules require an action and none was fixed, the record says that it is missing.
+pub fn check_completion(run: &str, asked: Duration) {
+    let run = run.parse().ok().and_then(Run::get).expect("a run with a work item");
+    let requires_action = |rules: &&Rules| rules.actions.values().any(|rule| rule.call.required);
+    let possible = rules::possible(&run.started.process, asked, elapsed());
+    let (mut actions, mut is_overlooked) = (Actions::default(), false);
+    for (row, event) in run.events() {
+        if matches!(event, Event::Completed { step, .. } if run.document.process.steps[*step as usize].id == PAY) {
+            let is_omission = |event: &Event| matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Omitted { .. }));
+            is_overlooked = actions.queue().is_empty() && !row.events.iter().any(is_omission);
+        }
+        actions.add(row, event);
+    }
+    let is_required = !possible.is_empty() && possible.iter().all(requires_action) && !run.started.test;
+    require!(!is_required || !is_overlooked, "{} is paid without its required action, and does not say so", run.id);
 }
 
 /// For an action that the cluster has just let an agent begin with this schema.

@@ -18,7 +18,7 @@ use crate::dice::dice;
 use crate::swarm::bank::{Bank, Entry, EntryKind};
 use crate::swarm::calendar::HOUR_MS;
 use crate::swarm::order::{ACCOUNTS, EUR, Order};
-use crate::swarm::page::list;
+use crate::swarm::page::{Page, list};
 use crate::swarm::people::REQUESTER;
 use crate::swarm::transfer_id;
 use crate::world::world;
@@ -76,6 +76,14 @@ pub async fn check(bank: &Bank) {
     let mut doubts = differences(&report).chain(report.findings.iter().filter(|it| it.kind == Kind::WithoutReference));
     let is_found = doubts.any(|finding| invoices_of(bank, finding).contains(&invoice));
     require!(is_found, "reconcile overlooks {error} for invoice {invoice}: {}", serde_json::json!(report.findings));
+}
+
+/// A run that a restore has stopped says so in its record.
+pub async fn check_timeline(page: &Page) {
+    if page.is_about_restore() {
+        let events = page.timeline().await;
+        require!(events.iter().any(|event| event == "restored"), "the run of {} has only {events:?}", page.id());
+    }
 }
 
 /// The entry of a call names all people who have caused it. The report lists the requester's consents, and the payments by hand.

@@ -14,7 +14,7 @@ use crate::swarm::features::Feature;
 use crate::swarm::order::{Order, PIN};
 use crate::swarm::page::{Page, list};
 use crate::swarm::people::{self, Button, REQUESTER};
-use crate::swarm::policy::{LOWER_TIER, VALID_MS};
+use crate::swarm::policy::{FUNDING, LOWER_TIER, TOOL, VALID_MS};
 use crate::swarm::requests::feature_level;
 
 /// The bank takes its times after the answers, which an outage can delay.
@@ -106,6 +106,8 @@ pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
         }
         report::count("event", "MaskedSecret");
     }
+    let is_warned = list(&page.content["unseenTools"]).iter().any(|tool| tool == TOOL);
+    require!(is_warned || page.step() != FUNDING, "{} hides that small payments can follow it unseen", page.id());
     if bank.policy.tiers.iter().all(|tier| tier.approval != page.step()) {
         return;
     }

@@ -36,6 +36,16 @@ pub fn report_dead_end(case: &Case, note: &str) {
     violated!("{:?} does not end, and asks {note:?}: {case:?}", case.run.id);
 }
 
+/// For the view of a run in which the work of an agent was refused. Only the end of the run takes a step from its holder.
+pub fn check_lost_work(view: Option<&Value>) {
+    require!(view.is_some_and(|view| !view["run"]["ended"].is_null()), "an answer has ended a claim in {view:?}");
+}
+
+/// An agent that has lost the answer to its claim gets the same one again, whatever has happened since.
+pub fn check_repeated_claim(first: &Value, again: Result<&Value, &Value>) {
+    require!(again == Ok(first), "a claim is answered with {first}, and then with {again:?}");
+}
+
 /// For the answer to a call that an agent has asked for during a pause.
 pub fn check_is_paused(run: &str, answer: Result<&Value, &Value>) {
     require!(answer.is_err(), "{run} gets {answer:?} although writes are paused");

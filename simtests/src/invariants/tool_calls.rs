@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::ledger;
 use crate::clients::payments::order::{BALANCE, Origin};
-use crate::record::Run;
+use crate::record::{Run, server_note};
 use crate::rules::{self, PAY, Rules};
 use crate::world::elapsed;
 
@@ -93,6 +93,9 @@ pub(super) fn replay(run: &Run) -> Vec<Step> {
     let mut steps: Vec<_> =
         run.document.process.steps.iter().map(|step| Step { id: &step.id, ..Step::default() }).collect();
     for (row, event) in run.events() {
+        if let Some((step, note)) = server_note(event) {
+            steps[step as usize].check_question(run.id, &note);
+        }
         match event {
             Event::Claimed { step, holder, .. } => {
                 let step = &mut steps[*step as usize];
@@ -147,6 +150,16 @@ impl Step {
     fn check_outcomes_are_known(&self, run: RunId) {
         for call in self.calls.iter().filter(|call| call.round == self.round && !call.is_repeatable) {
             require!(!call.is_unknown(), "{run} goes on without a person after {call:?}");
+        }
+    }
+
+    /// Nobody is asked about an action that was safe to repeat, and whose repeat is done.
+    fn check_question(&self, run: RunId, note: &str) {
+        let is_asked = |call: &&Recorded| note.contains(&format!("whether call {} ", call.number));
+        if let Some(call) = self.calls.iter().find(is_asked).filter(|call| call.is_repeatable && call.action.is_some())
+        {
+            let is_done = self.with_key(&call.key).any(|it| it.outcome == CallOutcome::Done && it.counts());
+            require!(!is_done, "{run} asks about {call:?}, although its repeat is done");
         }
     }
 

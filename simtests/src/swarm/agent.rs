@@ -7,7 +7,7 @@ use super::bank::EntryKind;
 use super::features::Feature;
 use super::order::Order;
 use super::page::{limits_in, list};
-use super::policy::{ASSESS, PROCESS, TOOL};
+use super::policy::{ASSESS, PROCESS, SIDE_WORK, TOOL};
 use super::{Mood, Swarm, faults, requests};
 use crate::clients::call::Call;
 use crate::clients::payments::PAYER;
@@ -23,6 +23,7 @@ const SCHEMA: &str = "3f2a";
 
 struct Claim {
     run: &'static str,
+    request: &'static Call,
     view: &'static Value,
 }
 
@@ -49,6 +50,12 @@ pub struct LateAnswer {
 }
 
 impl Claim {
+    async fn take(run: &'static str, step: &str) -> Option<Self> {
+        is_listed(run).await.then_some(())?;
+        let request = Call::write(PAYER, "claim", json!({ "runId": run, "stepId": step }));
+        Some(Self { run, request, view: requests::call(request).await.ok()? })
+    }
+
     /// Its request id starts with the id of the run, so it needs no other shard.
     fn write(&self, tool: &'static str, mut arguments: Value) -> &'static Call {
         arguments["token"] = self.view["token"].clone();
@@ -69,18 +76,23 @@ pub async fn is_listed(run: &str) -> bool {
 impl Swarm {
     /// Returns whether an agent has got the step.
     pub async fn work(&mut self, case: usize, run: &'static str, step: &str) -> bool {
-        if !is_listed(run).await {
-            return false;
-        }
-        let Ok(view) = requests::call(Call::write(PAYER, "claim", json!({ "runId": run, "stepId": step }))).await
-        else {
-            return false;
-        };
-        let claim = Claim { run, view };
+        let Some(claim) = Claim::take(run, step).await else { return false };
         if step == ASSESS {
             self.propose(case, &claim).await;
         } else {
             self.pay(case, &claim).await;
+        }
+        true
+    }
+
+    /// A person answers `item` while an agent works in the other branch. Returns whether the agent has got its step.
+    pub async fn work_beside(&mut self, case: usize, run: &'static str, item: Option<&'static Value>) -> bool {
+        let Some(claim) = Claim::take(run, SIDE_WORK).await else { return false };
+        if let Some(item) = item {
+            self.answer(case, item).await;
+        }
+        if claim.send("submit", work(1, None)).await.is_none() {
+            progress::check_lost_work(super::read_run(run).await);
         }
         true
     }
@@ -98,6 +110,9 @@ impl Swarm {
             let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
             previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
             report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}", claim.run));
+        }
+        if dice().percent(30) {
+            progress::check_repeated_claim(claim.view, requests::call(claim.request).await);
         }
         let run = &mut self.bank.cases[case].run;
         run.orders = orders;

@@ -186,15 +186,16 @@ impl Bank {
         self.mark(feature, &self.cases[case].wanted.clone());
     }
 
-    /// `earlier` are the runs and the entries at the time to which the cluster has gone back.
-    pub fn go_back(&mut self, runs: &[Run], earlier: &[Entry]) {
+    /// `earlier` are the runs and the entries at the time to which the cluster has gone back. The backup may know what came later.
+    pub fn go_back(&mut self, runs: &[Run], earlier: &[Entry], backup_knows_later: bool) {
         self.has_been_restored = true;
         for case in 0..self.cases.len() {
             let mut run = runs.get(case).cloned().unwrap_or_default();
             if run != self.cases[case].run {
                 self.mark_case(Feature::Restore, case);
             }
-            run.waits_for_owner = run.id.is_some();
+            let is_in_backup = |lost| backup_knows_later && !self.erased_runs.contains(lost);
+            run.waits_for_owner = run.id.is_some() || self.cases[case].run.id.is_some_and(is_in_backup);
             self.cases[case].run = run;
         }
         for (index, entry) in self.entries.iter_mut().enumerate() {

@@ -28,7 +28,7 @@ impl Swarm {
         ] {
             self.bank.mark(feature, orders.iter().filter(|_| has_acted));
         }
-        if page.asks("restored_run") || page.asks("restored_step") {
+        if page.is_about_restore() {
             self.bank.cases[case].run.waits_for_owner = false;
         }
         match button {

@@ -65,6 +65,11 @@ impl Limit {
         Some(Self { name: other, since: world().now(), ..self })
     }
 
+    /// The same sum for one hour, so that most earlier calls leave it.
+    pub fn shortened(self) -> Option<Self> {
+        self.is_sum().then(|| Self { period: Period::Hours(1), since: world().now(), ..self })
+    }
+
     pub fn has_subject_of(&self, name: &str) -> bool {
         self.name == name || (TOTALS.contains(&self.name) && TOTALS.contains(&name))
     }

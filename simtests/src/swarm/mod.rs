@@ -35,7 +35,7 @@ use crate::invariants::{self, audit, books, budgets, digests, indexes, liveness,
 use crate::ports::store::URL;
 use crate::report;
 use crate::succession::cluster::Cluster;
-use crate::world::{sleep_ms, world};
+use crate::world::world;
 
 use bank::{Bank, Case, Run};
 use calendar::{HOUR_MS, MINUTE_MS, WEEKENDS};
@@ -44,15 +44,13 @@ use operators::{RestorePoint, jump_to};
 use order::{CURRENCIES, EUR, Order};
 use page::list;
 use people::{MANAGER, REQUESTER};
-use policy::{PROCESS, Policy};
+use policy::{PROCESS, Policy, SIDE_WORK};
 
 const CARELESS_MOVES: u64 = 130;
 /// Few runs are open at once, so that each gets far.
 const OPEN_CASES_MAX: usize = 4;
 /// For the last runs, in all.
 const WILLING_ROUNDS_MAX: usize = 80;
-/// A deputy gets a work item within this time.
-const DEPUTY_DELAY_MS: u64 = 1500;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mood {
@@ -151,7 +149,10 @@ impl Swarm {
             (34..=35, _) => self.report_late_answer().await,
             (36..=37, _) => self.correct_denial().await,
             (38, _) if self.bank.has_been_restored => self.confirm_limits().await,
-            (39..=40, _) if self.may_change_limits() => self.change_limits().await,
+            (38..=40, _) if self.may_change_limits() => {
+                self.change_limits().await;
+                budgets::check_usage(&self.bank).await;
+            }
             (41..=45, _) => budgets::check_usage(&self.bank).await,
             (_, Some((case, _))) => _ = self.advance(case).await,
         }
@@ -195,24 +196,29 @@ impl Swarm {
             return true;
         };
         self.bank.cases[case].run.moves += 1;
-        if let Some(item) = dice().any(&Vec::from_iter(list(&view["workItems"]))) {
-            if self.is_manager_away && item["assignedTo"]["person"].is_string() {
-                sleep_ms(DEPUTY_DELAY_MS).await;
-            }
+        let ready = list(&view["steps"]).iter().find(|step| step["state"] == "ready");
+        let ready = ready.and_then(|step| step["id"].as_str());
+        let item = dice().any(&Vec::from_iter(list(&view["workItems"])));
+        if ready == Some(SIDE_WORK) && (item.is_none() || dice().percent(80)) {
+            return self.work_beside(case, run, item).await;
+        }
+        if let Some(item) = item {
             self.answer(case, item).await;
             return true;
         }
-        let ready = list(&view["steps"]).iter().find(|step| step["state"] == "ready");
-        match ready.and_then(|step| step["id"].as_str()) {
+        match ready {
             Some(step) => self.work(case, run, step).await,
             None => false,
         }
     }
 
-    /// The requester repeats a start that a restore has lost with the same request id.
+    /// The requester repeats a start that a restore has lost. Her program sends the same request id, and her browser a new one.
     async fn start(&mut self, case: usize) -> &'static str {
-        let inputs = json!({ "manager": format!("{MANAGER}@example.com") });
-        let arguments = json!({ "process": PROCESS, "inputs": inputs, "requestId": format!("case-{case}") });
+        let inputs = json!({ "manager": format!("{MANAGER}@example.com"), "case": case });
+        // If the backup lacks the run, only its request id leads to its announcements.
+        let is_from_browser = self.bank.cases[case].run.waits_for_owner && dice().percent(70);
+        let request = format!("case-{case}{}", if is_from_browser { "-again" } else { "" });
+        let arguments = json!({ "process": PROCESS, "inputs": inputs, "requestId": request });
         let view = requests::call(Call::write(REQUESTER, "start_run", arguments)).await.expect("a start");
         let run = view["run"]["id"].as_str().expect("the id of a run");
         report::note(format_args!("case {case} has the run {run}"));

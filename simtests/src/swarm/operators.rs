@@ -58,7 +58,7 @@ impl Swarm {
         !self.bank.policy.limits.is_empty() && self.restore_point.is_none()
     }
 
-    /// Replaces or renames one limit. It may count in the same way as before, or in another one.
+    /// Replaces, shortens or renames one limit. It may count in the same way as before, or in another one.
     pub async fn change_limits(&mut self) {
         let policy = &mut self.bank.policy;
         let old = policy.limits.remove(dice().of(&(0..policy.limits.len()).collect::<Vec<_>>()));
@@ -67,7 +67,7 @@ impl Swarm {
         if (new.name, new.period, new.unless_approved) == (old.name, old.period, old.unless_approved) {
             new.since = old.since;
         }
-        policy.limits.push(old.renamed().filter(|_| dice().percent(40)).unwrap_or(new));
+        policy.limits.push(dice().of(&[old.renamed(), old.shortened(), None]).unwrap_or(new));
         self.bind().await;
     }
 
@@ -212,7 +212,7 @@ impl Swarm {
     /// The cluster is lost. Its backup ends at the restore point, or the operator chooses that time.
     pub async fn restore(&mut self) {
         let Some(point) = self.restore_point.take() else { return };
-        let ends_there = dice().percent(70);
+        let ends_there = dice().percent(55);
         if !ends_there {
             backup::wait_for_copy().await;
         }
@@ -232,7 +232,7 @@ impl Swarm {
         liveness::wait_until_healthy().await;
         self.cluster = new;
         self.late_answers.clear();
-        self.bank.go_back(&point.runs, &point.entries);
+        self.bank.go_back(&point.runs, &point.entries, !ends_there);
     }
 }
 

@@ -59,6 +59,10 @@ impl Page {
         list(&self.offer["question"]).iter().any(|kind| kind == question)
     }
 
+    pub fn is_about_restore(&self) -> bool {
+        self.asks("restored_run") || self.asks("restored_step")
+    }
+
     pub fn offers(&self, answer: &str) -> bool {
         list(&self.offer["answers"]).iter().any(|offered| offered == answer)
     }
@@ -88,6 +92,19 @@ impl Page {
     /// The calls of the run, as an owner sees them below the question. Empty for other people.
     pub async fn calls(&self) -> Vec<RecordedCall> {
         recorded_calls(self.reader, self.id().run.to_string()).await
+    }
+
+    /// The names of all events in the run's timeline.
+    pub async fn timeline(&self) -> Vec<Value> {
+        let run = self.id().run;
+        let journal =
+            operate(
+                self.reader,
+                move |node, caller, _| async move { Ok(node.api.long_journal(&caller, run, None).await?) },
+            );
+        let changes: Vec<_> =
+            journal.await.expect("an assignee reads the run").changes.into_iter().map(to_json).collect();
+        changes.iter().flat_map(|change| list(&change["events"])).map(|event| event["what"].clone()).collect()
     }
 
     /// The actions that the run's own page shows as still to be made.

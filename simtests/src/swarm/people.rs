@@ -19,8 +19,9 @@ use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
 use crate::clients::payments::{OWNERS, TREASURY};
 use crate::dice::dice;
-use crate::invariants::{budgets, consents, progress};
+use crate::invariants::{books, budgets, consents, progress};
 use crate::report;
+use crate::world::sleep_ms;
 
 /// Requests all runs.
 pub const REQUESTER: &str = "clerk";
@@ -43,6 +44,8 @@ pub const PEOPLE: [&str; 9] = [
     "director-5",
 ];
 const NOTE: &str = "checked";
+/// A deputy gets a work item within this time.
+const DEPUTY_DELAY_MS: u64 = 1500;
 /// In one run.
 const CORRECTIONS_MAX: usize = 2;
 
@@ -102,12 +105,16 @@ impl Button {
 impl Swarm {
     /// One person answers the work item. If nobody can, it goes to other people.
     pub async fn answer(&mut self, case: usize, item: &'static Value) {
+        if self.is_manager_away && item["assignedTo"]["person"].is_string() {
+            sleep_ms(DEPUTY_DELAY_MS).await;
+        }
         let mut people = PEOPLE.to_vec();
         // The requester is the most eager, since the rules exclude her most often.
         people.sort_by_cached_key(|person| if *person == REQUESTER && dice().percent(40) { 0 } else { dice().roll() });
         for person in people {
             let Some(page) = Page::read(person, item).await else { continue };
             consents::check_page(&mut self.bank, case, &page);
+            books::check_timeline(&page).await;
             budgets::check_findings(&self.bank, case, &page);
             self.try_refused_button(case, &page).await;
             let Some(button) = dice().any(&self.buttons(case, &page).await) else { continue };

@@ -22,11 +22,15 @@ pub const ASSESS: &str = "assess";
 pub const UPPER_TIER: &str = "budget";
 pub const LOWER_TIER: &str = "release";
 const BOTH_TIERS: &str = "both";
+/// An agent's step that is parallel to [`LOWER_TIER`].
+pub const SIDE_WORK: &str = "notify";
+const WITH_SIDE_WORK: &str = "beside";
 pub const PAY: &str = "pay";
 /// Its rejection leads to [`ASSESS`].
 pub const REVIEW: &str = "review";
 /// Its rejection leads to [`PAY`].
 pub const RECHECK: &str = "recheck";
+const JOIN: &str = "join";
 const END: &str = "end";
 pub const VALID_MS: i64 = 2 * HOUR_MS;
 
@@ -36,7 +40,7 @@ pub struct Policy {
     pub weekend: &'static Weekend,
     /// In the order of their steps.
     pub tiers: Vec<Tier>,
-    has_parallel_tiers: bool,
+    layout: Layout,
     has_gate: bool,
     /// The approval whose four-eyes rule excludes the requester.
     excluding: Option<&'static str>,
@@ -45,6 +49,15 @@ pub struct Policy {
     /// The currencies whose minor units the rule knows. If that is only the euro, the rule names its code.
     pub currencies: &'static [Currency],
     pub limits: Vec<Limit>,
+}
+
+/// The order of the tiers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Layout {
+    InSequence,
+    Parallel,
+    /// In sequence, with [`SIDE_WORK`].
+    WithSideWork,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -64,11 +77,12 @@ impl Policy {
         } else if features.has(Feature::Limits) {
             names.push(dice().of(&limit::NAMES));
         }
+        let layout = dice().of(&[Layout::InSequence, Layout::Parallel, Layout::WithSideWork]);
         Self {
             features,
             weekend,
             tiers: if features.has(Feature::SeveralTiers) { vec![upper, lower] } else { vec![lower] },
-            has_parallel_tiers: features.has(Feature::SeveralTiers) && dice().percent(35),
+            layout: if features.has(Feature::SeveralTiers) { layout } else { Layout::InSequence },
             has_gate,
             excluding: dice().percent(if has_gate { 70 } else { 40 }).then_some(if has_gate {
                 FUNDING
@@ -114,10 +128,11 @@ impl Policy {
     /// The steps that can follow a proposal, from the shortest route to the longest. Each comes with its approvals.
     pub fn routes(&self) -> Vec<(&'static str, &'static [&'static str])> {
         let both: &[_] = &[UPPER_TIER, LOWER_TIER];
-        match self.tiers.len() {
-            1 => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER])],
-            _ if self.has_parallel_tiers => vec![(PAY, &[]), (BOTH_TIERS, both)],
-            _ => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER]), (UPPER_TIER, both)],
+        match self.layout {
+            Layout::InSequence if self.tiers.len() == 1 => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER])],
+            Layout::InSequence => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER]), (UPPER_TIER, both)],
+            Layout::Parallel => vec![(PAY, &[]), (BOTH_TIERS, both)],
+            Layout::WithSideWork => vec![(PAY, &[]), (WITH_SIDE_WORK, &[LOWER_TIER]), (UPPER_TIER, both)],
         }
     }
 
@@ -133,14 +148,26 @@ impl Policy {
         let mut steps =
             Vec::from_iter(self.has_gate.then(|| json!({ "id": FUNDING, "approve": "Go?", "person": ROLE })));
         steps.push(work(ASSESS, self.routes().into_iter().map(|(step, _)| step).collect()));
-        if self.has_parallel_tiers {
-            steps.push(json!({ "id": BOTH_TIERS, "parallel": [UPPER_TIER, LOWER_TIER], "next": PAY }));
+        match self.layout {
+            Layout::InSequence => {}
+            Layout::Parallel => {
+                steps.push(json!({ "id": BOTH_TIERS, "parallel": [UPPER_TIER, LOWER_TIER], "next": PAY }));
+            }
+            Layout::WithSideWork => {
+                steps.push(json!({ "id": WITH_SIDE_WORK, "parallel": [SIDE_WORK, LOWER_TIER], "next": PAY }));
+                steps.push(work(SIDE_WORK, json!(JOIN)));
+            }
         }
         for Tier { approval: id, .. } in &self.tiers {
-            let in_sequence = if *id == UPPER_TIER { LOWER_TIER } else { PAY };
-            let mut step = approval(*id, ASSESS, if self.has_parallel_tiers { "join" } else { in_sequence });
+            let next = match (self.layout, *id) {
+                (Layout::InSequence, UPPER_TIER) => LOWER_TIER,
+                (Layout::InSequence, _) => PAY,
+                (Layout::WithSideWork, UPPER_TIER) => WITH_SIDE_WORK,
+                (Layout::WithSideWork | Layout::Parallel, _) => JOIN,
+            };
+            let mut step = approval(*id, ASSESS, next);
             // A rejection cannot leave its branch, so it ends the run.
-            if self.has_parallel_tiers {
+            if next == JOIN {
                 step.as_object_mut().expect("an object").remove("on_reject");
             }
             if *id == LOWER_TIER && self.features.has(Feature::Deputies) {
@@ -155,7 +182,7 @@ impl Policy {
             steps.push(work(PAY, json!(END)));
         }
         steps.push(json!({ "id": END, "finish": "done" }));
-        let inputs = json!({ "manager": { "type": "person" } });
+        let inputs = json!({ "manager": { "type": "person" }, "case": { "type": "number" } });
         let front = json!({ "name": PROCESS, "description": "Pays.", "inputs": inputs, "steps": steps });
         format!("---\n{front}\n---\nBody.\n")
     }

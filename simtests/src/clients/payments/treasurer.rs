@@ -12,7 +12,7 @@ use crate::clients::call::Call;
 use crate::clients::repairs::{is_accepted, send};
 use crate::dice::dice;
 use crate::invariants::tool_calls::{self, Recorded};
-use crate::invariants::{ledger, limits};
+use crate::invariants::{actions, ledger, limits};
 use crate::world::elapsed;
 use crate::{report, rules};
 
@@ -50,7 +50,12 @@ pub async fn decide_as(
     if decision == "returned" && item.to_string().contains("The limit ") {
         return limits::allow(view["run"]["id"].as_str()?, send).await;
     }
-    send.await
+    let asked = elapsed();
+    let answer = send.await?;
+    if decision == "completed" && item["stepId"] == rules::PAY {
+        actions::check_completion(view["run"]["id"].as_str()?, asked);
+    }
+    Some(answer)
 }
 
 /// Sometimes skips the action that the note of an escalation names first. `None` if she has not.
