@@ -163,7 +163,7 @@ fn mixed(seed: u64, mut setup: Setup, mut dice: Dice) -> (Setup, Vec<Fault>) {
     faults.extend(stop_button(&setup, Dice(seed.rotate_left(32))));
     faults.extend(missed_publications(&setup, Dice(seed.rotate_left(48))));
     faults.extend(fitting_fault(&setup, Dice(seed.rotate_left(16))));
-    if setup.founders > 0 && setup.nodes <= AGED_NODES_MAX && dice.percent(30) {
+    if setup.founders > 0 && !setup.is_payday && setup.nodes <= AGED_NODES_MAX && dice.percent(30) {
         setup.aged_snapshot_ms = Some(dice.of(&[400, 1200]));
         setup.snapshot_entries = aging::SNAPSHOT_ENTRIES;
         faults.extend(faults_of_age(&setup, &mut dice));

@@ -82,6 +82,19 @@ pub fn check(run: &Run) {
     }
 }
 
+/// A page offers the answers to the question that its note asks, also if an earlier release has stored only the note.
+pub fn check_kind(note: &str, kinds: &[Value]) {
+    let known = [
+        (Question::Limit, "limit"),
+        (Question::ChangedTool, "changed_tool"),
+        (Question::UnknownCall, "unknown_call"),
+        (Question::FailedCall, "failed_call"),
+    ];
+    if let Some((_, kind)) = known.into_iter().find(|(question, _)| Question::of_note(note) == Some(*question)) {
+        require!(kinds.iter().any(|offered| offered == kind), "a page asks {kinds:?}, and its note says {note:?}");
+    }
+}
+
 /// For a payment that a person has just completed. If the rules require an action and none was fixed, the record says that it is missing.
 pub fn check_completion(run: &str, asked: Duration) {
     let run = run.parse().ok().and_then(Run::get).expect("a run with a work item");

@@ -149,11 +149,12 @@ impl Swarm {
             (34..=35, _) => self.report_late_answer().await,
             (36..=37, _) => self.correct_denial().await,
             (38, _) if self.bank.has_been_restored => self.confirm_limits().await,
-            (38..=40, _) if self.may_change_limits() => {
+            (38..=42, _) if self.may_change_limits() => {
+                self.let_time_pass().await;
                 self.change_limits().await;
                 budgets::check_usage(&self.bank).await;
             }
-            (41..=45, _) => budgets::check_usage(&self.bank).await,
+            (43..=45, _) => budgets::check_usage(&self.bank).await,
             (_, Some((case, _))) => _ = self.advance(case).await,
         }
     }

@@ -10,13 +10,14 @@ use quorate_proto::{Assigned, Reassign, WorkItemId};
 use quorate_service::operations::Human;
 use serde_json::{Value, json};
 
-use super::shown::Shown;
+use super::shown::{Shown, to_json};
 use super::{ABSENT, CONTROLLER, TREASURER, treasurer};
 use crate::clients::call::Call;
 use crate::clients::owner::operate;
 use crate::clients::repairs::send;
 use crate::clients::{OPERATOR, caller};
 use crate::dice::dice;
+use crate::invariants::actions;
 use crate::invariants::bank::{self, Approval};
 use crate::report;
 use crate::rules::numbers_in;
@@ -54,6 +55,15 @@ pub async fn announce(person: &'static str, view: &'static Value, item: &'static
         Shown::in_text(item)
     };
     tell_bank(view, item, shown)
+}
+
+/// Opens the page of an escalation.
+pub async fn read_question(person: &'static str, item: &'static Value) -> Option<()> {
+    let (node, id) = (dice().any(&world().nodes())?, id_of(item));
+    let view = node.ask(|node| async move { node.api.find_run(&caller(person), id.run).await }).await.ok()?.ok()?;
+    let kinds = to_json(view)["offers"][id.to_string()]["question"].take();
+    actions::check_kind(item["escalation"]["note"].as_str()?, kinds.as_array()?);
+    Some(())
 }
 
 fn tell_bank(view: &'static Value, item: &'static Value, shown: Shown) -> Option<()> {

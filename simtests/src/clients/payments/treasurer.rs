@@ -40,6 +40,8 @@ pub async fn decide_as(
 ) -> Option<&'static Value> {
     if decision == "approved" {
         approver::announce(person, view, item).await?;
+    } else if item["escalation"]["note"].is_string() {
+        approver::read_question(person, item).await;
     }
     let mut arguments = if decision == "completed" { any_work(item) } else { json!({ "note": "seen" }) };
     arguments["decision"] = json!(decision);
