@@ -16,6 +16,7 @@ use super::{effects, expiry, judge, references, skip, tiers};
 use crate::shard::questions::ask::ask;
 use crate::shard::questions::released::level_6;
 use crate::shard::questions::waivers::{self, Waiver, Waivers};
+use crate::shard::restored::lost;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::{self, Facts};
@@ -233,10 +234,14 @@ fn doubt(
     }))
 }
 
-/// The question about the [effects] that the action could repeat, unless people have answered it for the present list.
+/// The question about the [effects] that the action could repeat, also those of a lost run, unless people have answered it for the
+/// present list.
 fn earlier_effects(change: &Change, plan: &Plan, action: &Action) -> Result<Option<Question>, Fatal> {
     let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
     let (waivers, round) = (Waivers::of(facts, plan, step)?, effects::round(facts, plan, step));
+    if let Some(question) = lost::question_after_rework(facts, plan, &waivers, action.row.made_in)? {
+        return Ok(Some(question));
+    }
     let tool = action.call.tool.clone();
     let waiver =
         Waiver::EarlierEffects { step: action.row.made_in, tool: tool.clone(), round, of_other_cluster: false };

@@ -49,6 +49,16 @@ pub(crate) fn unfinished(facts: Facts<'_>, step: usize, number: u32) -> Result<O
     Ok((!state::State::of(facts, &action.row)?.is_finished()).then_some(action))
 }
 
+pub(crate) fn any_unfinished(facts: Facts<'_>, queue: &[u32]) -> Result<bool, Fatal> {
+    // The last action is nearly always the last to finish.
+    for number in queue.iter().rev() {
+        if !state::State::of_number(facts, *number)?.is_finished() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Follows each change of a run, so that no way to end a claim or to open an approval is forgotten.
 pub(crate) fn after_change(change: &mut Change) -> Result<(), Fatal> {
     context::update(change)?;

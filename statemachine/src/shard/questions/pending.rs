@@ -113,7 +113,11 @@ fn kind_of_item(change: &Change, step: StepIndex) -> Result<QuestionKind, Fatal>
     if let Some(kind) = unsettled.find(|kind| *kind != QuestionKind::DoneCall) {
         return Ok(kind);
     }
-    let last = Plan::of(facts)?.queue(facts, step).pop().filter(|_| !change.head.test);
-    let has_actions = last.map(|last| actions::unfinished(facts, step, last)).transpose()?.flatten().is_some();
+    let mut queue = if change.head.test { Vec::new() } else { Plan::of(facts)?.queue(facts, step) };
+    if read::feature_level(change.store)? < FeatureLevels::EFFECTS {
+        // 0.5.0 looks only at the last action, which can be done before the others after a rework.
+        queue = Vec::from_iter(queue.pop());
+    }
+    let has_actions = actions::any_unfinished(facts, &queue)?;
     Ok(if has_actions { QuestionKind::EscalatedActions } else { QuestionKind::Escalation })
 }

@@ -11,7 +11,7 @@ pub mod announcements;
 pub mod compare;
 mod doubt;
 mod history;
-mod lost;
+pub(crate) mod lost;
 pub(crate) mod table;
 
 use std::collections::{BTreeMap, BTreeSet};

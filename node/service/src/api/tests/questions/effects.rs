@@ -4,9 +4,11 @@ use quorate_proto::Grant;
 use quorate_proto::question::QuestionKind;
 use quorate_proto::tools::CallAnswer;
 
+use super::scenes::member;
 use super::ways::Way;
 use crate::api::tests::action_limits::assert_has;
 use crate::api::tests::announcements::{Store, UNKNOWN, restored};
+use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestGroups, TestServer, at, caller, text};
 use crate::api::tests::tool_calls::{Refund, refusal};
 
@@ -31,10 +33,14 @@ const BY_HAND: &str = "olga has completed this step without action 1";
 /// Mira requests it, and Fin is her manager. `options` belong to the rule of the action, and `rules` are further sections.
 pub(super) fn start<'a, G: TestGroups>(server: &'a TestServer<G>, options: &str, rules: &str) -> Refund<'a, G> {
     server.publish(PROCESS);
+    start_with_id(server, options, rules, "effects")
+}
+
+fn start_with_id<'a, G: TestGroups>(server: &'a TestServer<G>, options: &str, rules: &str, id: &str) -> Refund<'a, G> {
     let rule = format!("proposed_in: assess, made_in: pay, approval: ok, correctable: [/amount]{options}");
     let bindings = format!("actions: {{ shop/refund: {{ {rule} }} }}\n{rules}");
-    let mut run =
-        Refund::start(server, PROCESS, &bindings, r#""inputs":{"manager":"fin@example.com"},"requestId":"effects""#);
+    let start = format!(r#""inputs":{{"manager":"fin@example.com"}},"requestId":"{id}""#);
+    let mut run = Refund::start(server, PROCESS, &bindings, &start);
     run.agent.grant(Grant::Actions);
     run
 }
@@ -117,6 +123,18 @@ fn a_payment_by_hand_outlasts_other_words_a_correction_and_further_reworks() {
 }
 
 #[test]
+fn an_open_action_before_a_done_one_keeps_the_requester_from_completing_the_step() {
+    let server = TestServer::new();
+    let run = start(&server, "", "four_eyes: { ok: { requester: true } }");
+    run.get_approved(&[GOODS]);
+    run.pay_and_rework(1);
+    run.get_approved(&[FREIGHT, GOODS]);
+    run.with(&run.claim("pay"), "escalate", r#""note":"The bank is down.""#);
+    assert_has(&run.answer(&member("mira"), Way::Complete).unwrap_err(), "excludes the person who requested");
+    run.answer(&caller("olga"), Way::Complete).unwrap();
+}
+
+#[test]
 fn a_reworded_payment_goes_to_a_person_who_sees_both() {
     let server = TestServer::new();
     let run = start(&server, "", "");
@@ -194,4 +212,25 @@ fn a_restored_cluster_finds_a_call_whatever_its_arguments() {
             assert_eq!(in_new.try_action(1), "");
         }
     }
+}
+
+#[test]
+fn the_repeat_of_a_lost_run_asks_again_after_a_rework() {
+    let server = TestServer::new();
+    start(&server, "", "");
+    let early = backup(&server);
+    let lost = start_with_id(&server, "", "", "lost");
+    lost.get_approved(&[GOODS]);
+    assert_eq!(lost.try_action(1), "");
+    restore(&server, &early, true);
+
+    // Olga sees that the list lacks the call of the lost run.
+    let run = start_with_id(&server, "", "", "again");
+    run.get_approved(&[FREIGHT]);
+    run.answer(&caller("olga"), Way::Return).unwrap();
+    run.pay_and_rework(1);
+    run.get_approved(&[FREIGHT, GOODS]);
+    assert_has(&run.try_action(2), &format!("the lost run {}", lost.run));
+    run.answer(&caller("olga"), Way::Return).unwrap();
+    assert_eq!(run.try_action(2), "");
 }
