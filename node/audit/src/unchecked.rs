@@ -38,6 +38,7 @@ pub(crate) enum Subject {
     SkippedRows,
     OtherTools,
     Approvals,
+    EarlierApprovals,
     LostApprovals,
     Thresholds,
     CallsWithoutApprovalRule,
@@ -110,6 +111,9 @@ impl Subject {
             Self::SkippedRows => some("skipped row"),
             Self::OtherTools => format!("{} of other tools", some("call")),
             Self::Approvals => format!("the approvals of {} (--rules, --four-eyes)", some("call")),
+            Self::EarlierApprovals => {
+                format!("the approvals of {} from before this period (verify a longer one)", some("call"))
+            }
             Self::LostApprovals => format!("the approvals of {} that a restore has lost", some("call")),
             Self::Thresholds => format!("the threshold of {}", some("call")),
             Self::CallsWithoutApprovalRule => format!("{} whose rule names no approval", some("call")),

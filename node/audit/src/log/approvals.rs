@@ -100,6 +100,8 @@ impl Approvals {
     ) -> Self {
         let mut found = Self { refused: calls.refused, of_test_runs: calls.of_test_runs, ..Self::default() };
         let mut judge = RuleJudge::default();
+        // The earlier period may have taken them for calls that did not happen.
+        unchecked.add(Subject::EarlierApprovals, calls.done_earlier);
         for call in &calls.all {
             if !tools.is_empty() && !call.is_of(tools) {
                 unchecked.add(Subject::OtherTools, 1);

@@ -16,7 +16,9 @@ pub(crate) struct Calls<D> {
     pub(crate) all: Vec<Call<D>>,
     pub(crate) refused: u64,
     pub(crate) of_test_runs: u64,
-    /// The positions of the calls that are not done. A call that is done stays done.
+    /// How many calls from before the log's period turn out to be done in it.
+    pub(crate) done_earlier: usize,
+    /// The positions of the calls that no agent has reported as done.
     open: BTreeMap<CallId, usize>,
     /// Of steps and tools.
     names: BTreeSet<Arc<str>>,
@@ -59,7 +61,14 @@ pub(crate) enum Outcome {
 
 impl<D: Details> Calls<D> {
     pub(crate) fn new() -> Self {
-        Self { all: Vec::new(), refused: 0, of_test_runs: 0, open: BTreeMap::new(), names: BTreeSet::new() }
+        Self {
+            all: Vec::new(),
+            refused: 0,
+            of_test_runs: 0,
+            done_earlier: 0,
+            open: BTreeMap::new(),
+            names: BTreeSet::new(),
+        }
     }
 
     /// For each line of a file. `details` is called if the line begins a call.
@@ -94,15 +103,21 @@ impl<D: Details> Calls<D> {
     /// A call that began before the log's period is not collected.
     fn update(&mut self, entry: &Object) {
         let id = self.id(entry);
-        let Some(call) = self.open.get(&id).map(|position| &mut self.all[*position]) else { return };
-        match (text(entry, "outcome"), text(entry, "answer")) {
+        let (outcome, answer) = (text(entry, "outcome"), text(entry, "answer"));
+        let Some(call) = self.open.get(&id).map(|position| &mut self.all[*position]) else {
+            let is_done = (outcome == "done" || answer == "happened") && text(entry, "mode") != "test";
+            self.done_earlier += usize::from(is_done);
+            return;
+        };
+        match (outcome, answer) {
+            _ if call.outcome == Outcome::Done => {}
             ("done", _) => call.finish(text(entry, "result")),
             (_, "happened") => call.finish(text(entry, "reason")),
             ("not_made", _) | (_, "not_happened" | "skip") => call.outcome = Outcome::NotMade,
             ("failed", _) if call.outcome == Outcome::Unknown => call.outcome = Outcome::Failed,
             _ => {}
         }
-        if call.outcome == Outcome::Done {
+        if outcome == "done" {
             self.open.remove(&id);
         }
     }

@@ -32,6 +32,16 @@ fn a_log_shows_which_calls_another_person_has_approved() {
 }
 
 #[test]
+fn a_call_from_before_the_period_that_turns_out_to_be_done_is_named_as_not_checked() {
+    let unchecked = "the approvals of 1 call from before this period";
+    let [begun, done] = ended(call(1, 2), "done", "").try_into().unwrap();
+    let verify =
+        |entries: &[Value]| audit("verify", &[signed(entries.to_vec(), &march()).as_bytes()], &["--four-eyes"]).1;
+    assert!(verify(&[done.clone(), call(2, 3)]).contains(unchecked));
+    assert!(!verify(&[begun, done, call(2, 3)]).contains(unchecked));
+}
+
+#[test]
 fn payments_by_hand_are_listed_with_the_limit_that_had_stopped_them() {
     let rule = json!({ "action": 1, "approval": "ok", "approvedIn": "ok", "stoppedBy": ["daily"] });
     let recorded = with(call(1, 2), &json!({ "what": "call_made_by_hand", "by": "olga", "rule": rule }));
