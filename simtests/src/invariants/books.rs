@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use agentprocess::time::Timestamp;
-use quorate_audit::log::{Approvals, SignedFile, Trust, VerifyOptions, verify};
+use quorate_audit::log::{Approvals, CallId, SignedFile, Trust, VerifiedFile, VerifyOptions, verify};
 use quorate_audit::reconcile::{Finding, Kind, Ledger, ReconcileOptions, Report, reconcile};
 use quorate_audit::statement::StatementOptions;
 use quorate_proto::FeatureLevels;
@@ -46,7 +46,7 @@ pub async fn check_settlements(bank: &Bank) {
     let Some(report) = compare(&eventually!(async || download(None, None).await), bank, &lines) else { return };
     for settlement in report.settlements() {
         let is_asked = |entry: &&Entry| *entry.run == *settlement.call.run && !entry.is_lost;
-        let number = EntryKind::Call(u32::try_from(settlement.call.call).expect("a few calls"));
+        let number = EntryKind::Call(number_of(&settlement.call));
         let Some(call) = bank.entries.iter().filter(is_asked).find(|entry| entry.kind == number) else { continue };
         // The bank's statement cannot tell the tries of one order apart.
         let is_paid = bank.entries.iter().any(|entry| entry.is_paid && entry.order.invoice == call.order.invoice);
@@ -73,7 +73,9 @@ pub async fn check(bank: &Bank) {
     let error = plant_error(&mut lines, index);
     let Some(report) = compare(&whole, bank, &lines) else { return };
     // A payment by hand can have the amount and the date of a missing one. The report then says that only those agree.
-    let mut doubts = differences(&report).chain(report.findings.iter().filter(|it| it.kind == Kind::WithoutReference));
+    // If the missing one has no known outcome, the report says that the statement lacks it.
+    let is_doubt = |finding: &&Finding| [Kind::WithoutReference, Kind::NotHappened].contains(&finding.kind);
+    let mut doubts = differences(&report).chain(report.findings.iter().filter(is_doubt));
     let is_found = doubts.any(|finding| invoices_of(bank, finding).contains(&invoice));
     require!(is_found, "reconcile overlooks {error} for invoice {invoice}: {}", serde_json::json!(report.findings));
 }
@@ -113,7 +115,7 @@ fn check_consents(bank: &Bank, whole: &Download) {
                 let must_be_listed = entry.caused_by.contains(REQUESTER) && !entry.is_denied;
                 require!(is_listed || !must_be_listed, "verify overlooks the requester's consent to {entry:?}");
             }
-            EntryKind::ByHand | EntryKind::Completion if entry.is_paid => {
+            EntryKind::ByHand | EntryKind::Completion if entry.is_paid && !entry.is_unrecorded => {
                 let is_listed = list(&report["madeByHand"]).iter().any(|found| has_run(&found));
                 require!(is_listed, "verify does not list a payment by hand: {entry:?}");
             }
@@ -129,16 +131,23 @@ async fn check_periods(bank: &Bank, whole: &Approvals) {
     let Some(cut) = dice().any(&calls).map(|entry| Timestamp(entry.at.0 - dice().of(&[60, 500, HOUR_MS]))) else {
         return;
     };
-    let mut failing = Vec::new();
+    let (mut failing, mut names_earlier_calls) = (Vec::new(), false);
     for (since, until) in [(None, Some(cut)), (Some(cut), None)] {
-        failing.extend(approvals(&eventually!(async || download(since, until).await)).exceptions);
+        let period = verified(&eventually!(async || download(since, until).await));
+        names_earlier_calls |= period.unchecked.texts().iter().any(|text| text.contains("from before this period"));
+        failing.extend(period.approvals.expect("a log has approvals").exceptions);
     }
+    // People can deny a call in one period, and learn better in the next.
+    let is_named = |id: &CallId| {
+        let is_its_entry = |entry: &&&Entry| *entry.run == *id.run && entry.kind == EntryKind::Call(number_of(id));
+        names_earlier_calls && calls.iter().find(is_its_entry).is_some_and(|entry| entry.is_shown)
+    };
     // Earlier releases have not stored with a call what has led to it.
     let is_of_earlier_release = |run: &str| {
         let case = bank.cases.iter().find(|case| case.run.id == Some(run));
         case.is_none_or(|case| case.has_begun_at_old_level)
     };
-    for call in whole.exceptions.iter().filter(|call| !is_of_earlier_release(&call.id.run)) {
+    for call in whole.exceptions.iter().filter(|call| !is_of_earlier_release(&call.id.run) && !is_named(&call.id)) {
         let fails = failing.iter().any(|other| other.id == call.id && other.approved_by == call.approved_by);
         require!(fails, "call {} fails --four-eyes in the whole log, and not in the periods around {cut}", call.id);
     }
@@ -165,7 +174,9 @@ fn irregular_invoices(bank: &Bank) -> BTreeSet<usize> {
         let is_repeat = entry.is_paid && !paid.insert(entry.order.invoice);
         let is_unknown_to_log =
             entry.is_lost || entry.kind == EntryKind::Completion || bank.erased_runs.contains(entry.run);
-        if is_repeat || is_unknown_to_log || !bank.policy.can_judge(&entry.order) {
+        // By its amount and payee, it can take the line of a call that the log does not know.
+        let is_unsettled = entry.is_call() && !entry.is_paid && !entry.is_denied;
+        if is_repeat || is_unknown_to_log || is_unsettled || !bank.policy.can_judge(&entry.order) {
             irregular.insert(entry.order.invoice);
         }
     }
@@ -281,10 +292,17 @@ fn compare(whole: &Download, bank: &Bank, lines: &[Line]) -> Option<Report> {
     Some(report.unwrap_or_else(|error| violated!("reconcile fails: {error:#}")))
 }
 
+fn number_of(call: &CallId) -> u32 {
+    u32::try_from(call.call).expect("a few calls")
+}
+
 fn approvals(export: &Download) -> Approvals {
+    verified(export).approvals.expect("a log has approvals")
+}
+
+fn verified(export: &Download) -> VerifiedFile {
     let verified = verify(signed(export), None, &VerifyOptions { trust: trust(export), ..VerifyOptions::default() });
-    let mut verified = verified.unwrap_or_else(|error| violated!("verify fails: {error:#}"));
-    verified.files.remove(0).approvals.expect("a log has approvals")
+    verified.unwrap_or_else(|error| violated!("verify fails: {error:#}")).files.remove(0)
 }
 
 fn signed(export: &Download) -> SignedFile<'_> {

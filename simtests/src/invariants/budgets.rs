@@ -144,11 +144,12 @@ fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 + CLOCK_SLACK_MS);
     let mut counted = Vec::new();
     for entry in bank.entries.iter().filter(|entry| entry.counts() && !(limit.unless_approved && entry.has_consent)) {
-        let is_known = limit.since <= entry.at || can_be_recounted(bank, entry);
+        let is_known = limit.since < entry.at || can_be_recounted(bank, entry);
         let is_judged = !limit.is_sum() || bank.policy.can_judge(&entry.order);
         // A completion counts only the actions without a call.
         let is_called = |call: &Entry| call.is_call() && call.order == entry.order;
-        let has_own_use = entry.kind != EntryKind::Completion || !bank.entries_of(entry.case).any(is_called);
+        let has_call = entry.has_open_call || bank.entries_of(entry.case).any(is_called);
+        let has_own_use = entry.kind != EntryKind::Completion || !has_call;
         let id = (entry.case, &entry.order, entry.is_call());
         if is_known && is_judged && has_own_use && !counted.contains(&id) {
             counted.extend(limit.still_counts(Timestamp(entry.at.0 - CLOCK_SLACK_MS), now).then_some(id));
@@ -161,8 +162,10 @@ fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 - CLOCK_SLACK_MS);
     let may_count = |entry: &&Entry| {
         let has_older_period = entry.at < limit.since && !can_be_recounted(bank, entry);
+        // It keeps its room for a next try, and each attempt at that starts its period again.
+        let awaits_retry = entry.is_denied && !bank.cases[entry.case].run.has_ended;
         entry.kind != EntryKind::Skip
-            && (has_older_period || limit.still_counts(Timestamp(entry.at.0 + CLOCK_SLACK_MS), now))
+            && (has_older_period || awaits_retry || limit.still_counts(Timestamp(entry.at.0 + CLOCK_SLACK_MS), now))
     };
     bank.entries.iter().filter(may_count).map(|entry| limit.taken_by(&entry.order, order)).sum()
 }

@@ -12,7 +12,7 @@ use crate::report;
 use crate::swarm::bank::{Bank, Consent, Entry};
 use crate::swarm::features::Feature;
 use crate::swarm::order::{Order, PIN};
-use crate::swarm::page::{Page, list};
+use crate::swarm::page::{Action, Page, list};
 use crate::swarm::people::{self, Button, REQUESTER};
 use crate::swarm::policy::{FUNDING, LOWER_TIER, TOOL, VALID_MS};
 use crate::swarm::requests::feature_level;
@@ -82,6 +82,12 @@ pub fn check_answer(bank: &Bank, page: &Page, button: &Button) {
         page.offer["question"],
         page.id()
     );
+}
+
+/// Whoever completes a step with open actions answers a question about those.
+pub fn check_completion(page: &Page, unfinished: &[Action]) {
+    let is_plain = page.asks("escalation") && feature_level() >= FeatureLevels::EFFECTS;
+    require!(!is_plain || unfinished.is_empty(), "{} is completed as if it had no open action", page.id());
 }
 
 pub fn check_refusal(page: &Page, button: &Button, is_accepted: bool) {

@@ -11,9 +11,11 @@ use crate::swarm::policy::PAY;
 /// After an agent has completed the payment of a run.
 pub fn check_is_done(bank: &Bank, case: usize) {
     let run = &bank.cases[case].run;
-    let has_paid = bank.entries_of(case).any(|entry| entry.kind != EntryKind::Skip);
+    // After the skip of a call, a person may return the step. A restore can record a call that the bank never got.
+    let has_call = bank.entries_of(case).any(|entry| entry.kind != EntryKind::Skip)
+        || run.orders.iter().any(|order| bank.misreported.contains(&order.invoice));
     let has_routes = !bank.policy.routes_after_payment().is_empty();
-    require!(has_paid || has_routes, "{:?} ends as done without any payment", run.id);
+    require!(has_call || has_routes, "{:?} ends as done without any payment", run.id);
     for order in &run.orders {
         let mut entries = bank.entries_of(case).filter(|entry| entry.order.invoice == order.invoice && !entry.is_lost);
         let is_done = entries.any(|entry| entry.kind != EntryKind::Completion && !entry.is_denied);

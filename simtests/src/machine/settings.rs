@@ -26,6 +26,7 @@ use crate::clients::payments::TREASURY;
 use crate::clients::processes::{RETENTION, SHORT_LIVED};
 use crate::clients::{DECIDERS, ORG};
 use crate::invariants::retention::BACKUP_KEEP;
+use crate::plan::Story;
 use crate::ports::metrics::Metrics;
 use crate::ports::network::{Interface, address, listen};
 use crate::ports::services::Outside;
@@ -33,6 +34,9 @@ use crate::ports::sites::{ask_cluster, public_url};
 use crate::ports::store::{opener, seal};
 use crate::shared::Shared;
 use crate::world::world;
+
+/// Its clocks jump by days, and a restore still goes back to any time.
+const SWARM_BACKUP_KEEP: Duration = Duration::from_hours(30 * 24);
 
 impl Machine {
     pub fn zone(&self) -> String {
@@ -91,7 +95,7 @@ impl Machine {
                 seal: seal(),
                 interval: Duration::from_secs(3 * factor),
                 base_every: Duration::from_secs(12),
-                keep: BACKUP_KEEP,
+                keep: if setup.story == Story::Swarm { SWARM_BACKUP_KEEP } else { BACKUP_KEEP },
                 start_empty: false,
             }),
             health_limits: HealthLimits {

@@ -92,6 +92,10 @@ pub struct Entry {
     pub is_shown: bool,
     /// Whether a restore has gone back to a time before it.
     pub is_lost: bool,
+    /// Whether an earlier release has taken a completion for one without actions.
+    pub is_unrecorded: bool,
+    /// Whether a completion has found a call of unknown outcome, which the bank may never have got.
+    pub has_open_call: bool,
     /// Whether a person has approved it, or has let it pass a limit.
     pub has_consent: bool,
     pub feature_level: u32,
@@ -169,6 +173,8 @@ impl Bank {
             is_denied: false,
             is_shown: false,
             is_lost: false,
+            is_unrecorded: false,
+            has_open_call: false,
             has_consent: run.is_approved(order) || run.waivers.iter().any(|waiver| waiver.order == *order),
             feature_level: super::requests::feature_level(),
             caused_by: BTreeSet::new(),

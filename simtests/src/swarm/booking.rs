@@ -48,8 +48,12 @@ impl Swarm {
             Button::Skip => self.add_entry(case, &orders[0], EntryKind::Skip, false),
             Button::MadeByHand => self.add_entry(case, &orders[0], EntryKind::ByHand, true),
             Button::Complete => {
+                consents::check_completion(page, unfinished);
                 for action in unfinished {
                     self.add_entry(case, &action.order, EntryKind::Completion, dice().percent(80));
+                    let entry = self.bank.entries.last_mut().expect("the new entry");
+                    entry.is_unrecorded = page.asks("escalation");
+                    entry.has_open_call = action.fields["state"] == "unknown";
                 }
             }
             Button::Fail => self.bank.cases[case].run.is_stopped = true,

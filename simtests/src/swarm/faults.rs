@@ -1,8 +1,11 @@
-//! Faults that are aimed at the moment in which a call begins, or is made by hand.
+//! Faults that are aimed at the moment in which a call begins or is made by hand, or in which a limit takes in earlier calls.
+
+use std::time::Duration;
 
 use quorate_model::admin::WritesChange;
 use quorate_proto::{GroupId, RunId};
 use quorate_service::operations::Owner;
+use quorate_statemachine::shard::limits::recount;
 
 use super::policy::{PROCESS, TOOL};
 use super::{agent, requests};
@@ -12,7 +15,7 @@ use crate::dice::dice;
 use crate::invariants::{liveness, progress};
 use crate::machine::Machine;
 use crate::report;
-use crate::world::{sleep_ms, world};
+use crate::world::{sleep_ms, within_every, world};
 
 /// Longer than a call waits for its counters.
 const OUTAGE_MS: u64 = 7000;
@@ -32,6 +35,28 @@ pub async fn silence_other_shard(run: &str, happens: bool) {
     drop(hold);
     liveness::wait_until_healthy().await;
     sleep_ms(CATCH_UP_MS).await;
+}
+
+/// Crashes a machine as soon as a shard begins a recount. Some changes of limits need none.
+pub async fn crash_in_recount(happens: bool) {
+    let has_begun = async || is_recounting().then_some(()).ok_or_else(String::new);
+    if !happens || within_every(Duration::from_millis(300), 1, has_begun).await.is_err() {
+        return;
+    }
+    let machine = dice().of(&world().machines.get());
+    report::note(format_args!("FAULT m{} crashes in a recount", machine.number));
+    let hold = machine.crash();
+    sleep_ms(dice().of(&[1, OUTAGE_MS])).await;
+    drop(hold);
+    liveness::wait_until_healthy().await;
+}
+
+fn is_recounting() -> bool {
+    world().nodes().iter().any(|node| {
+        let shards = node.groups.stats().into_iter().filter(|replica| replica.group != GroupId::Catalog);
+        let mut states = shards.filter_map(|replica| node.groups.local_state(replica.group).ok());
+        states.any(|state| !recount::pending(&state).expect("readable rows").is_empty())
+    })
 }
 
 /// The operator pauses writes just before the call, and then resumes them.

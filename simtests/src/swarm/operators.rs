@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use agentprocess::time::{Span, Timestamp};
 use futures_util::TryStreamExt as _;
+use futures_util::future::join;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use quorate_model::admin::{
     ApplyRequest, BindingsQuery, CallAnswer, EraseRunRequest, RemoveDeputyRequest, SetDeputyRequest, SettleCallRequest,
@@ -13,14 +14,14 @@ use quorate_service::backup::RestoreOptions;
 use quorate_service::operations::{Human, Owner};
 use serde_json::json;
 
-use super::Swarm;
 use super::bank::{Entry, EntryKind, Run};
 use super::calendar::{HOUR_MS, MINUTE_MS};
 use super::features::Feature;
 use super::limit::{self, Limit, Period, WhenFull};
-use super::people::{MANAGER, REQUESTER};
+use super::people::{CONTROLLERS, DIRECTORS, MANAGER, REQUESTER};
 use super::policy::{PAY, PROCESS};
 use super::requests::{self, feature_level, operate};
+use super::{Swarm, faults};
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::owner::remember_source;
@@ -68,18 +69,24 @@ impl Swarm {
             new.since = old.since;
         }
         policy.limits.push(dice().of(&[old.renamed(), old.shortened(), None]).unwrap_or(new));
-        self.bind().await;
+        let has_crash = self.happens(25);
+        join(self.bind(), faults::crash_in_recount(has_crash)).await;
     }
 
     /// Afterwards, each sum has room. People can allow a repeated invoice, and an amount that a limit cannot judge.
     pub async fn make_room(&mut self) {
         let open = self.bank.cases.iter().filter(|case| !case.run.has_ended);
         let has_unjudged_order = open.flat_map(|case| &case.wanted).any(|order| !self.bank.policy.can_judge(order));
+        let is_fully_protected = self.bank.policy.is_fully_protected;
         for limit in &mut self.bank.policy.limits {
             limit.lots = 10_000;
             let needs_people = limit.period == Period::OncePerInvoice || has_unjudged_order;
             if needs_people && limit.when_full == WhenFull::Refuse {
                 limit.when_full = WhenFull::Ask;
+            }
+            // It needs both controllers, and one may have typed a value.
+            if is_fully_protected && limit.when_full == WhenFull::AskGroup(CONTROLLERS) {
+                limit.when_full = WhenFull::AskGroup(DIRECTORS);
             }
         }
         self.bind().await;
@@ -196,6 +203,8 @@ impl Swarm {
         }
         let is_raised = || feature_level() == FeatureLevels::SUPPORTED.newest;
         liveness::wait_until(async || is_raised().then_some(()).ok_or_else(|| "the level stays".to_owned())).await;
+        // A shard gets the level with its next entry. Until then, its pages follow the earlier rules.
+        self.bind().await;
     }
 
     pub async fn take_backup(&mut self) {
