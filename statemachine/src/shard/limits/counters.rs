@@ -103,9 +103,13 @@ pub(super) fn count(store: &mut dyn Store, now: Timestamp, late: &LateUse) -> Re
         return Ok(Err(moved()));
     }
     let until = per.map(|per| at.plus(per));
-    if store.get(&Key::CounterUse { id: id.clone() }.encode())?.is_some() {
+    let known = read::row::<UseRow>(store, &Key::CounterUse { id: id.clone() })?;
+    if known.is_some() {
         store.delete(Key::CounterHold { id: id.clone() }.encode());
-    } else if until.is_none_or(|until| now < until) {
+    }
+    // After a rework, a person can complete the step a second time. She may have made the action only then.
+    let restarts = read::feature_level(store)? >= FeatureLevels::EFFECTS;
+    if known.is_none_or(|known| restarts && known.at < *at) && until.is_none_or(|until| now < until) {
         put(store, id, UseRow { amount: *amount, run: *run, at: *at, until })?;
     }
     Ok(Ok(Reply::Done))

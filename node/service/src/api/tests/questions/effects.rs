@@ -6,7 +6,7 @@ use quorate_proto::tools::CallAnswer;
 
 use super::scenes::member;
 use super::ways::Way;
-use crate::api::tests::action_limits::assert_has;
+use crate::api::tests::action_limits::{assert_has, settle_all};
 use crate::api::tests::announcements::{Store, UNKNOWN, restored};
 use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestGroups, TestServer, at, caller, text};
@@ -233,4 +233,20 @@ fn the_repeat_of_a_lost_run_asks_again_after_a_rework() {
     assert_has(&run.try_action(2), &format!("the lost run {}", lost.run));
     run.answer(&caller("olga"), Way::Return).unwrap();
     assert_eq!(run.try_action(2), "");
+}
+
+#[test]
+fn a_second_completion_by_hand_counts_from_its_own_time() {
+    const LIMIT: &str = ", limits: { hourly: { sum: /amount, at_most: 400, per: 1h } }";
+    let server = TestServer::new();
+    let run = start(&server, LIMIT, "");
+    for _ in 0..2 {
+        run.get_approved(&[GOODS]);
+        run.pay_by_hand_and_rework();
+        settle_all(&server);
+        server.advance(40);
+    }
+    let other = start_with_id(&server, LIMIT, "", "other");
+    other.get_approved(&[REWORDED]);
+    assert_has(&other.try_action(1), "the limit hourly");
 }
