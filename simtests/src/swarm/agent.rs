@@ -1,5 +1,7 @@
 //! The agents. They find their steps in the work list, as a worker does, and bring the bank only the calls that the cluster has allowed.
 
+use std::cell::Cell;
+
 use futures_util::future::join;
 use serde_json::{Value, json};
 
@@ -16,6 +18,7 @@ use crate::dice::dice;
 use crate::invariants::{backtests, budgets, consents, effects, progress};
 use crate::rare::{self, RareState};
 use crate::report;
+use crate::world::sleep_ms;
 
 /// More than a seed has ready at one time.
 const LISTED_MAX: usize = 50;
@@ -174,12 +177,24 @@ impl Swarm {
             faults::pause_writes(claim.run, begin).await;
             return None;
         }
-        let changes_limits = self.happens(8) && self.may_change_limits();
+        let changes_limits = self.happens(12) && self.may_change_limits();
         let has_outage = self.happens(if changes_limits { 50 } else { 10 });
-        if changes_limits {
-            self.change_limits().await;
-        }
-        let (answer, ()) = join(requests::call(begin), faults::silence_other_shard(claim.run, has_outage)).await;
+        let has_rules = Cell::new(!changes_limits);
+        let change = async {
+            if changes_limits {
+                self.draw_other_limits();
+                self.bind().await;
+                has_rules.set(true);
+            }
+        };
+        // The call comes as soon as its shard has the new limits, and so often before their counters have the earlier calls.
+        let call = async {
+            while !has_rules.get() && !faults::is_recounting(Some(claim.run)) {
+                sleep_ms(1).await;
+            }
+            join(requests::call(begin), faults::silence_other_shard(claim.run, has_outage)).await.0
+        };
+        let (answer, ()) = join(call, change).await;
         let answer = answer.unwrap_or_else(|error| panic!("{} cannot begin action {action}: {error}", claim.run));
         if !answer["call"].is_null() {
             return Some(answer);

@@ -39,7 +39,7 @@ pub async fn silence_other_shard(run: &str, happens: bool) {
 
 /// Crashes a machine as soon as a shard begins a recount. Some changes of limits need none.
 pub async fn crash_in_recount(happens: bool) {
-    let has_begun = async || is_recounting().then_some(()).ok_or_else(String::new);
+    let has_begun = async || is_recounting(None).then_some(()).ok_or_else(String::new);
     if !happens || within_every(Duration::from_millis(300), 1, has_begun).await.is_err() {
         return;
     }
@@ -51,9 +51,12 @@ pub async fn crash_in_recount(happens: bool) {
     liveness::wait_until_healthy().await;
 }
 
-fn is_recounting() -> bool {
+/// Whether the shard of this run takes in earlier calls. Without a run, any shard counts.
+pub fn is_recounting(run: Option<&str>) -> bool {
+    let own = run.map(|run| GroupId::Shard(run.parse::<RunId>().expect("the id of a run").0.shard));
+    let counts = |group| own.map_or(group != GroupId::Catalog, |own| own == group);
     world().nodes().iter().any(|node| {
-        let shards = node.groups.stats().into_iter().filter(|replica| replica.group != GroupId::Catalog);
+        let shards = node.groups.stats().into_iter().filter(|replica| counts(replica.group));
         let mut states = shards.filter_map(|replica| node.groups.local_state(replica.group).ok());
         states.any(|state| !recount::pending(&state).expect("readable rows").is_empty())
     })

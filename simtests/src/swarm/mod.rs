@@ -128,6 +128,7 @@ impl Swarm {
             }
             if self.bank.has(Feature::Restore) && number == backup_at {
                 self.take_backup().await;
+                self.hurry_new_case().await;
             }
             if number == restore_at {
                 self.restore().await;
@@ -156,6 +157,14 @@ impl Swarm {
             }
             (43..=45, _) => budgets::check_usage(&self.bank).await,
             (_, Some((case, _))) => _ = self.advance(case).await,
+        }
+    }
+
+    /// Few runs get from their start to a payment in the time that a restore loses.
+    async fn hurry_new_case(&mut self) {
+        self.add_case();
+        for _ in 0..dice().between(0, 8) {
+            self.advance(self.bank.cases.len() - 1).await;
         }
     }
 

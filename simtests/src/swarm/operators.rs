@@ -59,8 +59,14 @@ impl Swarm {
         !self.bank.policy.limits.is_empty() && self.restore_point.is_none()
     }
 
-    /// Replaces, shortens or renames one limit. It may count in the same way as before, or in another one.
     pub async fn change_limits(&mut self) {
+        self.draw_other_limits();
+        let has_crash = self.happens(25);
+        join(self.bind(), faults::crash_in_recount(has_crash)).await;
+    }
+
+    /// Replaces, shortens or renames one limit. It may count in the same way as before, or in another one.
+    pub fn draw_other_limits(&mut self) {
         let policy = &mut self.bank.policy;
         let old = policy.limits.remove(dice().of(&(0..policy.limits.len()).collect::<Vec<_>>()));
         let unused = limit::NAMES.into_iter().filter(|name| !policy.limits.iter().any(|it| it.has_subject_of(name)));
@@ -69,8 +75,6 @@ impl Swarm {
             new.since = old.since;
         }
         policy.limits.push(dice().of(&[old.renamed(), old.shortened(), None]).unwrap_or(new));
-        let has_crash = self.happens(25);
-        join(self.bind(), faults::crash_in_recount(has_crash)).await;
     }
 
     /// Afterwards, each sum has room. People can allow a repeated invoice, and an amount that a limit cannot judge.
@@ -94,7 +98,7 @@ impl Swarm {
     }
 
     /// In a protected process, the first owner only proposes the change, and the second one confirms it.
-    async fn bind(&mut self) {
+    pub async fn bind(&mut self) {
         report::note(format_args!("the limits are now {:?}", self.bank.policy.limits));
         self.bank.policy_changes += 1;
         for owner in ["director-1", "director-2"] {

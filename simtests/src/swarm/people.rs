@@ -1,5 +1,6 @@
 //! The people. Each one reads her page, and presses any button that it offers. None of them asks the bank.
 
+use futures_util::future::join;
 use quorate_model::admin::{
     ApproveSomeRequest, CallAnswer, ConfirmRuns, CorrectRequest, MadeByHandRequest, SettleCallRequest,
     SkipActionRequest,
@@ -9,6 +10,7 @@ use quorate_proto::{Assigned, Reassign};
 use quorate_service::operations::{Human, Owner};
 use serde_json::{Value, json};
 
+use super::faults::silence_other_shard;
 use super::features::Feature;
 use super::order::{ACCOUNTS, Order, any_amount};
 use super::page::Page;
@@ -120,7 +122,9 @@ impl Swarm {
             let Some(button) = dice().any(&self.buttons(case, &page).await) else { continue };
             let unfinished =
                 if matches!(button, Button::Complete) { page.unfinished_actions().await } else { Vec::new() };
-            let is_accepted = self.press(case, &page, &button).await;
+            let has_outage = matches!(button, Button::MadeByHand | Button::Complete) && self.happens(60);
+            let run = page.id().run.to_string();
+            let (is_accepted, ()) = join(self.press(case, &page, &button), silence_other_shard(&run, has_outage)).await;
             report::note(format_args!(
                 "{person} presses {button:?} at {} {} of {}: {is_accepted}",
                 page.step(),
@@ -219,11 +223,6 @@ impl Swarm {
         let (item, run) = (page.id().to_string(), page.id().run.to_string());
         let snapshot = page.item["snapshot"].as_str().expect("a snapshot").to_owned();
         let reference = format!("id: {}", self.reference_for(&button));
-        let has_outage = matches!(button, Button::MadeByHand) && self.happens(40);
-        let outage = super::faults::silence_other_shard(
-            page.item["decide"]["arguments"]["runId"].as_str().expect("a run"),
-            has_outage,
-        );
         let pressed = operate(page.reader, move |node, caller, id| async move {
             let (operations, human, note) = (&node.operations, Human::new(&caller)?, NOTE.to_owned());
             match button {
@@ -268,7 +267,7 @@ impl Swarm {
             }
             Ok(true)
         });
-        futures_util::future::join(pressed, outage).await.0 == Some(true)
+        pressed.await == Some(true)
     }
 
     /// The id of the transfer that she enters.
