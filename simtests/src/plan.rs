@@ -320,7 +320,7 @@ fn stop_button(setup: &Setup, mut dice: Dice) -> Option<Fault> {
 fn fitting_fault(setup: &Setup, mut dice: Dice) -> Option<Fault> {
     if setup.is_payday {
         let at = Duration::from_millis(setup.duration_ms / 2);
-        return setup.old_release.then(|| Fault { kind: Kind::Upgrade, at, lasts: Duration::ZERO, dice });
+        return setup.old_release.then_some(Fault { kind: Kind::Upgrade, at, lasts: Duration::ZERO, dice });
     }
     let has_spare_node = setup.nodes > setup.replication_factor;
     let is_redundant = setup.nodes.min(setup.replication_factor) >= 3;

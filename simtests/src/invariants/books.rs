@@ -46,7 +46,7 @@ pub async fn check_settlements(bank: &Bank) {
     let Some(report) = compare(&eventually!(async || download(None, None).await), bank, &lines) else { return };
     for settlement in report.settlements() {
         let is_asked = |entry: &&Entry| *entry.run == *settlement.call.run && !entry.is_lost;
-        let number = EntryKind::Call(number_of(&settlement.call));
+        let number = EntryKind::Call(number_of(settlement.call));
         let Some(call) = bank.entries.iter().filter(is_asked).find(|entry| entry.kind == number) else { continue };
         // The bank's statement cannot tell the tries of one order apart.
         let is_paid = bank.entries.iter().any(|entry| entry.is_paid && entry.order.invoice == call.order.invoice);
