@@ -3,13 +3,16 @@
 //! Towards a server, a number that a double would change travels as a marked string: `1.10` is `"MARKER1.10"` from [`parse`]
 //! until [`to_string`] writes the request. From the process server, [`ExactClient`] hands rmcp a tool's structured content as text, so that
 //! `1e999` in a run's data is no error.
+//!
+//! Keys keep their order, by the feature `preserve_order`. So a hash needs [`sorted`], and `Map::remove` would move the last key.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
 
+use axum::body::{Body, Bytes, to_bytes};
 use futures_util::stream::{BoxStream, StreamExt, TryStreamExt};
-use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+use reqwest::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use reqwest::{Response, StatusCode};
 use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage, ServerJsonRpcMessage};
 use rmcp::transport::common::http_header::{EVENT_STREAM_MIME_TYPE, HEADER_SESSION_ID, JSON_MIME_TYPE};
@@ -19,7 +22,7 @@ use rmcp::transport::streamable_http_client::{
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::value::{RawValue, to_raw_value};
-use serde_json::{Number, json};
+use serde_json::{Number, Value, json};
 use sse_stream::{Sse, SseStream};
 use uuid::Uuid;
 
@@ -66,6 +69,41 @@ pub fn unmark(json: &str) -> String {
     let Some((first, rest)) = json.split_once(MARKER.as_str()) else { return json.to_owned() };
     let parts = rest.split(MARKER.as_str()).map(|part| part.replacen('"', "", 1));
     parts.fold(first.to_owned(), |text, part| text + &part)
+}
+
+/// For an answer of rmcp as a server.
+pub async fn unmark_response(response: axum::response::Response) -> axum::response::Response {
+    let (mut head, body) = response.into_parts();
+    let unmark = |json: Bytes| unmark(&String::from_utf8_lossy(&json));
+    let kind = head.headers.get(CONTENT_TYPE);
+    let body = if kind.is_some_and(|kind| kind.as_bytes().starts_with(EVENT_STREAM_MIME_TYPE.as_bytes())) {
+        // Each chunk is a whole event.
+        Body::from_stream(body.into_data_stream().map_ok(unmark))
+    } else {
+        unmark(to_bytes(body, usize::MAX).await.unwrap_or_default()).into()
+    };
+    head.headers.remove(CONTENT_LENGTH);
+    axum::response::Response::from_parts(head, body)
+}
+
+/// With doubles in place of the marked numbers, for code that computes or compares.
+pub fn rounded(value: &Value) -> Value {
+    match value {
+        Value::Object(fields) => fields.iter().map(|(name, field)| (name.clone(), rounded(field))).collect(),
+        Value::Array(items) => items.iter().map(rounded).collect(),
+        Value::String(text) => match text.strip_prefix(&MARKER[1..]) {
+            // Only a number beyond the range of doubles does not parse.
+            Some(digits) => digits.parse().map_or_else(|_| f64::MAX.into(), Value::Number),
+            None => value.clone(),
+        },
+        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
+    }
+}
+
+/// JSON that does not depend on the order of keys. It only compares, and nobody gets it.
+pub fn sorted(mut value: Value) -> String {
+    value.sort_all_objects();
+    to_string(&value)
 }
 
 /// Sends tool calls itself, and leaves all other messages to rmcp.
@@ -163,7 +201,7 @@ pub async fn read(
         header(CONTENT_TYPE.as_str()).is_some_and(|kind| kind.to_lowercase().starts_with(EVENT_STREAM_MIME_TYPE));
     let mut length = 0;
     let chunks = response.bytes_stream().take_while(move |chunk| {
-        length += chunk.as_ref().map_or(0, tokio_util::bytes::Bytes::len);
+        length += chunk.as_ref().map_or(0, Bytes::len);
         std::future::ready(length <= bytes_max)
     });
     if status.is_success() && is_stream {

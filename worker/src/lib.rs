@@ -48,6 +48,7 @@ pub use backtest::{OldStep, Tester, TesterArgs, Tried};
 pub use gateway::{Gateway, GatewayAcceptArgs, GatewayArgs, GatewayInitArgs, GatewayLoginArgs};
 pub use script::{ActionsArgs, CallArgs, actions, call};
 pub use task::EarlierFile;
+pub use tools::schema::correction_mismatch;
 pub use tools::{Replay, Replayed};
 
 /// Works until a signal arrives or, with `--once`, until no step is ready.

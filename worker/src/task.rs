@@ -65,7 +65,8 @@ pub struct Claim {
 fn without_definitions<S: Serializer>(extensions: &Value, serializer: S) -> Result<S::Ok, S::Error> {
     let mut extensions = extensions.clone();
     if let Some(Value::Object(actions)) = extensions.pointer_mut("/tools/actions") {
-        actions.remove("definitions");
+        actions.shift_remove("definitions");
+        actions.shift_remove("bindsDestinations");
     }
     extensions.serialize(serializer)
 }

@@ -127,6 +127,7 @@ pub fn explain(error: &anyhow::Error) -> String {
         Some(HttpError::UnexpectedServerResponse(text)) if text.starts_with("HTTP 404") => {
             "HTTP 404; use the URL of the MCP endpoint, not an administration URL".to_owned()
         }
+        Some(HttpError::UnexpectedServerResponse(text)) if text.starts_with("HTTP ") => text.to_string(),
         Some(cause) => cause.to_string(),
         None => format!("{error:#}"),
     }

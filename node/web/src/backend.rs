@@ -133,7 +133,10 @@ impl Web {
         T: Send + 'static,
         F: Future<Output = Result<T, OperationError>> + Send + 'static,
     {
-        let digest = Sha256::digest(json!([caller.org, caller.id, request, input]).to_string());
+        let mut form = json!([caller.org, caller.id, request, input]);
+        // Another node, maybe of another version, must get the same id.
+        form.sort_all_objects();
+        let digest = Sha256::digest(form.to_string());
         let id =
             ChangeId { request: std::array::from_fn(|i| digest[i]), body: std::array::from_fn(|i| digest[16 + i]) };
         let task = self.tracker.spawn(operation(Arc::clone(&self.operations), id).in_current_span());

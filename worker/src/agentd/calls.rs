@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::endpoint::WorkflowCall;
 use crate::answer::Failure;
 use crate::child::Children;
+use crate::exact;
 use crate::model::ONLY_PROPOSES;
 use crate::replies::{self, error, of_called};
 use crate::tools::{CallResult, Called, Caller, Connections, Outcome, Recorded, Tool};
@@ -83,7 +84,7 @@ impl<'a> Calls<'a> {
             return Ok(error(format!("The worker has no tool {path}. Check its --mcp-config and --tool.")));
         };
         children.progress.report(&format!("calling {path}"));
-        let identity = (path.to_owned(), arguments.to_string());
+        let identity = (path.to_owned(), exact::sorted(arguments.clone()));
         let called = self.connections.call(&tool, arguments, caller, children).await?;
         let is_recorded = matches!(called, Called::Recorded(_));
         let result = match called {
@@ -134,7 +135,7 @@ fn from_text(tool: &Tool, result: CallResult) -> CallToolResult {
     let fields = tool.definition.output_schema.as_ref().and_then(|schema| schema.get("properties")?.as_object());
     let only_field = fields.filter(|fields| fields.len() == 1).and_then(|fields| fields.iter().next());
     let text_field = only_field.filter(|(_, field)| field["type"] == "string").map(|(name, _)| name);
-    let object = |text: &str| serde_json::from_str::<Value>(text).ok().filter(Value::is_object);
+    let object = |text: &str| exact::parse::<Value>(text).ok().filter(Value::is_object);
     let data = object(&result.text).or_else(|| object(result.text.lines().last()?));
     let data = data.filter(|data| text_field.is_none_or(|name| data[name].is_string()));
     let structured = data.or_else(|| text_field.map(|name| json!({ name: result.text })));

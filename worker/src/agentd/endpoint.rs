@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use axum::http::header::AUTHORIZATION;
+use axum::http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use rmcp::model::{
@@ -28,10 +28,13 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use uuid::Uuid;
 
+use crate::exact;
+
 /// The variable from which agentd reads the secret. It refuses a secret in its configuration.
 pub const SECRET_VARIABLE: &str = "QUORATE_TOOLS_SECRET";
 /// Longer than a supervisor lets a program live after SIGTERM.
 const STOP_TIME: Duration = Duration::from_secs(5);
+const REQUEST_BYTES_MAX: usize = 4 << 20;
 
 pub struct WorkflowCall {
     /// `SERVER/TOOL`.
@@ -95,7 +98,13 @@ async fn answer(State(route): State<Route>, request: Request) -> Response {
     if request.headers().get(AUTHORIZATION).is_none_or(|header| Sha256::digest(header)[..] != route.authorization) {
         return StatusCode::UNAUTHORIZED.into_response();
     }
-    route.sdk.handle(request).await.map(Body::new)
+    let (mut head, body) = request.into_parts();
+    let Ok(body) = to_bytes(body, REQUEST_BYTES_MAX).await else {
+        return StatusCode::PAYLOAD_TOO_LARGE.into_response();
+    };
+    let marked = str::from_utf8(&body).ok().and_then(|text| exact::mark(text).ok()).map_or(body, Bytes::from);
+    head.headers.remove(CONTENT_LENGTH);
+    exact::unmark_response(route.sdk.handle(Request::from_parts(head, Body::from(marked))).await.map(Body::new)).await
 }
 
 struct Server {

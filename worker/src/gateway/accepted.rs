@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use crate::exact;
 use crate::tools::{Content, Tool};
 
 /// Cursor allows 60 characters and others 64, with their own prefix.
@@ -58,7 +59,7 @@ fn parts(tool: &Tool) -> Value {
 
 /// The parts of a definition that differ, each with its old and its new value.
 pub fn changes(old: &Tool, new: &Tool) -> Vec<(&'static str, Value, Value)> {
-    let (old, new) = (parts(old), parts(new));
+    let [old, new] = [old, new].map(|tool| exact::rounded(&parts(tool)));
     let changed = PARTS.into_iter().filter(|part| old[part] != new[part]);
     changed.map(|part| (part, old[part].clone(), new[part].clone())).collect()
 }
@@ -76,24 +77,29 @@ impl Accepted {
     }
 
     fn parse(text: &str) -> anyhow::Result<Self> {
-        let file: File = serde_json::from_str(text)?;
+        let file: File = exact::parse(text)?;
         let mut tools = BTreeMap::new();
         for (name, Entry { server, definition }) in file.tools {
             // No tool of the protocol or of the gateway has two underscores in a row.
             let is_valid = name.contains("__") && name.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-".contains(&c));
             ensure!(is_valid, "{name}: a name has only letters, digits, _ and -, and two underscores in a row");
             let definition = serde_json::from_value(definition).with_context(|| name.clone())?;
-            tools.insert(name, Tool { server, definition });
+            tools.insert(name, Tool { server, definition, destination: None });
         }
         Ok(Self { tools, instructions: file.instructions, content: file.content })
     }
 
-    /// Replaces the file in one step.
-    pub fn write(&self, file: &Path) -> anyhow::Result<()> {
+    /// The text of the file.
+    pub fn to_json(&self) -> anyhow::Result<String> {
         let entry = |tool: &Tool| Entry { server: tool.server.clone(), definition: parts(tool) };
         let tools = self.tools.iter().map(|(name, tool)| (name.clone(), entry(tool))).collect();
         let whole = File { tools, instructions: self.instructions.clone(), content: self.content.clone() };
-        let text = serde_json::to_string_pretty(&whole)? + "\n";
+        Ok(exact::unmark(&serde_json::to_string_pretty(&whole)?) + "\n")
+    }
+
+    /// Replaces the file in one step.
+    pub fn write(&self, file: &Path) -> anyhow::Result<()> {
+        let text = self.to_json()?;
         let new = file.with_extension("new");
         let written = std::fs::write(&new, text).and_then(|()| std::fs::rename(&new, file));
         written.with_context(|| format!("cannot write {}", file.display()))

@@ -10,10 +10,10 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use super::Gateway;
 use super::cluster::{Agent, SHORT_TIMEOUT};
 use super::pool::Slot;
 use super::sessions::Session;
+use super::{Gateway, stored_answer};
 use crate::answer::Failure;
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
@@ -126,7 +126,12 @@ impl<'a> Claim<'a> {
             return CallResult::new(Outcome::NotMade, "The claim may have ended, or has a newer token.");
         }
         let progress = self.agent.and_then(|agent| agent.progress.get());
-        slot.send(tool, &request.arguments, caller.meta(&request), caller.rules.need_permission(tool), progress).await
+        let may_write = caller.rules.need_permission(tool);
+        let mut result = slot.send(tool, &request.arguments, caller.meta(&request), may_write, progress).await;
+        if self.agent.is_none() {
+            stored_answer::keep_error(&mut result);
+        }
+        result
     }
 
     pub async fn is_current(&self) -> bool {
@@ -148,7 +153,7 @@ impl<'a> Claim<'a> {
             Ok(()) => self.send(&slot, tool, request, caller).await,
             Err(reason) => CallResult::new(Outcome::NotMade, reason),
         };
-        caller.make(open, Some(tool), send).await
+        caller.make(open, Some(&slot.locate(tool)), send).await
     }
 
     /// Runs `work` to its end, and keeps the lease meanwhile. Only for the gateway's own claim: a renewal would end an agent's token.

@@ -83,9 +83,14 @@ impl Gateway {
         }
     }
 
+    /// If not, the cluster does.
+    pub(super) fn answers_for_resource(&self, uri: &str) -> bool {
+        self.args.hold.is_some() && uri.split_once(':').is_some_and(|(scheme, _)| !CLUSTER_SCHEMES.contains(&scheme))
+    }
+
     /// The servers with the closest match.
-    pub(super) fn servers_of_resource(&self, uri: &str) -> Vec<&str> {
-        if uri.split_once(':').is_none_or(|(scheme, _)| CLUSTER_SCHEMES.contains(&scheme)) {
+    fn servers_of_resource(&self, uri: &str) -> Vec<&str> {
+        if !self.answers_for_resource(uri) {
             return Vec::new();
         }
         let best = self.content().filter_map(|(_, content)| match_length(content, uri)).max();
@@ -94,11 +99,19 @@ impl Gateway {
     }
 
     pub(super) async fn read_resource(&self, agent: &Agent, uri: &str) -> Result<ReadResourceResult, ErrorData> {
-        let [server] = self.servers_of_resource(uri)[..] else {
-            return Err(ErrorData::invalid_params(
-                "Several tool servers have this resource. An owner must accept only one.",
-                None,
-            ));
+        let about =
+            self.cluster.call(Some(agent), "quorate_check_call", json!({ "process": self.args.hold }), SHORT_TIMEOUT);
+        let about = about.await.map_err(|error| ErrorData::internal_error(replies::sentence(&error), None))?;
+        let linked = self.links.server_of(about["agent"].as_str().unwrap_or_default(), uri);
+        let server = match (linked.as_deref(), &self.servers_of_resource(uri)[..]) {
+            (Some(server), _) | (None, &[server]) => server,
+            (None, []) => {
+                return Err(ErrorData::resource_not_found("there is no such resource", Some(json!({ "uri": uri }))));
+            }
+            (None, _) => {
+                let message = "Several tool servers have this resource. An owner must accept only one.";
+                return Err(ErrorData::invalid_params(message, None));
+            }
         };
         let slot = self.reserve_content(agent, server, READ_RESOURCE).await?;
         // The server's hints for caches do not hold for other agents.
@@ -149,7 +162,8 @@ impl Gateway {
     /// For the bindings, the request is a call of the tool `SERVER/NAME`.
     async fn reserve_content(&self, agent: &Agent, server: &str, name: &'static str) -> Result<Slot<'_>, ErrorData> {
         let refusal = |reason: String| ErrorData::internal_error(reason, None);
-        let tool = Tool { server: server.to_owned(), definition: Definition::new(name, "", Map::new()) };
+        let tool =
+            Tool { server: server.to_owned(), definition: Definition::new(name, "", Map::new()), destination: None };
         let question = json!({ "process": self.args.hold, "tool": tool.path(), "arguments": {} });
         let checked = self.cluster.call(Some(agent), "quorate_check_call", question, SHORT_TIMEOUT).await;
         let checked = checked.map_err(|error| refusal(replies::sentence(&error)))?;

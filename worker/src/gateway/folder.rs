@@ -4,7 +4,7 @@ use anyhow::ensure;
 use serde_json::json;
 
 use super::held_call::APPROVE;
-use super::review::rule_of;
+use super::review::{likely_secrets, rule_of};
 use crate::tools::{Tool, matches_any};
 
 /// The gateway of `quorate dev` has this identity, too.
@@ -19,7 +19,7 @@ const ABOUT_ACTIONS: &str = "
 # A call that has not begun within valid_for goes to the approvers again.
 # For a threshold, add: amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 100 } } }
 # To let approvers correct an argument, add: correctable: [/amount]
-# If no person has to look at a failed call, add: final_errors: true
+# A failed call needs no person, unless its rule has an amount. If a person has to look at each one, remove final_errors.
 # If a tool only reads, replace its rule with: { writes: false }
 actions:
 ";
@@ -35,7 +35,7 @@ pub struct FolderArgs {
     /// Another group for a SERVER, or for SERVER/TOOL, in which `*` matches any text; repeat it for several, and the last match counts
     #[arg(long, value_name = "TOOLS=GROUP", value_parser = parse_approvers)]
     approvers_of: Vec<Approvers>,
-    /// A SERVER or SERVER/TOOL whose errors go only to the agent, so that no person settles them; repeat it for several
+    /// A SERVER or SERVER/TOOL whose errors need no person even if you give its rule an amount; repeat it for several
     #[arg(long, value_name = "TOOLS")]
     final_errors: Vec<String>,
     /// The identity id of the gateway. The default is that of an agent key with the name gateway
@@ -156,8 +156,12 @@ impl FolderArgs {
             let own = entry.and_then(|entry| approvals.iter().find(|approval| approval.group == entry.group));
             fields.push(format!("approval: {}", own.map_or(APPROVE, |approval| &approval.step)));
         }
-        if self.final_errors.iter().any(|pattern| names(pattern, tool)) {
-            fields.push("final_errors: true".to_owned());
+        let is_final = self.final_errors.iter().any(|pattern| names(pattern, tool));
+        fields.push(format!("final_errors: {}", if is_final { "true" } else { "unless_amount" }));
+        let secrets = likely_secrets(&tool.definition.input_schema);
+        let masks: Vec<_> = secrets.iter().map(|pointer| format!("{}: {{ kind: secret }}", json!(pointer))).collect();
+        if !masks.is_empty() {
+            fields.push(format!("show: {{ {} }}", masks.join(", ")));
         }
         fields.join(", ")
     }

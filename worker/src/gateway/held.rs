@@ -106,6 +106,9 @@ impl Gateway {
         let mut inputs = json!({
             "call": labels.run_name(), "agent": checked["agent"], "tool": path, "arguments": arguments, "digest": digest,
         });
+        if let Some(destination) = tool.destination.as_deref().filter(|_| has_input(&checked, "destination")) {
+            inputs["destination"] = destination.into();
+        }
         if checked["actsFor"].is_string() {
             inputs["requester"] = checked["actsFor"].clone();
         }
@@ -130,10 +133,17 @@ impl Gateway {
         self.metrics.count_call(&tool.server, if repeat == Repeat::No { "held" } else { "repeated" });
         let call = self.follow(agent, call, start + ANSWER_TIMEOUT, |state| state == State::Running).await;
         let runs_url = checked["runsUrl"].as_str().unwrap_or_default();
-        if options.accepts_task && call.state().is_open() && repeat != Repeat::Ambiguous {
+        if options.accepts_task && call.state().is_open() && !repeat.is_unclear() {
             return CallToolResponse::Task(tasks::created(&call, runs_url));
         }
-        call.answer(runs_url, repeat).into()
+        self.answer_of(&call, runs_url, repeat).into()
+    }
+
+    pub(super) fn answer_of(&self, call: &HeldCall, runs_url: &str, repeat: Repeat) -> CallToolResult {
+        let answer = call.answer(runs_url, repeat);
+        let [agent, tool] = ["agent", "tool"].map(|name| call.inputs()[name].as_str().unwrap_or_default());
+        self.links.add(agent, self.accepted.server_of(tool), &answer);
+        answer
     }
 
     /// If a held call cannot name its session, it is made on the main connection. So the reads must use that one, too.
@@ -164,7 +174,9 @@ impl Gateway {
             };
             // A tool server that has restarted has lost its session. The second try has a new one.
             if result.outcome != Outcome::NotMade || result.pause.is_some() || !std::mem::take(&mut may_retry) {
-                return replies::of_result(result);
+                let answer = replies::of_result(result);
+                self.links.add(checked["agent"].as_str().unwrap_or_default(), &tool.server, &answer);
+                return answer;
             }
         }
     }
@@ -181,7 +193,7 @@ impl Gateway {
             Some(sender) => progress::with_heartbeat(sender, wait).await,
             None => wait.await,
         };
-        call.answer(&runs_url, Repeat::No)
+        self.answer_of(&call, &runs_url, Repeat::No)
     }
 
     /// For an id that an agent names. Also returns the start of the URL of its page.

@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::decisions::Decisions;
+use super::stored_answer;
 use crate::log::shorten;
 use crate::replies;
+use crate::tools::CallResult;
 
 pub const PROPOSE: &str = "propose";
 pub const APPROVE: &str = "approve";
@@ -67,14 +69,34 @@ pub enum Repeat {
     Retry,
     /// The call is still open, and others have come since. The agent may mean a retry or a second call.
     Ambiguous,
+    /// The same, since it has asked with another order of keys.
+    Reordered,
+}
+
+impl Repeat {
+    pub fn is_unclear(self) -> bool {
+        matches!(self, Self::Ambiguous | Self::Reordered)
+    }
 }
 
 /// As the resource `actions://RUN` has it.
 #[derive(Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Action {
     state: ActionState,
-    /// Only its start.
     result: Option<String>,
+    #[serde(default)]
+    result_cut: bool,
+}
+
+impl Action {
+    fn answer_text(&self) -> Option<String> {
+        let recorded = self.result.as_deref().filter(|text| !text.is_empty())?;
+        Some(match stored_answer::read_error(recorded) {
+            Some(answer) => CallResult::of_answer(answer).text,
+            None => stored_answer::shortened(recorded, self.result_cut, stored_answer::BYTES_MAX),
+        })
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
@@ -245,6 +267,10 @@ impl HeldCall {
                 "[Nothing new was held. You have asked for the same call before your later ones, and it keeps that place. To make \
                  it once more after them, repeat it with the argument quorate_again: \"{id}\".]\n"
             )),
+            Repeat::Reordered => Some(format!(
+                "[Nothing new was held. You have asked for the same values before, with another order of keys, and the tool gets that \
+                 one. If you mean a second call, repeat it with the argument quorate_again: \"{id}\".]\n"
+            )),
             Repeat::Retry if !state.is_open() => Some(format!(
                 "[Nothing was sent now. This is what became of the same call before. If you mean a second call, repeat it with the \
                  argument quorate_again: \"{id}\".]\n"
@@ -252,22 +278,29 @@ impl HeldCall {
             Repeat::Retry | Repeat::No => None,
         };
         let message = notice.unwrap_or_default() + &self.message(state, &url);
-        let is_error = repeat == Repeat::Ambiguous || (!state.is_open() && state != State::Done);
+        let is_error = repeat.is_unclear() || (!state.is_open() && state != State::Done);
         let mut answer = if is_error { replies::error(&message) } else { replies::text(&message) };
         if state != State::Done {
             answer.structured_content = Some(json!({ "state": state, "id": id, "url": url, "message": message }));
-        } else if let Ok(own) = serde_json::from_str::<CallToolResult>(text(&self.record(MAKE)["output"]["content"]))
-            && !is_repeat
-        {
-            // A repeat stays a text, since some clients show only structured content, and would drop the notice.
+        }
+        // A repeat stays a text, since some clients show only structured content, and would drop the notice.
+        if let Some(own) = self.answer_of_tool().filter(|_| !is_repeat) {
             answer.content = own.content;
-            answer.structured_content = own.structured_content;
+            answer.structured_content = own.structured_content.or(answer.structured_content);
         }
         self.decisions.add_to(&mut answer);
         let about =
             json!({ "state": state, "id": id, "isRepeat": is_repeat, "isCorrected": self.decisions.is_corrected() });
         answer.meta = Some(MetaObject(Map::from_iter([("quorate/call".to_owned(), about)])));
         answer
+    }
+
+    /// `None` unless the tool has answered with more than a text.
+    fn answer_of_tool(&self) -> Option<CallToolResult> {
+        if self.state() == State::Failed {
+            return stored_answer::read_error(self.action.as_ref()?.result.as_deref()?);
+        }
+        stored_answer::from_json(self.record(MAKE)["output"]["content"].as_str()?)
     }
 
     /// `None` unless it is open.
@@ -286,13 +319,14 @@ impl HeldCall {
         let not_yet = || {
             let why = self.waiting_reason().unwrap_or_default();
             format!(
-                "Not done yet: {why}. Its id is {}, and it is at {url}\nIt goes on without you. Do not say that it is done. To get its \
-                 result, call wait_for_call with this id.",
+                "Not done yet: {why}. Its id is {}, and it is at {url}\nDo not say that it is done. To get its result, call \
+                 wait_for_call with this id. Do that before you ask for any call that depends on this one: it can still go wrong, and \
+                 your later calls go on without you.",
                 self.id()
             )
         };
         let (made, ending) = (self.record(MAKE), text(&self.view["run"]["ended"]["note"]));
-        let tool_answer = self.action.as_ref().and_then(|action| action.result.as_deref());
+        let tool_answer = self.action.as_ref().and_then(Action::answer_text);
         match state {
             State::Waiting if self.has_problem() => {
                 let note = text(&self.view["workItems"][0]["escalation"]["note"]);
@@ -300,7 +334,7 @@ impl HeldCall {
                     tool_answer.map_or_else(|| note.to_owned(), |answer| format!("The tool has answered: {answer}"));
                 format!("{}\n{details}", not_yet())
             }
-            State::Failed => format!("The call has failed. The tool has answered: {}", tool_answer.unwrap_or_default()),
+            State::Failed => tool_answer.unwrap_or_else(|| "The call has failed.".to_owned()),
             State::Waiting | State::Running => not_yet(),
             State::Withdrawn => {
                 "The call is withdrawn, and was not made. If you have later calls that wait, a person confirms \

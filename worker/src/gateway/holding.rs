@@ -59,6 +59,18 @@ pub fn refusal(code: &str, message: String) -> CallError {
     CallError::Refused(Refusal { code: code.to_owned(), message, issues: Vec::new() })
 }
 
+/// Whether two equal values have their keys in another order. That can matter, as for the fields of an index.
+fn is_reordered(one: &Value, other: &Value) -> bool {
+    if let (Value::Object(one), Value::Object(other)) = (one, other) {
+        return one
+            .iter()
+            .zip(other)
+            .any(|((name, one), (other_name, other))| name != other_name || is_reordered(one, other));
+    }
+    let [one, other] = [one, other].map(|value| value.as_array().into_iter().flatten());
+    one.zip(other).any(|(one, other)| is_reordered(one, other))
+}
+
 impl Holding<'_> {
     pub async fn find_or_start(&self) -> Result<(HeldCall, Repeat), CallError> {
         let agent = self.inputs["agent"].as_str().unwrap_or_default();
@@ -102,15 +114,24 @@ impl Holding<'_> {
         if !self.is_recent(last) {
             return if self.again.is_some() { Meaning::SecondCall } else { Meaning::New };
         }
-        if self.again == Some(last.id()) || last.is_stranded(self.session.as_ref().map(|own| own.id.as_str())) {
+        let destinations = last.inputs().get("destination").zip(self.inputs.get("destination"));
+        let has_moved = destinations.is_some_and(|(earlier, own)| earlier != own);
+        if has_moved
+            || self.again == Some(last.id())
+            || last.is_stranded(self.session.as_ref().map(|own| own.id.as_str()))
+        {
             return Meaning::SecondCall;
+        }
+        let is_open = last.state().is_open();
+        if is_open && self.again.is_none() && is_reordered(&last.inputs()["arguments"], &self.inputs["arguments"]) {
+            return Meaning::Repeat(Repeat::Reordered);
         }
         // A write to any server counts: after a new file, `git add .` has a new effect.
         let has_come_between = |call: &Listed| call.order() > last.order() && self.is_other_write(call);
         // With an older id in `quorate_again`, it is the retry of a second call.
         if self.again.is_some() || !latest.iter().any(has_come_between) {
             Meaning::Repeat(Repeat::Retry)
-        } else if last.state().is_open() && !self.tool.says_it_is_idempotent() {
+        } else if is_open && !self.tool.says_it_is_idempotent() {
             Meaning::Repeat(Repeat::Ambiguous)
         } else {
             Meaning::SecondCall

@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use futures_util::{StreamExt as _, TryStreamExt as _};
+use futures_util::StreamExt as _;
 use rmcp::model::CallToolResult;
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
 use rmcp::transport::streamable_http_server::{StreamableHttpServerConfig, StreamableHttpService};
@@ -21,10 +21,10 @@ use serde_json::{Value, json};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use super::Gateway;
 use super::cluster::{Agent, Denial, METADATA, SHORT_TIMEOUT};
 use super::progress::AcceptsEvents;
 use super::tools::{Handler, lists_steps};
+use super::{Gateway, instructions};
 use crate::exact;
 use crate::log::shorten;
 use crate::replies;
@@ -196,7 +196,7 @@ impl Endpoint {
             ("tools/list", _) => self.to_sdk(agent, parts, &body).await,
             ("prompts/list" | "prompts/get", _) if self.gateway.has_prompts() => self.to_sdk(agent, parts, &body).await,
             ("completion/complete", _) if self.gateway.has_completions() => self.to_sdk(agent, parts, &body).await,
-            ("resources/read", Some(Params { uri, .. })) if !self.gateway.servers_of_resource(uri).is_empty() => {
+            ("resources/read", Some(Params { uri, .. })) if self.gateway.answers_for_resource(uri) => {
                 self.to_sdk(agent, parts, &body).await
             }
             ("tools/call", Some(Params { name, .. })) if self.gateway.has_tool(name) => {
@@ -241,15 +241,8 @@ impl Endpoint {
         parts.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json, text/event-stream"));
         parts.headers.remove(header::CONTENT_LENGTH);
         parts.extensions.insert(agent.clone());
-        let (mut head, answer) = self.sdk.handle(Request::from_parts(parts, Body::from(marked))).await.into_parts();
-        let unmark = |json: Bytes| exact::unmark(&String::from_utf8_lossy(&json));
-        if names_event_stream(&head.headers, header::CONTENT_TYPE) {
-            // Each chunk is a whole event.
-            return Response::from_parts(head, Body::from_stream(Body::new(answer).into_data_stream().map_ok(unmark)));
-        }
-        let answer = to_bytes(Body::new(answer), usize::MAX).await.unwrap_or_default();
-        head.headers.remove(header::CONTENT_LENGTH);
-        Response::from_parts(head, unmark(answer).into())
+        let answer = self.sdk.handle(Request::from_parts(parts, Body::from(marked))).await;
+        exact::unmark_response(answer.map(Body::new)).await
     }
 
     async fn to_cluster(&self, agent: &Agent, parts: &Parts, body: &Bytes, is_extended: bool) -> Response {
@@ -284,7 +277,8 @@ impl Endpoint {
             && let Some(result) = message.get_mut("result")
         {
             if let Some(Value::String(text)) = result.get_mut("instructions") {
-                *text = self.gateway.instructions(lists_steps(parts.uri.query()).then_some(text.as_str()));
+                let about_steps = lists_steps(parts.uri.query()).then_some(text.as_str());
+                *text = instructions::text(&self.gateway.accepted, about_steps);
             }
             self.gateway.add_content(result);
             self.gateway.offer_tasks(result);

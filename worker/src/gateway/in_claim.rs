@@ -72,7 +72,9 @@ impl Gateway {
                 Ok(ended) => {
                     self.count_unsent(tool, &ended);
                     caller.journal.send_reads().await;
-                    return replies::of_called(ended);
+                    let answer = replies::of_called(ended);
+                    self.links.add(&claim.holder, &tool.server, &answer);
+                    return answer;
                 }
                 Err(failure) => failure,
             };

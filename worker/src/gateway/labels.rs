@@ -72,10 +72,12 @@ impl Gateway {
 impl Labels<'_> {
     /// Such as `write_file notes.txt`. A value is there as it is, or not at all. A name never changes, so it has no correctable value.
     pub fn run_name(&self) -> String {
-        let required = self.tool.definition.input_schema.get("required").and_then(Value::as_array);
+        let schema = &self.tool.definition.input_schema;
+        let required = schema.get("required").and_then(Value::as_array);
         let mut names: Vec<_> = required.into_iter().flatten().filter_map(Value::as_str).collect();
         if names.is_empty() {
-            names.extend(self.arguments.as_object().into_iter().flat_map(Map::keys).map(String::as_str));
+            let declared = schema.get("properties").and_then(Value::as_object).filter(|fields| !fields.is_empty());
+            names.extend(declared.or(self.arguments.as_object()).into_iter().flat_map(Map::keys).map(String::as_str));
         }
         names.retain(|name| !self.correctable.contains(&format!("/{}", name.replace('~', "~0").replace('/', "~1"))));
         let texts = names.into_iter().filter_map(|name| plain_text(&self.arguments[name]));

@@ -41,6 +41,8 @@ pub struct Link {
     accepted: Vec<Tool>,
     toolbox: Arc<Toolbox>,
     children: Children,
+    /// Of the main connection, or of the latest try to make it.
+    pub destination: watch::Sender<Option<String>>,
     may_keep_state: AtomicBool,
     needs_login: AtomicBool,
 }
@@ -61,6 +63,7 @@ impl Link {
         calls_max: u16,
         metrics: &Arc<Metrics>,
     ) -> Self {
+        let server = toolbox.server(name).ok().flatten();
         let link = Self {
             name: name.to_owned(),
             state: watch::Sender::new(State::Connecting),
@@ -71,7 +74,8 @@ impl Link {
             accepted,
             toolbox: toolbox.clone(),
             children: Children::for_check("tool server"),
-            may_keep_state: toolbox.server(name).ok().flatten().is_none_or(|server| server.may_keep_state()).into(),
+            destination: watch::Sender::new(server.as_ref().map(|server| server.destination.clone())),
+            may_keep_state: server.is_none_or(|server| server.may_keep_state()).into(),
             needs_login: false.into(),
         };
         link.report(link.problem().as_deref());
@@ -156,6 +160,7 @@ impl Link {
     /// Connects, and returns when a new connection is needed.
     async fn serve(&self) -> anyhow::Result<()> {
         let server = self.toolbox.server(&self.name)?.context("--mcp-config does not have it, or has turned it off")?;
+        self.destination.send_replace(Some(server.destination.clone()));
         let main = self.connect(server).await?;
         let mut states = self.state.subscribe();
         self.set(State::Up(main.clone()));

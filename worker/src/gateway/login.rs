@@ -11,7 +11,7 @@ use axum::routing::get;
 use reqwest::Url;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use crate::child::Children;
 use crate::credentials::Secret;
@@ -84,15 +84,19 @@ impl GatewayLoginArgs {
             scopes: self.scope.clone(),
             redirect_uri: format!("http://{}{CALLBACK}", listener.local_addr()?),
         };
-        let flow = Flow::start(login, options).await?;
+        let mut flow = Flow::start(login, options).await?;
+        let mut addresses = receive_addresses(listener);
         println!("Open this address, and sign in with the account that all agents will share:\n  {}", flow.url);
         println!(
             "A browser on another machine ends at a page that does not load. Paste the address of that page here."
         );
-        let redirect = timeout(SIGN_IN_TIMEOUT, wait_for_redirect(listener, &flow)).await;
-        let redirect = redirect.ok().flatten().context("nobody has signed in within ten minutes")?;
-        let signed_in = flow.finish(&redirect).await?;
+        let mut signed_in = flow.finish(&wait_for_redirect(&mut addresses, &flow).await?).await?;
         println!("Saved the tokens in {}.", signed_in.file.display());
+        if !signed_in.can_refresh && flow.wants_offline_access() {
+            flow.ask_for_consent().await?;
+            println!("The provider wants your consent for a refresh token. Open this address:\n  {}", flow.url);
+            signed_in = flow.finish(&wait_for_redirect(&mut addresses, &flow).await?).await?;
+        }
         if !signed_in.can_refresh {
             println!("Warning: the provider has sent no refresh token. Sign in again when the access token expires.");
         }
@@ -100,9 +104,9 @@ impl GatewayLoginArgs {
     }
 }
 
-/// From the browser or from standard input.
-async fn wait_for_redirect(listener: TcpListener, flow: &Flow<'_>) -> Option<Url> {
-    let (from_browser, mut addresses) = mpsc::channel(1);
+/// From the browser and from standard input.
+fn receive_addresses(listener: TcpListener) -> mpsc::Receiver<String> {
+    let (from_browser, addresses) = mpsc::channel(1);
     let from_terminal = from_browser.clone();
     // The runtime would wait for a read of tokio's `stdin` before it exits.
     std::thread::spawn(move || {
@@ -113,10 +117,16 @@ async fn wait_for_redirect(listener: TcpListener, flow: &Flow<'_>) -> Option<Url
         "You can close this page. Your terminal shows the result."
     };
     tokio::spawn(axum::serve(listener, Router::new().route(CALLBACK, get(callback))).into_future());
-    loop {
-        match Url::parse(&addresses.recv().await?) {
-            Ok(redirect) if flow.expects(&redirect) => return Some(redirect),
+    addresses
+}
+
+async fn wait_for_redirect(addresses: &mut mpsc::Receiver<String>, flow: &Flow<'_>) -> anyhow::Result<Url> {
+    let deadline = Instant::now() + SIGN_IN_TIMEOUT;
+    while let Ok(Some(address)) = timeout_at(deadline, addresses.recv()).await {
+        match Url::parse(&address) {
+            Ok(redirect) if flow.expects(&redirect) => return Ok(redirect),
             Ok(_) | Err(_) => eprintln!("That address does not belong to this sign-in. Still waiting."),
         }
     }
+    bail!("nobody has signed in within ten minutes")
 }

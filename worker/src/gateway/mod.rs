@@ -4,7 +4,7 @@
 //! the worker's [`Caller`](crate::tools::Caller). Any other goes to `held`: it passes as a read, or becomes a run, whose `steps` any replica
 //! does, each in its `turn`. The `pool` has the connections to the tool servers, and `accepted` the tools that an owner trusts.
 //!
-//! A gateway keeps nothing between two requests but a cache and connections, which can be the `sessions` of agents. All else is in the cluster.
+//! A gateway keeps nothing between two requests but caches and connections, which can be the `sessions` of agents. All else is in the cluster.
 
 mod accepted;
 mod admission;
@@ -24,6 +24,7 @@ mod in_claim;
 mod instructions;
 mod labels;
 mod link;
+mod links;
 mod login;
 mod metrics;
 mod pool;
@@ -35,6 +36,7 @@ mod sessions;
 mod setup;
 mod status;
 mod steps;
+mod stored_answer;
 mod tasks;
 mod tools;
 mod turn;
@@ -57,6 +59,7 @@ use self::admission::Admission;
 pub use self::args::GatewayArgs;
 use self::cluster::Cluster;
 use self::failures::FailureCache;
+use self::links::Links;
 pub use self::login::GatewayLoginArgs;
 use self::metrics::Metrics;
 use self::pool::Pool;
@@ -81,6 +84,7 @@ pub struct Gateway {
     pool: Pool,
     admission: Admission,
     failures: FailureCache,
+    links: Links,
     /// New at each start, as the sessions are.
     replica: String,
     waiting_steps: Semaphore,
@@ -106,6 +110,7 @@ impl Gateway {
             pool: Pool::start(&toolbox, &accepted, args.max_calls, &metrics),
             admission: Admission::default(),
             failures: FailureCache::default(),
+            links: Links::default(),
             replica: Uuid::new_v4().simple().to_string(),
             waiting_steps: Semaphore::new(steps::WAITING_STEPS_MAX),
             args,

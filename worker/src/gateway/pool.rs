@@ -93,6 +93,11 @@ impl Pool {
         self.links.get(&tool.server).ok_or_else(|| format!("The gateway has no tool server {}.", tool.server))
     }
 
+    /// The accepted tool, with the destination that a call has now.
+    pub fn locate(&self, tool: &Tool) -> Tool {
+        Tool { destination: self.link(tool).ok().and_then(|link| link.destination.borrow().clone()), ..tool.clone() }
+    }
+
     /// `None` if the tool's server keeps no state.
     pub fn session_of(&self, agent: &str, tool: &Tool) -> Result<Option<Arc<Session>>, String> {
         let link = self.link(tool)?;
@@ -167,6 +172,11 @@ impl Pool {
 }
 
 impl Slot<'_> {
+    /// The accepted tool, with the destination of this connection.
+    pub fn locate(&self, tool: &Tool) -> Tool {
+        Tool { destination: Some(self.connected.server.destination.clone()), ..tool.clone() }
+    }
+
     pub fn connection(&self) -> &Connection {
         &self.connected.connection
     }

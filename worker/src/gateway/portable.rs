@@ -12,9 +12,9 @@ fn any_value() -> Value {
 
 pub fn make_portable(root: &mut Map<String, Value>) {
     // Gemini refuses it.
-    root.remove("$schema");
+    root.shift_remove("$schema");
     // google-genai drops the older keyword, and then fails on the references to it.
-    let definitions = if root.contains_key("$defs") { None } else { root.remove("definitions") };
+    let definitions = if root.contains_key("$defs") { None } else { root.shift_remove("definitions") };
     let is_renamed = definitions.is_some();
     root.extend(definitions.map(|definitions| ("$defs".to_owned(), definitions)));
     rewrite(root, is_renamed);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::accepted::{self, Accepted};
+use super::instructions;
 use crate::log::shorten;
 use crate::tools::{Tool, schema};
 
@@ -27,6 +28,33 @@ const OUTPUT_NAMES: [&str; 14] = [
     "overwrite",
 ];
 
+/// The ends of the names of arguments that `init` proposes to mask, in the same form.
+const SECRET_NAMES: [&str; 9] =
+    ["password", "passwd", "passphrase", "secret", "apikey", "privatekey", "accesstoken", "refreshtoken", "authtoken"];
+
+fn plain_name(name: &str) -> String {
+    name.to_lowercase().replace(['_', '-'], "")
+}
+
+fn pointer(name: &str) -> String {
+    format!("/{}", name.replace('~', "~0").replace('/', "~1"))
+}
+
+/// The pointers to the arguments whose names suggest a secret.
+pub fn likely_secrets(schema: &Map<String, Value>) -> Vec<String> {
+    let fields = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
+    let items = schema.get("items").map(|items| ("*", items));
+    let mut found = Vec::new();
+    for (name, part) in fields.map(|(name, part)| (name.as_str(), part)).chain(items) {
+        if SECRET_NAMES.iter().any(|end| plain_name(name).ends_with(end)) && part["type"] != "boolean" {
+            found.push(pointer(name));
+        } else if let Some(part) = part.as_object() {
+            found.extend(likely_secrets(part).into_iter().map(|inner| pointer(name) + &inner));
+        }
+    }
+    found
+}
+
 fn is_required(tool: &Tool, argument: &str) -> bool {
     let required = tool.definition.input_schema.get("required").and_then(Value::as_array);
     required.is_some_and(|names| names.iter().any(|name| name == argument))
@@ -35,7 +63,7 @@ fn is_required(tool: &Tool, argument: &str) -> bool {
 /// The arguments with which a tool may write a file, although it says that it only reads.
 fn output_arguments(tool: &Tool) -> Vec<&str> {
     let is_output = |name: &&str| {
-        let plain = name.to_lowercase().replace(['_', '-'], "");
+        let plain = plain_name(name);
         // A tool that needs a `filePath` reads that file.
         OUTPUT_NAMES.iter().any(|start| plain.starts_with(start)) || (plain == "filepath" && !is_required(tool, name))
     };
@@ -66,7 +94,6 @@ pub fn rule_of(tool: &Tool, fields: &str) -> String {
         Some(false) => format!("{path}: {{ {fields} }}"),
         None => format!("{path}: {{ {fields} }} # {kind}"),
         Some(true) => {
-            let pointer = |name: &str| format!("/{}", name.replace('~', "~0").replace('/', "~1"));
             let absent: Map<_, _> =
                 output_arguments(tool).into_iter().map(|name| (pointer(name), json!({ "exists": false }))).collect();
             format!("{path}: {{ {fields}, reads_if: {} }} # {kind}", json!(absent))
@@ -134,6 +161,14 @@ pub fn print_changes(old: &Accepted, new: &Accepted) -> usize {
         }
     }
     count += print_content_changes(old, new);
+    // Such a change refuses no call, but agents and approvers follow the order of a schema.
+    if count == 0 && old.to_json().ok() != new.to_json().ok() {
+        print("changed  the order of keys or the digits of numbers in schemas");
+        count += 1;
+    }
+    if let Some(warning) = instructions::warning(new) {
+        print(&warning);
+    }
     for warning in new.tools.values().filter_map(schema::warning) {
         print(&warning);
     }

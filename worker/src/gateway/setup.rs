@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 
 use super::accepted::{self, Accepted};
 use super::folder::FolderArgs;
-use super::review::{only_reads, print, print_changes};
+use super::review::{likely_secrets, only_reads, print, print_changes};
 use crate::child::Children;
 use crate::tools::{Connection, Content, Tool, Toolbox};
 
@@ -170,6 +170,11 @@ impl GatewayInitArgs {
             for of_server in writing.chunk_by(|one, next| one.server == next.server) {
                 let names: Vec<_> = of_server.iter().map(|tool| &*tool.definition.name).collect();
                 print(&format!("  {}: {}", of_server[0].server, names.join(", ")));
+            }
+        }
+        for tool in &writing {
+            for pointer in likely_secrets(&tool.definition.input_schema) {
+                print(&format!("Approvers do not see {pointer} of {}, since its name suggests a secret.", tool.path()));
             }
         }
         if self.folder.fits_dev_server() {

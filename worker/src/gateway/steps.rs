@@ -13,7 +13,7 @@ use super::claim::Claim;
 use super::held_call::{APPROVE, DONE, MAKE, NOT_MADE, PROPOSE, REFUSED, SESSION_RECORDED};
 use super::history::History;
 use super::turn::{NOTE_CHARS, Turn, waiting_note};
-use super::{Gateway, held, session_log};
+use super::{Gateway, held, session_log, stored_answer};
 use crate::answer::Failure;
 use crate::log::{log, shorten};
 use crate::replies;
@@ -33,12 +33,10 @@ const TAKE_TIMEOUT: Duration = Duration::from_mins(1);
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 /// The limit of the protocol.
 const SUMMARY_CHARS: usize = 2000;
-/// As the journal keeps it.
-const RESULT_BYTES_MAX: usize = 64 << 10;
 /// Half of the default limit for the data of a run.
 const CONTENT_BYTES_MAX: usize = 512 << 10;
-/// Of a call that another replica has made, the cluster lists only this much.
-const LISTED_RESULT_BYTES: usize = 1024;
+/// For a run whose data have no room for more.
+const SHORT_RESULT_BYTES: usize = 1024;
 
 impl Gateway {
     /// Returns when the gateway stops.
@@ -180,7 +178,10 @@ impl Step<'_> {
         if !self.caller.rules.propose(path) {
             return Ok(Some(format!("The bindings have no rule for {path} in actions.")));
         }
-        let call = Call { tool: path, arguments, may_write: true, listed: Some(tool) };
+        let mut tool = self.gateway.pool.locate(tool);
+        // The replica that was asked can have another file.
+        tool.destination = self.inputs["destination"].as_str().map(str::to_owned).or(tool.destination);
+        let call = Call { tool: path, arguments, may_write: true, listed: Some(&tool) };
         match self.caller.call(call, async |_| CallResult::new(Outcome::NotMade, "")).await {
             Ok(Called::Proposed(_)) => Ok(None),
             Ok(Called::Refused(reason)) => Ok(Some(replies::without_step(&reason))),
@@ -201,9 +202,8 @@ impl Step<'_> {
     }
 
     async fn make(&self, taken: &Value) -> Result<&'static str, Failure> {
-        let open = self.caller.open_actions();
         let turn = Turn { gateway: self.gateway, claim: self.claim, taken };
-        for action in &open {
+        for action in &self.caller.open_actions() {
             Box::pin(turn.make(action, &self.caller)).await?;
         }
         let actions = self.caller.list_actions().await?;
@@ -211,37 +211,24 @@ impl Step<'_> {
             return self.submit(NOT_MADE, "A person has skipped it.", json!({})).await;
         };
         let (summary, result) = ("The call was made.", done["result"].as_str().unwrap_or_default());
-        let with_result = |bytes_max: usize| {
-            let start = &result[..result.floor_char_boundary(bytes_max)];
-            let may_be_cut =
-                result.len() + 4 > LISTED_RESULT_BYTES && result.len() <= LISTED_RESULT_BYTES && open.is_empty();
-            let note = if start.len() < result.len() || may_be_cut { "\n[The result is cut off.]" } else { "" };
-            json!({ "result": format!("{start}{note}") })
-        };
+        let with_result =
+            |bytes_max| json!({ "result": stored_answer::shortened(result, done["resultCut"] == true, bytes_max) });
+        let content = self.caller.take_last_answer().and_then(|answer| stored_answer::to_json(&answer));
+        let content = content.filter(|json| json.len() <= CONTENT_BYTES_MAX);
         // The process of 0.4.0 has no such output.
-        if let Some(content) = self.rich_content().filter(|_| !taken["step"]["output"]["content"].is_null()) {
-            let mut output = with_result(RESULT_BYTES_MAX);
+        if let Some(content) = content.filter(|_| !taken["step"]["output"]["content"].is_null()) {
+            let mut output = with_result(stored_answer::BYTES_MAX);
             output["content"] = content.into();
             match self.submit(DONE, summary, output).await {
                 Err(Failure::Escalate(_)) => (),
                 submitted => return submitted,
             }
         }
-        match self.submit(DONE, summary, with_result(RESULT_BYTES_MAX)).await {
+        match self.submit(DONE, summary, with_result(stored_answer::BYTES_MAX)).await {
             // The data of a run have a limit.
-            Err(Failure::Escalate(_)) => self.submit(DONE, summary, with_result(LISTED_RESULT_BYTES)).await,
+            Err(Failure::Escalate(_)) => self.submit(DONE, summary, with_result(SHORT_RESULT_BYTES)).await,
             submitted => submitted,
         }
-    }
-
-    /// The JSON of the tool's answer, unless that is one text or too large.
-    fn rich_content(&self) -> Option<String> {
-        let answer = self.caller.take_last_answer()?;
-        let is_one_text = matches!(&answer.content[..], [block] if block.as_text().is_some());
-        if is_one_text && answer.structured_content.is_none() {
-            return None;
-        }
-        serde_json::to_string(&answer).ok().filter(|text| text.len() <= CONTENT_BYTES_MAX)
     }
 
     async fn submit<'r>(&self, next: &'r str, summary: &str, output: Value) -> Result<&'r str, Failure> {

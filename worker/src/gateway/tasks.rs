@@ -48,7 +48,7 @@ impl Gateway {
         } else if call.state() == State::Withdrawn {
             TaskPayload::Cancelled
         } else {
-            let answer = json!(call.answer(&runs_url, Repeat::No));
+            let answer = json!(self.answer_of(&call, &runs_url, Repeat::No));
             TaskPayload::Completed { result: serde_json::from_value(answer).unwrap_or_default() }
         };
         Ok(GetTaskResult::new(DetailedTask::new(task_of(&call, &runs_url), payload)))

@@ -126,17 +126,20 @@ impl Handler {
     ) -> CallToolResponse {
         let gateway = self.0.clone();
         // Models send an empty text or null for an argument that they do not mean.
-        let mut take = |name: &str| match arguments.remove(name) {
+        let mut take = |name: &str| match arguments.shift_remove(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::String(text)) => Ok(Some(text).filter(|text| !text.is_empty())),
-            Some(_) => Err(replies::not_made(&format!("The argument {name} must be a text."))),
+            Some(_) => Err(format!("The argument {name} must be a text.")),
         };
         let (claim, options) = match (take(CLAIM), take(AGAIN), take(REASON)) {
             (Ok(claim), Ok(again), Ok(reason)) => (claim, CallOptions { again, reason, accepts_task }),
-            (Err(refusal), ..) | (_, Err(refusal), _) | (.., Err(refusal)) => return refusal.into(),
+            (Err(refusal), ..) | (_, Err(refusal), _) | (.., Err(refusal)) => {
+                return replies::not_made(&refusal).into();
+            }
         };
         let arguments = Value::Object(arguments);
-        let result = match (name, gateway.accepted.tools.get(name).cloned(), claim) {
+        let tool = gateway.accepted.tools.get(name).map(|tool| gateway.pool.locate(tool));
+        let result = match (name, tool, claim) {
             (_, Some(tool), None) => {
                 return Box::pin(gateway.call_without_claim(&agent, (&tool, arguments), &options)).await;
             }

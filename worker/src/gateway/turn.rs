@@ -32,6 +32,7 @@ const HANDOVERS_MAX: u64 = 3;
 const HANDOVER_PAUSE: Duration = Duration::from_secs(4);
 const SESSION_ENDED: &str = "The session of this call has ended. In another session of the tool server, it could have another \
     effect. The agent can ask for the call again.";
+const CHOICES: &str = "Returning the step makes this call anyway. To stop it, end the run as failed.";
 
 pub struct Turn<'a> {
     pub gateway: &'a Gateway,
@@ -64,6 +65,9 @@ impl Turn<'_> {
 
     pub async fn make(&self, action: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
         let start = Instant::now();
+        if caller.rules.follow_settlement() {
+            Box::pin(self.check_later_calls()).await?;
+        }
         loop {
             let has_session = self.session().await?.is_some();
             let made = async {
@@ -106,6 +110,21 @@ impl Turn<'_> {
         }
     }
 
+    /// The agent goes on after an error. “It did not happen” says nothing about whether the call still fits what came after it.
+    async fn check_later_calls(&self) -> Result<(), Failure> {
+        let own = self.read(&self.claim.place.run).await.map_err(|error| try_later(&error))?;
+        let is_later = |call: &Listed| call.order() > own.order() && call.outcome.as_deref() == Some(DONE);
+        let history = History { gateway: self.gateway, reader: None, inputs: json!({ "agent": self.input("agent") }) };
+        let calls = history.latest(PAGES_MAX, |call| is_later(call) || call.id == own.id()).await;
+        match calls.map_err(|error| try_later(&error))?.into_iter().find(is_later) {
+            Some(later) => Err(Failure::Escalate(format!(
+                "This call could undo later calls of its agent.\nThe latest one that is done is in the run {}.\n{CHOICES}",
+                later.id
+            ))),
+            None => Ok(()),
+        }
+    }
+
     async fn wait_for_earlier_calls(&self) -> Result<(), Failure> {
         let own = self.read(&self.claim.place.run).await.map_err(|error| try_later(&error))?;
         loop {
@@ -117,8 +136,7 @@ impl Turn<'_> {
                 Earlier::Undecided(call) => self.wait_for(call).await?,
                 Earlier::Unsuccessful(call) => {
                     return Err(Failure::Escalate(format!(
-                        "This call may depend on one that has not succeeded as asked.\n{}\nTo make it anyway, a person returns the step to the \
-                         agents. Otherwise, she ends the run as failed.",
+                        "This call may depend on one that has not succeeded as asked.\n{}\n{CHOICES}",
                         call.as_predecessor()
                     )));
                 }

@@ -53,7 +53,7 @@ fn definition(name: &str, tool: &Tool, rules: &Rules) -> Value {
     parameters.entry("type").or_insert(json!("object"));
     parameters.entry("properties").or_insert(json!({}));
     // Gemini refuses it.
-    parameters.remove("$schema");
+    parameters.shift_remove("$schema");
     let description = tool.definition.description.as_deref().unwrap_or_default();
     let note = if rules.propose(&tool.path()) { ONLY_PROPOSES } else { "" };
     let parts: Vec<_> = [description, note].into_iter().filter(|part| !part.is_empty()).collect();

@@ -70,17 +70,17 @@ fn fenced_objects(mut text: &str) -> Vec<&str> {
 
 pub fn answer(mut fields: Map<String, Value>) -> Result<Answer, Failure> {
     if let Some(mut result) = fields.get("result").and_then(Value::as_object).cloned() {
-        if let Some(beside) = fields.remove("escalate").filter(|note| !is_blank(note)) {
+        if let Some(beside) = fields.shift_remove("escalate").filter(|note| !is_blank(note)) {
             result.insert("escalate".into(), beside);
         }
         fields = result;
     }
     // Only a script can ask for a pause.
-    fields.remove("retry");
+    fields.shift_remove("retry");
     let has = |name: &str| fields.get(name).is_some_and(|value| !is_blank(value));
     let has_result = has("output") || (has("summary") && fields.get("output").is_some_and(Value::is_object));
     if !has("escalate") {
-        fields.remove("escalate");
+        fields.shift_remove("escalate");
     } else if has_result {
         return Err(Failure::retry(AMBIGUOUS));
     }

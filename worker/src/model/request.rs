@@ -2,12 +2,11 @@
 
 use agentprocess::json::Object;
 use quorate_chat::{Dialect, Feature};
-use serde::Serialize;
-use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::files::Files;
 use super::schema::Schemas;
+use crate::exact;
 
 /// What a request says, in any dialect.
 #[derive(Clone, Copy)]
@@ -18,15 +17,6 @@ pub struct Request<'a> {
     pub tools: &'a [Value],
     /// The server is to enforce the answer's schema, and call no tools.
     pub schemas: Option<&'a Schemas>,
-}
-
-#[derive(Serialize)]
-struct Body {
-    #[serde(flatten)]
-    fields: Map<String, Value>,
-    /// Raw, since a `Value` would sort the properties.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    response_format: Option<Box<RawValue>>,
 }
 
 impl Request<'_> {
@@ -46,14 +36,15 @@ impl Request<'_> {
         let schemas = self.schemas.filter(|_| !fields.contains_key("response_format"));
         let format = schemas.and_then(|schemas| response_format(schemas, dialect));
         used.extend(format.as_ref().map(|(feature, _)| *feature));
-        let response_format = format.and_then(|(_, format)| RawValue::from_string(format.to_string()).ok());
+        let format = format.and_then(|(_, format)| exact::parse(&format.to_string()).ok());
+        fields.extend(format.map(|format| ("response_format".to_owned(), format)));
 
         let mut messages = self.messages.to_vec();
         if let Some(message) = messages.iter_mut().find(|message| message["role"] == "user") {
             used.extend(self.files.attach(&mut message["content"], dialect));
         }
         fields.insert("messages".into(), messages.into());
-        (serde_json::to_string(&Body { fields, response_format }).unwrap_or_default(), used)
+        (exact::to_string(&fields), used)
     }
 
     pub fn probe(tools: &[Value], parameters: &Map<String, Value>, dialect: Dialect) -> (String, Vec<Feature>) {

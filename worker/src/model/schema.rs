@@ -1,7 +1,7 @@
 //! The JSON Schema of a model's answer, from the step's output, evidence and routes.
 //!
 //! A model writes the properties in the order of the schema, and cannot go back. So the output keeps the order of its author,
-//! and the reason comes before the route. `serde_json` would sort them.
+//! and the reason comes before the route.
 
 use agentprocess::json::{self, Object, Value};
 

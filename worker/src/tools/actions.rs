@@ -137,6 +137,7 @@ impl Caller<'_> {
             fields.retain(|name, _| !FIELDS_FOR_PAGES.contains(&name.as_str()));
             if let Some(whole) = fields.get("action").and_then(|number| actions.results.get(&number.as_u64()?)) {
                 fields.insert("result".into(), whole.as_str().into());
+                fields.shift_remove("resultCut");
             }
         }
         Ok(listed)
@@ -168,7 +169,9 @@ impl Caller<'_> {
         }
         let recorded = self.rules.definitions().and_then(|definitions| definitions.get(tool));
         let schema = listed.map(|listed| definition::hash_for_making(listed, recorded));
-        if let Some((permit, arguments)) = self.journal.begin_action(*action, schema).await? {
+        let is_bound = recorded.is_some_and(|recorded| recorded[definition::DESTINATION].is_string());
+        let destination = listed.filter(|_| is_bound).and_then(|listed| listed.destination.as_deref());
+        if let Some((permit, arguments)) = self.journal.begin_action(*action, schema, destination).await? {
             let call = Call { tool, arguments, may_write: true, listed };
             let result = self.send(&call, Some(&permit), permit.key_argument.as_deref(), send).await?;
             // The server has kept the step with the agents, so it allows a repeat.

@@ -54,6 +54,15 @@ impl Authorization {
         }
     }
 
+    pub async fn explain_missing_scope(&self, scope: &str) -> String {
+        let fix = match self {
+            Self::Login(login) => format!("run: {}", login.command_with_scope(scope).await),
+            Self::Client { .. } => "put it into clientCredentials.parameters.scope".to_owned(),
+            Self::Fixed => "use another token".to_owned(),
+        };
+        format!("the token lacks the scope {scope} (to add it, {fix})")
+    }
+
     /// After status 401: forgets the token, and returns the error to report.
     pub async fn refused(&self, token: Option<&str>, error: HttpError) -> HttpError {
         match (self, token) {

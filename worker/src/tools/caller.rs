@@ -143,7 +143,8 @@ impl<'a> Caller<'a> {
             return Ok(answer);
         }
         let hash = input_schema.filter(|_| may_propose).map(schema::hash);
-        let definition = match call.listed.filter(|_| self.needs_definition(tool)).map(definition::of).transpose() {
+        let describe = |listed| definition::to_record(listed, self.rules.bind_destinations());
+        let definition = match call.listed.filter(|_| self.needs_definition(tool)).map(describe).transpose() {
             Ok(definition) => definition,
             Err(reason) => return Ok(Called::Refused(reason)),
         };
@@ -235,7 +236,7 @@ impl<'a> Caller<'a> {
 
     /// The idempotency key of a call that gets none from the server.
     fn own_key(&self, call: &Call) -> String {
-        agentprocess::hex(&Sha256::digest(exact::to_string(&json!([self.place.key, call.tool, call.arguments])))[..16])
+        agentprocess::hex(&Sha256::digest(exact::sorted(json!([self.place.key, call.tool, call.arguments])))[..16])
     }
 
     /// The `_meta` of an MCP request.

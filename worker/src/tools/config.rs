@@ -24,6 +24,8 @@ const GRANTING: [&str; 3] = ["autoApprove", "alwaysAllow", "trust"];
 /// An entry of the file, with the values of its variables.
 #[derive(PartialEq)]
 pub struct ServerConfig {
+    /// The URL, or the command and its arguments, without the values of variables.
+    pub written: Vec<String>,
     pub command: Option<String>,
     pub args: Vec<String>,
     pub env: BTreeMap<String, String>,
@@ -144,6 +146,7 @@ fn server(mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Resul
     }
     let headers = entry.headers.into_iter().map(|(name, value)| Ok((name, variables.expand(&value)?)));
     Ok(Some(ServerConfig {
+        written: entry.url.iter().chain(&entry.command).chain(&entry.args).cloned().collect(),
         command: expand(&entry.command)?,
         args: entry.args.iter().map(|text| variables.expand(text)).collect::<anyhow::Result<_>>()?,
         env,

@@ -18,6 +18,7 @@ const BYTES_MAX: usize = 16 << 10;
 const DEPTH_MAX: usize = 20;
 const TITLE_CHARS: usize = 200;
 const DESCRIPTION_CHARS: usize = 1000;
+pub const DESTINATION: &str = "destination";
 /// With this start of a hash, the maker confirms the recorded definition.
 const SAME: &str = "same:";
 /// With this start of a hash, the server asks a person, whatever hash the proposal has.
@@ -42,10 +43,22 @@ pub fn of(tool: &Tool) -> Result<Value, String> {
     ))
 }
 
+/// The `definition` of `quorate_begin_call`.
+pub fn to_record(tool: &Tool, has_destination: bool) -> Result<Value, String> {
+    let mut definition = of(tool)?;
+    if let Some(destination) = tool.destination.as_deref().filter(|_| has_destination) {
+        definition[DESTINATION] = destination.into();
+    }
+    Ok(definition)
+}
+
 /// The `schema` of `quorate_begin_action`. `recorded` is the definition that the approvers have seen.
 pub fn hash_for_making(tool: &Tool, recorded: Option<&Value>) -> String {
     let canonical = |definition: &Value| {
-        json::parse(exact::to_string(definition).as_bytes(), DEPTH_MAX).ok().map(|it| json::canonical(&it))
+        let mut compared = exact::rounded(definition);
+        // The server compares that, so that it can tell people of both.
+        compared.as_object_mut()?.shift_remove(DESTINATION);
+        json::parse(compared.to_string().as_bytes(), DEPTH_MAX).ok().map(|it| json::canonical(&it))
     };
     let hash = schema::hash(&*tool.definition.input_schema);
     let Some(recorded) = recorded else { return hash };

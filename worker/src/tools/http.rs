@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
+use reqwest::header::WWW_AUTHENTICATE;
 use reqwest::redirect::{Action, Attempt, Policy};
-use reqwest::{Client, StatusCode};
+use reqwest::{Client, Response, StatusCode};
 use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage};
+use rmcp::transport::auth::WWWAuthenticateParams;
 use rmcp::transport::streamable_http_client::{
     SseError, StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpPostResponse,
 };
@@ -85,9 +87,13 @@ impl ToolClient {
         token: Option<String>,
         headers: &Headers,
     ) -> Result<StreamableHttpPostResponse, HttpError> {
-        let result = if exact::is_call(&message) {
+        let result = if exact::is_call(&message) || lists_tools(&message) {
             let wants_progress = progress::set_token(&mut message);
             let response = exact::post(&self.http, &uri, &message, session, token.clone(), headers.clone()).await?;
+            if let Some(scope) = missing_scope(&response) {
+                let problem = self.authorization.explain_missing_scope(&scope).await;
+                return Err(HttpError::UnexpectedServerResponse(format!("HTTP 403: {problem}").into()));
+            }
             let answer = exact::read(response, RESPONSE_BYTES_MAX, readable).await;
             if wants_progress { answer.map(|answer| self.with_progress(answer)) } else { answer }
         } else {
@@ -98,6 +104,17 @@ impl ToolClient {
             result => result,
         }
     }
+}
+
+fn lists_tools(message: &ClientJsonRpcMessage) -> bool {
+    matches!(message, JsonRpcMessage::Request(sent) if matches!(sent.request, ClientRequest::ListToolsRequest(_)))
+}
+
+/// The scopes that the server demands (RFC 6750, 3.1).
+fn missing_scope(response: &Response) -> Option<String> {
+    let header = response.headers().get(WWW_AUTHENTICATE).filter(|_| response.status() == StatusCode::FORBIDDEN)?;
+    let challenge = WWWAuthenticateParams::parse(header.to_str().ok()?, response.url());
+    challenge.is_insufficient_scope().then_some(challenge.scope)?
 }
 
 fn is_unauthorized(error: &HttpError) -> bool {
@@ -116,8 +133,7 @@ impl StreamableHttpClient for ToolClient {
         headers: Headers,
     ) -> Result<StreamableHttpPostResponse, HttpError> {
         let mut token = self.authorization.token().await?;
-        if matches!(&message, JsonRpcMessage::Request(sent) if matches!(sent.request, ClientRequest::ListToolsRequest(_)))
-        {
+        if lists_tools(&message) {
             self.is_sessionless.store(session.is_none(), Ordering::Relaxed);
         }
         // A saved token can have been revoked or replaced. Only the caller of a tool may decide to send its call again.

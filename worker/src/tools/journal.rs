@@ -203,11 +203,19 @@ impl<'a> Journal<'a> {
     }
 
     /// Returns the permit and the arguments, or `None` if the action is done or skipped.
-    pub async fn begin_action(&self, action: u32, schema: Option<String>) -> Result<Option<(Permit, Value)>, Failure> {
+    pub async fn begin_action(
+        &self,
+        action: u32,
+        schema: Option<String>,
+        destination: Option<&str>,
+    ) -> Result<Option<(Permit, Value)>, Failure> {
         let holder = self.holder.ok_or_else(|| Failure::Escalate("Only a server has actions to make.".to_owned()))?;
         let mut request = json!({ "action": action });
         if let Some(schema) = schema {
             request["schema"] = schema.into();
+        }
+        if let Some(destination) = destination {
+            request["destination"] = destination.into();
         }
         let mut answer = match holder.record("quorate_begin_action", request, None).await {
             Ok(answer) if answer["escalated"] == true => {

@@ -12,7 +12,7 @@ fn remove(arguments: &mut Value, pointer: &str) {
     if let Some((parent, name)) = pointer.rsplit_once('/')
         && let Some(Value::Object(fields)) = arguments.pointer_mut(parent)
     {
-        fields.remove(&unescape(name));
+        fields.shift_remove(&unescape(name));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Says what the evidence shows about a call.
 //!
-//! "Not made" needs proof, since the worker then makes the call again by itself. A guess may only turn "failed" into "unknown", which
-//! costs a question to a person.
+//! "Not made" needs proof, since the worker then makes the call again by itself. An error is an answer, whatever its words: the call
+//! has failed, and may have had an effect. Only a missing answer is unknown.
 
 use std::io;
 use std::time::Duration;
@@ -9,9 +9,10 @@ use std::time::Duration;
 use rmcp::ServiceError;
 use rmcp::model::{CallToolResult, ErrorData};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::stdio;
+use crate::exact;
 use crate::transport::{self, HttpError};
 
 /// The exit status with which a program says that it has sent nothing. It is the number of `ECONNREFUSED`. Common programs use the
@@ -22,29 +23,12 @@ const STATUS_UNKNOWN: u8 = 75;
 /// That of timeout(1).
 const STATUS_TIMED_OUT: u8 = 124;
 
-/// With these words, a proxy or a tool reports that it has lost the answer of the system behind it.
-const LOST_ANSWER: [&str; 20] = [
-    "timed out",
-    "timeout",
-    "time-out",
-    "etimedout",
-    "deadline exceeded",
-    "connection closed",
-    "closed connection",
-    "connection reset",
-    "connection lost",
-    "connection aborted",
-    "connection error",
-    "econnreset",
-    "disconnected",
-    "socket hang up",
-    "broken pipe",
-    "fetch failed",
-    "stream ended",
-    "session terminated",
-    "bad gateway",
-    "internal server error",
-];
+/// With these codes, the official SDKs report that they have no answer, as in a proxy.
+pub const CONNECTION_CLOSED: i32 = -32000;
+const REQUEST_TIMEOUT: i32 = -32001;
+/// rmcp reports a lost answer as an internal error. That has a key with this start in its data, or the next message.
+const RMCP_MARK: &str = "io.modelcontextprotocol/";
+const RMCP_LOST_STREAM: &str = "Session expired (HTTP 404)";
 /// Servers of the official SDKs answer with status 400 and these words if they do not know a session.
 const UNKNOWN_SESSION: [&str; 2] = ["Bad Request: No valid session ID", "Bad Request: Server not initialized"];
 
@@ -122,7 +106,7 @@ impl CallResult {
 
     pub fn of_answer(answer: CallToolResult) -> Self {
         let text = answer_text(&answer);
-        let outcome = if answer.is_error == Some(true) { outcome_of_refusal(&text) } else { Outcome::Done };
+        let outcome = if answer.is_error == Some(true) { Outcome::Failed } else { Outcome::Done };
         // The text has all digits of its numbers.
         let structured = answer.structured_content.as_ref().filter(|data| data.is_object() && !is_json_of(&text, data));
         Self { structured: structured.cloned(), answer: Some(Box::new(answer)), ..Self::new(outcome, text) }
@@ -146,16 +130,14 @@ impl CallResult {
     }
 }
 
-fn outcome_of_refusal(text: &str) -> Outcome {
-    let text = text.to_lowercase();
-    if LOST_ANSWER.iter().any(|words| text.contains(words)) { Outcome::Unknown } else { Outcome::Failed }
-}
-
 fn outcome_of_rpc_error(error: &ErrorData) -> Outcome {
+    let mut keys = error.data.iter().filter_map(Value::as_object).flat_map(Map::keys);
+    let is_of_rmcp = error.message == RMCP_LOST_STREAM || keys.any(|key| key.starts_with(RMCP_MARK));
     match error.code.0 {
-        // Internal errors, time-outs and closed connections. The Python SDK also uses 0 and the statuses of HTTP.
-        -32603 | -32099..=-32000 | 0 | 408 | 500..=599 => Outcome::Unknown,
-        _ => outcome_of_refusal(&error.message),
+        // The Python SDK uses the statuses of HTTP.
+        CONNECTION_CLOSED | REQUEST_TIMEOUT | 408 | 500..=599 => Outcome::Unknown,
+        _ if is_of_rmcp => Outcome::Unknown,
+        _ => Outcome::Failed,
     }
 }
 
@@ -164,11 +146,10 @@ fn outcome_of_http_error(error: &HttpError) -> Outcome {
     if let HttpError::Client(cause) = error {
         return if cause.is_connect() { Outcome::NotMade } else { Outcome::Unknown };
     }
-    let text = error.to_string();
     match transport::status(error) {
         _ if is_session_unknown(error) => Outcome::NotMade,
         Some(401 | 429) => Outcome::NotMade,
-        Some(400..=407 | 410..=422) => outcome_of_refusal(&text),
+        Some(400..=407 | 410..=422) => Outcome::Failed,
         Some(_) | None => Outcome::Unknown,
     }
 }
@@ -179,7 +160,7 @@ pub fn is_session_unknown(error: &HttpError) -> bool {
 }
 
 fn is_json_of(text: &str, data: &Value) -> bool {
-    serde_json::from_str::<Value>(text).is_ok_and(|value| value == *data)
+    serde_json::from_str::<Value>(text).is_ok_and(|value| value == exact::rounded(data))
 }
 
 fn answer_text(answer: &CallToolResult) -> String {
@@ -189,7 +170,7 @@ fn answer_text(answer: &CallToolResult) -> String {
     if let Some(data) = &answer.structured_content
         && !parts.iter().any(|part| is_json_of(part, data) || wraps(data, part))
     {
-        parts.push(data.to_string());
+        parts.push(exact::to_string(data));
     }
     parts.join("\n")
 }

@@ -1,14 +1,18 @@
-//! Rewrites a message of a tool server that rmcp cannot parse. rmcp would drop it, and its call would wait until the time-out.
+//! Prepares a message of a tool server for rmcp, which would round its numbers, and drop a message that it cannot parse.
 //!
-//! For example, a JavaScript server cuts a text within an emoji, and sends `\ud83d`. That becomes U+FFFD. A part that is nested too
-//! deeply, or a number such as `1e999`, becomes a string with its JSON. Any other broken answer becomes an error for its request.
+//! The numbers of structured content and of schemas become [exact]. A JavaScript server can cut a text within an emoji, and send
+//! `\ud83d`. That becomes U+FFFD. A part that is nested too deeply becomes a string with its JSON. Any other broken answer becomes an
+//! error for its request, whose call would otherwise wait until the time-out.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use rmcp::model::{ErrorCode, ServerJsonRpcMessage};
+use rmcp::model::ServerJsonRpcMessage;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+
+use super::outcome::CONNECTION_CLOSED;
+use crate::exact;
 
 /// Well below the limits of `serde_json` and of the cluster.
 const DEPTH_MAX: usize = 32;
@@ -23,10 +27,8 @@ fn is_message(text: &str) -> bool {
 
 /// Text that is no JSON stays as it is.
 pub fn readable(text: &str) -> Cow<'_, str> {
-    if is_message(text) {
-        return text.into();
-    }
     let paired = without_lone_surrogates(text);
+    let paired = with_exact_data(&paired).unwrap_or(paired);
     if is_message(&paired) {
         return paired.into();
     }
@@ -37,8 +39,23 @@ pub fn readable(text: &str) -> Cow<'_, str> {
     if is_message(&rewritten) || !is_answer {
         return rewritten.into();
     }
-    let error = json!({ "code": ErrorCode::INTERNAL_ERROR, "message": "the answer of the tool server is invalid" });
+    let error = json!({ "code": CONNECTION_CLOSED, "message": "the answer of the tool server is invalid" });
     json!({ "jsonrpc": "2.0", "id": message["id"], "error": error }).to_string().into()
+}
+
+/// `None` if it has no such numbers. rmcp has types for the other numbers of a message, so those must stay numbers.
+fn with_exact_data(text: &str) -> Option<String> {
+    let marked = exact::mark(text).ok().filter(|marked| marked.trim_end() != text.trim_end())?;
+    let marked: Value = serde_json::from_str(&marked).ok()?;
+    let tools = 0..marked["result"]["tools"].as_array().map_or(0, Vec::len);
+    let schemas = tools.flat_map(|index| ["input", "output"].map(|side| format!("/result/tools/{index}/{side}Schema")));
+    let mut message = exact::rounded(&marked);
+    for pointer in schemas.chain(["/result/structuredContent".to_owned()]) {
+        if let Some((rounded, whole)) = message.pointer_mut(&pointer).zip(marked.pointer(&pointer)) {
+            rounded.clone_from(whole);
+        }
+    }
+    Some(message.to_string())
 }
 
 fn within_limits(raw: &RawValue, depth_left: usize) -> Value {

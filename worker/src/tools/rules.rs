@@ -111,6 +111,16 @@ impl Rules {
         self.0["actions"]["definitions"].as_object()
     }
 
+    /// Whether a definition can have the tool's destination.
+    pub fn bind_destinations(&self) -> bool {
+        self.0["actions"]["bindsDestinations"] == true
+    }
+
+    /// Whether the step goes on because a person has answered about a call, and not because she has returned it.
+    pub fn follow_settlement(&self) -> bool {
+        self.0["actions"]["followsSettlement"] == true
+    }
+
     fn may_write(&self, tool: &Tool) -> bool {
         self.0["writes"][tool.path()].as_bool().unwrap_or(!tool.says_it_reads())
     }

@@ -5,13 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use agentprocess::json;
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{JsonType, ValidationError};
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
 use super::key_argument;
+use super::schema_cost::is_affordable;
 use super::servers::Tool;
 use super::usable_schema::UsableSchema;
 use crate::exact;
@@ -30,11 +32,13 @@ pub enum Purpose {
     Proposal,
     /// The tool gets them now. It converts or refuses a value such as `"48"` for a number, so that is left to it.
     Call,
+    /// A person has typed a value. It must also have the format that the schema names, such as that of a time.
+    Correction,
 }
 
-/// `serde_json` sorts the keys, so their order does not matter.
+/// The order of keys does not matter, and neither do the digits beyond a double. Open actions have these hashes.
 pub fn hash(schema: &impl Serialize) -> String {
-    agentprocess::hex(&Sha256::digest(exact::to_string(schema)))
+    agentprocess::hex(&Sha256::digest(exact::sorted(exact::rounded(&json!(schema)))))
 }
 
 /// Why the tool must not get these arguments. `key_argument` is where the worker adds the idempotency key.
@@ -44,7 +48,7 @@ pub fn mismatch(
     key_argument: Option<&str>,
     purpose: Purpose,
 ) -> Option<String> {
-    let schema = Value::Object(schema.clone());
+    let schema = exact::rounded(&json!(schema));
     let mut arguments = with_plain_values(arguments, purpose, &mut 0);
     let mut issues = Vec::new();
     find_undeclared(&schema, vec![String::new()], &arguments, "", &mut issues);
@@ -62,10 +66,24 @@ pub fn mismatch(
     })
 }
 
+/// Why the tool must not get the arguments that a person has corrected. Secrets are masked, so the faults of the old ones do not count.
+///
+/// A server runs this with a schema that an agent has recorded. One that would take too long is left to the tool.
+pub fn correction_mismatch(schema: &json::Object, old: &json::Value, new: &json::Value) -> Option<String> {
+    let schema = exact::rounded(&exact::parse(&schema.to_string()).ok()?);
+    let issues_of = |arguments: &json::Value| {
+        let arguments = with_plain_values(&exact::parse(&arguments.to_string()).ok()?, Purpose::Correction, &mut 0);
+        is_affordable(&schema, &arguments).then(|| violations(&schema, &arguments, Purpose::Correction))
+    };
+    let known = issues_of(old)?;
+    let issue = issues_of(new)?.into_iter().find(|issue| !known.contains(issue))?;
+    Some(format!("The tool does not take this value: {}.", shorten(&issue, ISSUE_CHARS)))
+}
+
 /// Turns exact numbers into doubles, and each reference into a text of its own.
 fn with_plain_values(value: &Value, purpose: Purpose, references: &mut u32) -> Value {
     match value {
-        Value::Object(fields) if purpose == Purpose::Proposal && fields.contains_key(REFERENCE) => {
+        Value::Object(fields) if purpose != Purpose::Call && fields.contains_key(REFERENCE) => {
             *references += 1;
             format!("{UNKNOWN}{references}").into()
         }
@@ -73,15 +91,14 @@ fn with_plain_values(value: &Value, purpose: Purpose, references: &mut u32) -> V
             fields.iter().map(|(name, value)| (name.clone(), with_plain_values(value, purpose, references))).collect()
         }
         Value::Array(items) => items.iter().map(|item| with_plain_values(item, purpose, references)).collect(),
-        // Only a number beyond the range of doubles is no valid JSON here.
-        Value::String(_) => serde_json::from_str(&exact::to_string(value)).unwrap_or_else(|_| f64::MAX.into()),
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => exact::rounded(value),
     }
 }
 
 /// Names the parts of a tool's schema that [`mismatch`] cannot check.
 pub fn warning(tool: &Tool) -> Option<String> {
-    let UsableSchema { validator, lost } = UsableSchema::of(&Value::Object((*tool.definition.input_schema).clone()));
+    let schema = exact::rounded(&json!(*tool.definition.input_schema));
+    let UsableSchema { validator, lost } = UsableSchema::of(&schema, Purpose::Proposal);
     let path = tool.path();
     if validator.is_none() {
         return Some(format!(
@@ -93,12 +110,19 @@ pub fn warning(tool: &Tool) -> Option<String> {
 }
 
 fn violations(schema: &Value, arguments: &Value, purpose: Purpose) -> Vec<String> {
-    let Some(validator) = UsableSchema::of(schema).validator else { return Vec::new() };
-    let describe = |error: ValidationError| match error.instance_path().as_str() {
+    let Some(validator) = UsableSchema::of(schema, purpose).validator else { return Vec::new() };
+    validator.iter_errors(arguments).filter(|error| !is_excused(error, purpose)).map(|error| describe(&error)).collect()
+}
+
+fn describe(error: &ValidationError) -> String {
+    if let ValidationErrorKind::AnyOf { context } | ValidationErrorKind::OneOfNotValid { context } = error.kind() {
+        let alternatives: Vec<_> = context.iter().filter_map(|errors| errors.first()).map(describe).collect();
+        return alternatives.join(", and ");
+    }
+    match error.instance_path().as_str() {
         "" => error.masked_with("the object").to_string(),
         pointer => error.masked_with(pointer).to_string(),
-    };
-    validator.iter_errors(arguments).filter(|error| !is_excused(error, purpose)).map(describe).collect()
+    }
 }
 
 fn is_excused(error: &ValidationError, purpose: Purpose) -> bool {

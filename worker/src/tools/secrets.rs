@@ -80,6 +80,39 @@ fn is_word(text: &str) -> bool {
     has_one_case && text.starts_with(char::is_alphabetic) && text.chars().count() <= WORD_LETTERS_MAX
 }
 
+/// Unlike for hiding in answers, a credential can be short or a word here.
+fn is_credential(name: &str, value: &str) -> bool {
+    let lower = name.to_lowercase();
+    // AWS rotates the id of a key with its secret.
+    let lower = lower.strip_suffix("_id").filter(|rest| rest.ends_with("key")).unwrap_or(&lower);
+    let fits = |(end, bytes_min): &(&str, usize)| lower.ends_with(end) && (*end != "key" || value.len() >= *bytes_min);
+    NAMES.iter().any(fits) && !std::path::Path::new(value).is_dir()
+}
+
+/// A setting as it is with any other credential. They can be within it, as in `https://app:PASSWORD@db/?token=TOKEN`.
+pub fn without_credentials(name: &str, value: &str) -> String {
+    const SEPARATORS: [char; 4] = [' ', ';', '?', '&'];
+    if is_credential(name, value) {
+        return HIDDEN.to_owned();
+    }
+    if let Some((header, _)) = value.split_once(':').filter(|(header, rest)| is_credential(header, rest)) {
+        return format!("{header}: {HIDDEN}");
+    }
+    let hide = |piece: &str| {
+        let part = piece.trim_end_matches(SEPARATORS);
+        let rest = part.split_once('=').map(|(name, value)| format!("{name}={}", without_credentials(name, value)));
+        rest.map_or_else(|| piece.to_owned(), |rest| rest + &piece[part.len()..])
+    };
+    without_password(value).as_deref().unwrap_or(value).split_inclusive(SEPARATORS).map(hide).collect()
+}
+
+/// The text can have variables, so it need not be a valid URL.
+fn without_password(text: &str) -> Option<String> {
+    let (scheme, rest) = text.split_once("://")?;
+    let (account, _) = rest.split('/').next()?.rsplit_once('@')?;
+    Some(format!("{scheme}://{}{}", account.split_once(':')?.0, &rest[account.len()..]))
+}
+
 impl Secrets {
     pub fn of<'a>(servers: impl Iterator<Item = &'a ServerConfig>, tokens: &Tokens) -> Self {
         let mut secrets = Self { tokens: tokens.clone(), ..Self::default() };

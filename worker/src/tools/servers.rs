@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use super::authorization::Authorization;
 use super::config::{self, ServerConfig};
 use super::connection::Connection;
+use super::destination;
 use super::http::{self, ToolClient};
 use super::login::Login;
 use super::secrets::{Secrets, Tokens};
@@ -31,6 +32,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
 pub struct Tool {
     pub server: String,
     pub definition: rmcp::model::Tool,
+    /// See [`destination`]. A list of accepted tools has none.
+    pub destination: Option<String>,
 }
 
 impl Tool {
@@ -138,6 +141,7 @@ impl Servers {
 
 pub struct ToolServer {
     pub name: String,
+    pub destination: String,
     config: ServerConfig,
     client: ToolClient,
     secrets: Arc<Secrets>,
@@ -163,7 +167,8 @@ impl ToolServer {
             is_sessionless: Arc::default(),
             progress: Arc::default(),
         };
-        Self { name, config, client, secrets, discovers: false.into(), must_have_tools: false.into() }
+        let destination = destination::of(&config, &secrets);
+        Self { name, destination, config, client, secrets, discovers: false.into(), must_have_tools: false.into() }
     }
 
     /// A program can, and so can an HTTP server that issues session ids or has not answered yet.
@@ -241,7 +246,9 @@ impl ToolServer {
         ensure!(!(must_have_tools && offered.is_empty()), "it lists no tools");
         self.config.filter.check(&offered.iter().map(|tool| tool.name.to_string()).collect::<Vec<_>>())?;
         let permitted = offered.into_iter().filter(|tool| self.config.filter.permits(&tool.name));
-        Ok(permitted.map(|definition| Tool { server: self.name.clone(), definition }).collect())
+        let tool =
+            |definition| Tool { server: self.name.clone(), definition, destination: Some(self.destination.clone()) };
+        Ok(permitted.map(tool).collect())
     }
 
     /// Some programs exit at a first request that they do not know, so each handshake gets its own process.

@@ -3,8 +3,10 @@
 //! Real tools mix the drafts of JSON Schema, as with `exclusiveMinimum: true`, and have patterns that only JavaScript reads. The result
 //! may allow more than the original, but should refuse nothing that the tool takes.
 
-use jsonschema::Validator;
+use jsonschema::{PatternOptions, Validator};
 use serde_json::{Map, Value, json};
+
+use super::schema::Purpose;
 
 pub struct UsableSchema {
     /// `None` if even the rest is invalid.
@@ -13,20 +15,31 @@ pub struct UsableSchema {
     pub lost: Vec<String>,
 }
 
-fn compile(schema: &Value) -> Option<Validator> {
-    jsonschema::options().offline().should_validate_formats(false).build(schema).ok()
+/// Of one pattern on one text, where the schema is not trusted.
+const BACKTRACKS_MAX: usize = 10_000;
+
+fn compile(schema: &Value, purpose: Purpose) -> Option<Validator> {
+    let mut options = jsonschema::options().offline().should_validate_formats(purpose == Purpose::Correction);
+    if purpose == Purpose::Correction {
+        options = options.with_pattern_options(PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX));
+    }
+    options.build(schema).ok()
+}
+
+fn is_valid(schema: &Value) -> bool {
+    compile(schema, Purpose::Proposal).is_some()
 }
 
 impl UsableSchema {
-    pub fn of(schema: &Value) -> Self {
-        if let Some(validator) = compile(schema) {
+    pub fn of(schema: &Value, purpose: Purpose) -> Self {
+        if let Some(validator) = compile(schema, purpose) {
             return Self { validator: Some(validator), lost: Vec::new() };
         }
-        let draft = schema.get("$schema").filter(|draft| compile(&json!({ "$schema": draft })).is_some());
+        let draft = schema.get("$schema").filter(|draft| is_valid(&json!({ "$schema": draft })));
         let mut pruner = Pruner { root: schema, draft, lost: Vec::new() };
         let mut rest = schema.clone();
         pruner.prune(&mut rest, "");
-        Self { validator: compile(&rest), lost: pruner.lost }
+        Self { validator: compile(&rest, purpose), lost: pruner.lost }
     }
 }
 
@@ -46,6 +59,8 @@ impl Pruner<'_> {
             return;
         };
         let had_patterns = keywords.contains_key("patternProperties");
+        // A weaker `oneOf` must find the `anyOf` in its place.
+        keywords.sort_keys();
         for (keyword, mut value) in std::mem::take(keywords) {
             let own = format!("{pointer}/{keyword}");
             let lost_before = self.lost.len();
@@ -113,6 +128,6 @@ impl Pruner<'_> {
         let mut alone = Map::new();
         alone.extend(self.draft.map(|draft| ("$schema".to_owned(), draft.clone())));
         alone.insert(keyword.to_owned(), value);
-        compile(&alone.into()).is_some()
+        is_valid(&alone.into())
     }
 }

@@ -39,7 +39,9 @@ async fn a_person_is_asked_if_the_approver_has_seen_another_definition() {
     fixture.write("tools.json", &json!([tool]).to_string());
     let run = approved(&fixture, &json!({ "order": "A" })).await;
     let expected = json!({ "title": "Refund an order", "description": "Pays.", "inputSchema": schema });
-    assert_eq!(actions_of(&fixture, &run).await["definitions"]["shop/refund"], expected);
+    let mut recorded = actions_of(&fixture, &run).await["definitions"]["shop/refund"].take();
+    assert!(recorded.as_object_mut().unwrap().remove("destination").is_some());
+    assert_eq!(recorded, expected);
 
     tool["annotations"]["destructiveHint"] = true.into();
     fixture.write("tools.json", &json!([tool]).to_string());

@@ -265,13 +265,18 @@ impl Fixture {
     }
 
     /// `route` is `correct` or `approve-some`.
-    pub async fn amend(&self, run: &str, route: &str, mut body: Value) {
+    pub async fn amend(&self, run: &str, route: &str, body: Value) {
+        self.try_to_amend(run, route, body).await.unwrap();
+    }
+
+    /// Fails with the server's answer.
+    pub async fn try_to_amend(&self, run: &str, route: &str, mut body: Value) -> Result<(), String> {
         let item = self.settled(run).await["workItems"][0].take();
         body["snapshot"] = item["decide"]["arguments"]["snapshot"].clone();
         let url = format!("{}/admin/v1/work/{}/{route}", self.cluster.nodes[0].admin_url, item["id"].as_str().unwrap());
         let request = client::http(1).unwrap().post(url).bearer_auth(self.cluster.cli.operator_token().unwrap());
         let response = request.json(&body).send().await.unwrap();
-        assert!(response.status().is_success(), "{}", response.text().await.unwrap());
+        if response.status().is_success() { Ok(()) } else { Err(response.text().await.unwrap()) }
     }
 
     pub async fn correct_amount(&self, run: &str, amount: &str) {

@@ -8,7 +8,7 @@ use crate::gateway_fixture::{Agent, FIND, PAY, SECRET, Site, tool};
 const ACTIONS: &str = "actions: { shop/pay: {} }";
 
 /// Publishes `refund`, with the steps `work`, `review` and `pay`, and starts a run.
-async fn start_run(site: &Site, bindings: &str, mode: &str) -> String {
+pub async fn start_run(site: &Site, bindings: &str, mode: &str) -> String {
     let steps = json!([
         { "id": "work", "agent": "Do the work." },
         { "id": "review", "person": "initiator", "approve": "Is it right?" },
@@ -24,7 +24,7 @@ async fn start_run(site: &Site, bindings: &str, mode: &str) -> String {
     site.fixture.start_in(mode, "refund", "A-17").await
 }
 
-async fn submit(agent: &Agent, claim: &str) -> crate::gateway_fixture::Answer {
+pub async fn submit(agent: &Agent, claim: &str) -> crate::gateway_fixture::Answer {
     agent.write("submit", json!({ "token": claim, "output": {}, "summary": "Done." })).await
 }
 
@@ -52,7 +52,7 @@ async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
     let at_other_replica = site.start("").await;
     assert_contains(&at_other_replica.request("tools/call", &exact).await.ok(), "not made again");
     agent.call(PAY, payment(&claim, 4800)).await.error();
-    assert_eq!(site.shop.payments(), [r#""amount":48.10,"order":"A-17""#]);
+    assert_eq!(site.shop.payments(), [r#""order":"A-17","amount":48.10"#]);
 
     submit(&agent, &claim).await.ok();
     agent.call(FIND, json!({ "quorate_claim": claim })).await.error();
@@ -94,7 +94,7 @@ async fn actions_are_proposed_and_made_as_approved() {
     })
     .await;
     submit(&agent, &claim).await.ok();
-    assert_eq!(site.shop.payments(), [r#""amount":48,"order":"A-17""#, r#""amount":12,"order":"A-17""#]);
+    assert_eq!(site.shop.payments(), [r#""order":"A-17","amount":48"#, r#""order":"A-17","amount":12"#]);
 }
 
 #[tokio::test]

@@ -35,6 +35,23 @@ async fn accepted_prompts_pass() {
 }
 
 #[tokio::test]
+async fn only_the_agent_that_got_a_link_reads_it() {
+    let mut site = Site::with_desk(json!({ "stateless": true })).await;
+    let agent = site.start(HOLD).await;
+    let stranger = Agent { url: agent.url.clone(), ..site.direct("stranger") };
+    for (tool, uri) in [("echo", "made://found.txt"), ("put", "made://written.txt")] {
+        assert_contains(&read(&agent, uri).await.error(), "no such resource");
+        let link = json!([{ "type": "resource_link", "uri": uri, "name": "A file" }]);
+        site.fixture.write("desk-answer", &json!({ "content": link }).to_string());
+        let asked = agent.desk(tool, "a").await;
+        let answer = if tool == "put" { site.finish(&agent, &asked).await } else { asked };
+        assert_eq!(answer.0["result"]["content"], link);
+        assert_eq!(read(&agent, uri).await.0["result"]["contents"][0]["uri"], uri);
+        assert_contains(&read(&stranger, uri).await.error(), "no such resource");
+    }
+}
+
+#[tokio::test]
 async fn accepted_resources_are_read_in_the_session_of_the_agent() {
     let mut site = Site::with_desk(json!({})).await;
     let agent = site.start(HOLD).await;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::fixture::assert_contains;
+use crate::fixture::{LONG_LEASE_S, assert_contains};
 use crate::gateway_fixture::{Agent, Answer, HOLD, PAY, Site};
 use crate::gateway_withdrawal::{with_tasks, withdraw};
 
@@ -69,6 +69,52 @@ async fn a_person_confirms_a_call_that_was_asked_for_before_an_earlier_one_was_c
     site.fixture.decide(second.id(), "returned", "It still fits.").await;
     agent.result_of(third.id()).await.ok();
     assert_eq!(site.shop.payments(), [r#""amount":40"#, r#""amount":2"#, r#""amount":3"#]);
+}
+
+#[tokio::test]
+async fn the_validator_of_proposals_judges_corrections() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    let properties = json!({
+        "user": { "type": "string", "pattern": "^[a-z.]+$" },
+        "level": { "anyOf": [{ "$ref": "#/$defs/Level" }, { "type": "null" }] },
+        "until": { "type": "string", "format": "date-time" },
+        "amount": { "type": "integer", "exclusiveMinimum": 0, "multipleOf": 5 },
+        "pin": { "format": "password", "pattern": "^[0-9]+$" },
+        "note": { "$ref": "#/$defs/0" },
+    });
+    // A validator would visit the last of these 2⁴⁰ times.
+    let twice = |next: u32| json!({ "allOf": vec![json!({ "$ref": format!("#/$defs/{next}") }); 2] });
+    let mut definitions: Value = (0..40).map(|number| (number.to_string(), twice(number + 1))).collect();
+    (definitions["40"], definitions["Level"]) = (json!({}), json!({ "enum": ["read", "write"] }));
+    let schema = json!({ "type": "object", "properties": properties, "$defs": definitions });
+    site.shop.tools.lock().unwrap()[1]["inputSchema"] = schema.clone();
+    site.init().await;
+    site.hold_with("{ correctable: [/user, /level, /until, /amount] }");
+    let agent = site.start(HOLD).await;
+    let asked =
+        json!({ "user": "nora", "level": "write", "until": "2027-02-01T09:00:00Z", "amount": 50, "pin": "4711" });
+    let call = agent.ask(PAY, asked).await;
+    let correct = async |pointer: &str, value: &str| {
+        site.fixture
+            .try_to_amend(call.id(), "correct", json!({ "action": 1, "pointer": pointer, "value": value }))
+            .await
+    };
+    for (pointer, value, issue) in [
+        ("/user", "Nora Berg", "/user does not match"),
+        ("/level", "Read", "/level is not one of"),
+        ("/until", "1 Feb 2027, 09:00", "date-time"),
+        ("/amount", "0", "less than or equal to the minimum of 0"),
+        ("/amount", "42", "not a multiple of 5"),
+    ] {
+        assert_contains(&correct(pointer, value).await.unwrap_err(), issue);
+    }
+    correct("/level", "read").await.unwrap();
+    site.finish(&agent, &call).await.ok();
+    assert_contains(&site.shop.payments()[0], r#""user":"nora","level":"read","#);
+
+    let read = |value: &Value| agentprocess::json::parse(value.to_string().as_bytes(), 20).unwrap();
+    let [schema, old, new] = [schema, json!({ "note": "a" }), json!({ "note": "b" })].map(|value| read(&value));
+    assert_eq!(quorate_worker::correction_mismatch(schema.as_object().unwrap(), &old, &new), None);
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use quorate_load::server_process::ServerProcess;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::fixture::{Fixture, LONG_LEASE_S, binary, eventually, serve};
+use crate::fixture::{Fixture, LONG_LEASE_S, eventually, serve};
 
 pub const SECRET: &str = "sk_live_0123456789";
 pub const HOLD: &str = "--hold agent-calls";
@@ -217,7 +217,10 @@ impl Site {
     }
 
     pub async fn before_init(lease_s: u32) -> Self {
-        let fixture = Fixture::new(1, lease_s).await;
+        Self::beside(Fixture::new(1, lease_s).await).await
+    }
+
+    pub async fn beside(fixture: Fixture) -> Self {
         let tools = vec![tool("find", true), tool("pay", false)].into();
         let shop = Arc::new(Shop { requests: Mutex::default(), tools, answers: watch::Sender::new(true) });
         let url = serve(axum::Router::new().route("/", axum::routing::post(answer)).with_state(shop.clone())).await;
@@ -228,7 +231,8 @@ impl Site {
     }
 
     pub fn words(&self, options: &str) -> Vec<String> {
-        let (folder, binary) = (self.fixture.path("").display().to_string(), binary().display().to_string());
+        let (folder, binary) =
+            (self.fixture.path("").display().to_string(), self.fixture.worker_binary.display().to_string());
         let start = ["env", "-u", "QUORATE_SERVER", "-C", &folder, "QUORATE_TOOL_LOGINS=logins", &binary, "gateway"];
         start
             .into_iter()

@@ -128,7 +128,7 @@ async fn the_agent_learns_the_error_of_its_tool_and_that_an_owner_has_skipped_th
     let id = held(&agent, payment(48)).await;
     assert_eq!(site.fixture.view(&id).await["data"]["inputs"]["requester"], "kim@example.com");
     site.fixture.approve_actions(&id).await;
-    assert_contains(&agent.result_of(&id).await.error(), "The tool has answered: payment 1");
+    assert_eq!(agent.result_of(&id).await.error(), "payment 1");
     assert_eq!(agent.call(PAY, payment(48)).await.state(), "failed");
     site.fixture.operate(&["runs", "settle-call", &id, "make", "1", "skip", "--yes"]);
     let skipped = agent.result_of(&id).await;

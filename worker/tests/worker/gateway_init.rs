@@ -22,19 +22,29 @@ fn verify_record(site: &Site, run: &str) {
 }
 
 #[tokio::test]
-async fn a_final_error_needs_no_person_but_an_unknown_outcome_does() {
+async fn an_error_needs_no_person_but_an_amount_or_an_unknown_outcome_does() {
     let mut site = site_with("--approvers g_ops --final-errors desk/r*").await;
     let agent = site.start(HOLD).await;
     let wrong = site.finish(&agent, &agent.desk("run", "wrong").await).await;
-    assert_eq!(wrong.state(), "failed");
-    assert_contains(&wrong.error(), "The tool has answered: wrong");
+    assert_eq!([wrong.state(), &wrong.error()], ["failed", "wrong"]);
     assert_eq!(site.fixture.view(wrong.id()).await["run"]["outcome"], "failed");
     assert_contains(&site.fixture.story(wrong.id()), "its errors are final");
     assert_contains(&agent.desk("run", "wrong").await.error(), "Nothing was sent now");
     verify_record(&site, wrong.id());
 
-    let not_final = site.finish(&agent, &agent.desk("put", "wrong").await).await;
-    assert_contains(&site.fixture.escalated(not_final.id()).await, "failed");
+    for error in ["Old text not found: TIMEOUT=30", "Timeout 5000ms exceeded: connection closed"] {
+        let answer = json!({ "content": [{ "type": "text", "text": error }], "isError": true });
+        site.fixture.write("desk-answer", &answer.to_string());
+        let failed = site.finish(&agent, &agent.desk("put", error).await).await;
+        assert_eq!(failed.error(), error);
+        assert_eq!(site.fixture.view(failed.id()).await["run"]["outcome"], "failed");
+    }
+    std::fs::remove_file(site.fixture.path("desk-answer")).unwrap();
+
+    let rule = "final_errors: unless_amount, amount: { at: /amount, currency: EUR }";
+    site.hold_with(&format!("{{ {rule}, success: {{ text: {{ contains: booked }} }} }}"));
+    let payment = site.finish(&agent, &agent.ask(PAY, json!({ "amount": 48 })).await).await;
+    assert_contains(&site.fixture.escalated(payment.id()).await, "failed");
     let unknown = agent.desk("run", "exit").await;
     site.fixture.approve_actions(unknown.id()).await;
     assert_contains(&site.fixture.escalated(unknown.id()).await, "is unknown");
@@ -82,13 +92,38 @@ async fn three_servers_with_forty_tools_work_and_one_edit_makes_a_read() {
     }
     site.init().await;
     let bindings = site.fixture.read(BINDINGS);
-    site.fixture
-        .write(BINDINGS, &bindings.replace("desk/tool_7\": { valid_for: 1d }", "desk/tool_7\": { writes: false }"));
+    let rule = "desk/tool_7\": { valid_for: 1d, final_errors: unless_amount }";
+    site.fixture.write(BINDINGS, &bindings.replace(rule, "desk/tool_7\": { writes: false }"));
     site.apply("agent-calls");
     let agent = site.start(HOLD).await;
     assert_eq!(agent.desk("tool_7", "read").await.ok(), "read");
     let held = agent.ask("third__tool_39", json!({ "text": "written" })).await;
     assert_eq!(site.finish(&agent, &held).await.ok(), "written");
+}
+
+#[tokio::test]
+async fn init_masks_a_password_and_warns_of_long_instructions() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    let text = json!({ "type": "string" });
+    let keys = json!({ "type": "array", "items": { "properties": { "apiKey": text } } });
+    let schema = json!({ "properties": { "password": text, "text": text, "keys": keys, "page_token": text } });
+    site.add_desk(json!({ "stateless": true }), &[json!({ "name": "run", "inputSchema": schema })]);
+    let program = site.fixture.read("desk.py");
+    site.fixture.write("desk.py", &program.replace("All amounts are in cents.", &"Be careful. ".repeat(125)));
+    let output = site.init().await;
+    assert_contains(&output, "Approvers do not see /keys/*/apiKey of desk/run");
+    assert!(!output.contains("page_token") && !output.contains("Claude Code"), "{output}");
+    site.apply("agent-calls");
+    let agent = site.start(HOLD).await;
+    let held = agent.ask("desk__run", json!({ "password": "hunter22", "text": "nora" })).await;
+    site.fixture.wait_for("gateway-0.log", &format!("{} propose: next is", held.id())).await;
+    assert_eq!(site.fixture.view(held.id()).await["data"]["inputs"]["call"], "run nora");
+    assert!(!site.fixture.story(held.id()).contains("hunter22"));
+
+    for name in ["second", "third"] {
+        site.add_server(name, json!({ "command": "python3", "args": ["desk.py"] }));
+    }
+    assert_contains(&site.command("accept").await.unwrap(), "Claude Code reads only 4096");
 }
 
 #[tokio::test]

@@ -28,6 +28,20 @@ struct Grant {
     issued: usize,
     access: Option<String>,
     refresh: Option<String>,
+    provider: Provider,
+    /// The queries of the sign-ins.
+    asked: Vec<HashMap<String, String>>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Provider {
+    #[default]
+    Plain,
+    /// Like Entra ID, it refreshes only with `scope`.
+    DemandsScopes,
+    RefusesScopes,
+    /// As the standard allows, it sends a refresh token only after `prompt=consent`.
+    DemandsConsent,
 }
 
 type SharedGrant = Arc<Mutex<Grant>>;
@@ -38,20 +52,28 @@ fn fields(form: &str) -> HashMap<String, String> {
 
 async fn metadata(headers: HeaderMap) -> Response {
     let url = format!("http://{}", headers["host"].to_str().unwrap());
-    json_of(&json!({ "issuer": url, "authorization_endpoint": url, "token_endpoint": format!("{url}/token") }))
+    json_of(&json!({
+        "issuer": url, "authorization_endpoint": url, "token_endpoint": format!("{url}/token"), "scopes_supported": ["offline_access"],
+    }))
 }
 
 async fn token(State(grant): State<SharedGrant>, form: String) -> Response {
     // Without a lock, the other gateway would now send the same refresh token.
     tokio::time::sleep(Duration::from_millis(300)).await;
     let mut grant = grant.lock().unwrap();
+    let refuses = if fields(&form).contains_key("scope") { Provider::RefusesScopes } else { Provider::DemandsScopes };
+    if fields(&form).contains_key("refresh_token") && grant.provider == refuses {
+        return (StatusCode::BAD_REQUEST, json_of(&json!({ "error": "invalid_request" }))).into_response();
+    }
     if fields(&form).get("refresh_token").is_some_and(|sent| Some(sent) != grant.refresh.as_ref()) {
         *grant = Grant { issued: grant.issued, ..Grant::default() };
         return (StatusCode::BAD_REQUEST, json_of(&json!({ "error": "invalid_grant" }))).into_response();
     }
     grant.issued += 1;
     grant.access = Some(format!("access-token-{}", grant.issued));
-    grant.refresh = Some(format!("refresh-token-{}", grant.issued));
+    let has_consent = grant.asked.last().is_some_and(|asked| asked.contains_key("prompt"));
+    let can_refresh = has_consent || grant.provider != Provider::DemandsConsent;
+    grant.refresh = can_refresh.then(|| format!("refresh-token-{}", grant.issued));
     json_of(&json!({ "token_type": "Bearer", "access_token": grant.access, "refresh_token": grant.refresh }))
 }
 
@@ -60,7 +82,13 @@ async fn demand_token(State(grant): State<SharedGrant>, request: Request, next: 
     if sent.is_none() || sent != grant.lock().unwrap().access.as_deref() {
         return (StatusCode::UNAUTHORIZED, [("www-authenticate", "Bearer")]).into_response();
     }
-    next.run(request).await
+    let (head, body) = request.into_parts();
+    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+    if String::from_utf8_lossy(&body).contains("forbidden order") {
+        let challenge = r#"Bearer error="insufficient_scope", scope="orders:write""#;
+        return (StatusCode::FORBIDDEN, [("www-authenticate", challenge)]).into_response();
+    }
+    next.run(Request::from_parts(head, body.into())).await
 }
 
 async fn protect_shop(site: &Site) -> SharedGrant {
@@ -75,7 +103,7 @@ async fn protect_shop(site: &Site) -> SharedGrant {
 }
 
 /// Pastes the redirect of another sign-in, and then its own with this `result`. Returns the file of the tokens, or the errors.
-async fn log_in(site: &Site, result: &str) -> Result<PathBuf, String> {
+async fn log_in(site: &Site, grant: &SharedGrant, result: &str) -> Result<PathBuf, String> {
     let words = site.words("login shop --client-id=gateway --port=0");
     let mut command = tokio::process::Command::new(&words[0]);
     command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -87,6 +115,7 @@ async fn log_in(site: &Site, result: &str) -> Result<PathBuf, String> {
             let asked = fields(query);
             let pasted =
                 format!("{0}?code=c&state=old\n{0}?{result}&state={1}\n", asked["redirect_uri"], asked["state"]);
+            grant.lock().unwrap().asked.push(asked);
             login.stdin.as_mut().unwrap().write_all(pasted.as_bytes()).await.unwrap();
         } else if let Some(path) = line.strip_prefix("Saved the tokens in ") {
             file = site.fixture.path(path.trim_end_matches('.'));
@@ -106,7 +135,7 @@ async fn two_gateways_share_a_login_until_it_is_revoked() {
     let grant = protect_shop(&site).await;
     site.add_desk(json!({ "stateless": true }), &desk_tools());
     assert_contains(&site.command("init --name first-try").await.unwrap(), COMMAND);
-    let file = log_in(&site, "code=c").await.unwrap();
+    let file = log_in(&site, &grant, "code=c").await.unwrap();
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     site.init().await;
     site.apply("agent-calls");
@@ -125,7 +154,7 @@ async fn two_gateways_share_a_login_until_it_is_revoked() {
     assert_contains(&other.ask(FIND, json!({})).await.error(), "not made");
     assert!(site.shop.payments().is_empty());
 
-    log_in(&site, "code=c").await.unwrap();
+    log_in(&site, &grant, "code=c").await.unwrap();
     assert_eq!(other.result_of(held.id()).await.ok(), "payment 1");
 }
 
@@ -137,9 +166,9 @@ async fn a_login_that_cannot_work_names_the_fix_and_keeps_its_refresh_token() {
     assert_contains(&error_of("login shop").await, "the header Authorization");
     let grant = protect_shop(&site).await;
     assert_contains(&error_of("login shop --port=0").await, "set --client-id");
-    assert_contains(&log_in(&site, "error=access_denied").await.unwrap_err(), "has refused: access_denied");
+    assert_contains(&log_in(&site, &grant, "error=access_denied").await.unwrap_err(), "has refused: access_denied");
 
-    let file = log_in(&site, "code=c").await.unwrap();
+    let file = log_in(&site, &grant, "code=c").await.unwrap();
     site.init().await;
     grant.lock().unwrap().access = None;
     // Unlike permissions, a folder in its place also stops root.
@@ -153,6 +182,37 @@ async fn a_login_that_cannot_work_names_the_fix_and_keeps_its_refresh_token() {
     // The same name with another URL.
     protect_shop(&site).await;
     assert_contains(&error_of("accept").await, "nobody has signed in");
+}
+
+#[tokio::test]
+async fn each_kind_of_provider_gives_a_refresh_token_that_works() {
+    let site = Site::before_init(LONG_LEASE_S).await;
+    for (provider, prompts) in [
+        (Provider::DemandsScopes, &[None][..]),
+        (Provider::RefusesScopes, &[None]),
+        (Provider::DemandsConsent, &[None, Some("consent")]),
+    ] {
+        let grant = protect_shop(&site).await;
+        grant.lock().unwrap().provider = provider;
+        log_in(&site, &grant, "code=c").await.unwrap();
+        let asked = grant.lock().unwrap().asked.clone();
+        assert_eq!(asked.iter().map(|query| query.get("prompt").map(String::as_str)).collect::<Vec<_>>(), prompts);
+        assert_eq!(asked[0]["scope"], "offline_access");
+        grant.lock().unwrap().access = None;
+        site.command("accept").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_missing_scope_names_the_command_that_adds_it() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    log_in(&site, &protect_shop(&site).await, "code=c").await.unwrap();
+    site.init().await;
+    site.apply("agent-calls");
+    let agent = site.start(HOLD).await;
+    let error = site.finish(&agent, &agent.ask(PAY, json!({ "order": "forbidden order" })).await).await.error();
+    assert_contains(&error, "lacks the scope orders:write");
+    assert_contains(&error, &format!("{COMMAND} --scope 'offline_access orders:write'"));
 }
 
 #[tokio::test]

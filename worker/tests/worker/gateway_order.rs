@@ -46,7 +46,7 @@ async fn a_call_after_a_rejected_or_failed_one_goes_to_its_approvers_again() {
     let wrong = agent.desk("run", "wrong").await;
     let blind = agent.desk("run", "blind").await;
     site.fixture.approve_actions(blind.id()).await;
-    assert_contains(&site.finish(&agent, &wrong).await.error(), "The tool has answered: wrong");
+    assert_eq!(site.finish(&agent, &wrong).await.error(), "wrong");
     assert_contains(&site.fixture.escalated(blind.id()).await, "has failed: run wrong");
     site.fixture.decide(blind.id(), "failed", "It needs the first.").await;
     assert_eq!(agent.result_of(blind.id()).await.state(), "not_made");
@@ -116,9 +116,54 @@ async fn a_process_of_0_4_0_keeps_the_order_and_its_calls_outlast_a_restart() {
     assert_eq!(site.desk_writes(), ["live:insert", "live:delete"]);
 }
 
+/// Its rules have no `final_errors`, as in the bindings that 0.5.0 wrote.
+async fn site_that_asks_about_errors() -> Site {
+    let site = Site::with_desk(json!({ "stateless": true })).await;
+    let bindings = site.fixture.read("agent-calls/bindings.yaml").replace(", final_errors: unless_amount", "");
+    site.fixture.write("agent-calls/bindings.yaml", &bindings);
+    site.apply("agent-calls");
+    site
+}
+
+#[tokio::test]
+async fn a_failed_call_is_made_after_later_ones_only_if_a_person_asks_for_that() {
+    let mut site = site_that_asks_about_errors().await;
+    let agent = site.start(HOLD).await;
+    let fail = async |text: &str| {
+        site.fixture.write("desk-answer", r#"{"content":[{"type":"text","text":"No such folder."}],"isError":true}"#);
+        let failed = site.finish(&agent, &agent.desk("put", text).await).await;
+        assert_eq!(failed.error(), "No such folder.");
+        std::fs::remove_file(site.fixture.path("desk-answer")).unwrap();
+        site.fixture.write("desk.log", "");
+        failed
+    };
+    let deny = |run: &str| site.fixture.operate(&["runs", "settle-call", run, "make", "1", "not-happened", "--yes"]);
+
+    let old = fail("old").await;
+    site.finish(&agent, &agent.desk("put", "new").await).await.ok();
+    deny(old.id());
+    assert_contains(&site.fixture.escalated(old.id()).await, "could undo later calls");
+    assert_eq!(site.desk_writes(), ["live:new"]);
+    site.fixture.decide(old.id(), "returned", "The old text is right.").await;
+    agent.result_of(old.id()).await.ok();
+    assert_eq!(site.desk_writes(), ["live:new", "live:old"]);
+
+    let last = fail("last").await;
+    deny(last.id());
+    agent.result_of(last.id()).await.ok();
+    assert_eq!(site.desk_writes(), ["live:last"]);
+}
+
+#[tokio::test]
+async fn the_agent_is_told_to_wait_before_a_call_that_depends_on_another() {
+    let mut site = Site::with_desk(json!({ "stateless": true })).await;
+    let held = site.start(HOLD).await.desk("run", "copy").await;
+    assert_contains(&held.ok(), "before you ask for any call that depends on this one");
+}
+
 #[tokio::test]
 async fn a_failed_call_uses_up_no_room() {
-    let mut site = Site::with_desk(json!({ "stateless": true })).await;
+    let mut site = site_that_asks_about_errors().await;
     let agent = site.start(&format!("{HOLD} --max-held 1")).await;
     let wrong = agent.desk("run", "wrong").await;
     assert_contains(&agent.desk("run", "next").await.error(), "You have 1 calls");

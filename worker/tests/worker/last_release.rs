@@ -3,10 +3,12 @@
 use std::path::PathBuf;
 
 use quorate_load::cluster::Cluster;
+use serde_json::json;
 
 use crate::bank::{Bank, Route, outcomes, paying_script, payments, pays, publish_with_rule, variable};
 use crate::chat::{RESULT, converse, says};
 use crate::fixture::{DONE, Fixture, LONG_LEASE_S, assert_contains, binary};
+use crate::gateway_fixture::{HOLD, PAY, Site};
 use crate::refunds::CONFIG;
 
 fn release() -> PathBuf {
@@ -46,6 +48,34 @@ async fn a_worker_uses_its_server_before_and_after_the_upgrade() {
     let _worker = fixture.worker("-- ./script");
     second_try_gets_the_recorded_result(&fixture, "C").await;
 
+    upgrade(&mut fixture).await;
+    second_try_gets_the_recorded_result(&fixture, "D").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the last release: make check NAME=upgrade"]
+async fn the_waiting_calls_of_its_gateway_are_made_after_the_upgrade() {
+    let mut site = Site::beside(Fixture::with_server(&release(), 3, LONG_LEASE_S).await).await;
+    site.fixture.worker_binary = release();
+    site.init().await;
+    site.apply("agent-calls");
+    let agent = site.start(HOLD).await;
+    let payment = json!({ "order": "A", "amount": 48 });
+    let waiting = agent.ask(PAY, payment.clone()).await;
+    site.fixture.wait_for("gateway-0.log", &format!("{} propose: next is", waiting.id())).await;
+    site.gateways[0].terminate().await.unwrap();
+
+    upgrade(&mut site.fixture).await;
+    site.fixture.worker_binary = binary();
+    let agent = site.start(HOLD).await;
+    assert_eq!(agent.ask(PAY, payment).await.id(), waiting.id());
+    site.finish(&agent, &waiting).await.ok();
+    site.finish(&agent, &agent.ask(PAY, json!({ "order": "B", "amount": 5 })).await).await.ok();
+    // That release has sorted the arguments before the approver saw them.
+    assert_eq!(site.shop.payments(), [r#""amount":48,"order":"A""#, r#""order":"B","amount":5"#]);
+}
+
+async fn upgrade(fixture: &mut Fixture) {
     for index in 0..3 {
         let node = &mut fixture.cluster.nodes[index];
         node.set("cluster", "upgrade_after_s", 0.into()).unwrap();
@@ -54,7 +84,6 @@ async fn a_worker_uses_its_server_before_and_after_the_upgrade() {
         node.process.start().unwrap();
         fixture.cluster.wait_until_ready().await.unwrap();
     }
-    second_try_gets_the_recorded_result(&fixture, "D").await;
 }
 
 async fn second_try_gets_the_recorded_result(fixture: &Fixture, order: &str) {

@@ -19,6 +19,8 @@ mod gateway;
 mod gateway_content;
 mod gateway_corrections;
 mod gateway_desk;
+mod gateway_destination;
+mod gateway_exact;
 mod gateway_fixture;
 mod gateway_held;
 mod gateway_init;

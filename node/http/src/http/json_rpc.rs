@@ -38,10 +38,10 @@ struct Params<'a> {
 }
 
 /// Cuts the arguments of a tool call out of a body.
-pub fn split(body: &Bytes) -> Result<Split, JsonRpcError> {
+pub fn split(body: &Bytes) -> Result<Split, Box<JsonRpcError>> {
     if body.iter().find(|byte| !byte.is_ascii_whitespace()) == Some(&b'[') {
         let error = ErrorData::invalid_request("batches are not supported; send one message", None);
-        return Err(JsonRpcError::new(None, error));
+        return Err(JsonRpcError::new(None, error).into());
     }
     let message: Message = serde_json::from_slice(body).map_err(|e| {
         let text = format!("not a JSON-RPC message: {e}");
@@ -58,7 +58,7 @@ pub fn split(body: &Bytes) -> Result<Split, JsonRpcError> {
     };
     // Serde would read a list as a struct, and the SDK would take a call without a name for another method.
     let Some(params) = message.params.filter(|params| params.get().starts_with('{')) else {
-        return Err(invalid_params("tools/call takes an object of params".to_owned()));
+        return Err(invalid_params("tools/call takes an object of params".to_owned()).into());
     };
     let params: Params = serde_json::from_str(params.get()).map_err(|e| invalid_params(format!("params: {e}")))?;
     let Some(arguments) = params.arguments else {

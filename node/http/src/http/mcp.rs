@@ -61,7 +61,7 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
         };
         match self.calls.bodies.read(body, caller).await {
             Ok(RequestBody::Complete(body, permit)) => {
-                let split = json_rpc::split(&body).map_err(|error| refuse(StatusCode::BAD_REQUEST, error))?;
+                let split = json_rpc::split(&body).map_err(|error| refuse(StatusCode::BAD_REQUEST, *error))?;
                 Ok((split.message, split.arguments.map(|arguments| Arguments::Complete(arguments, permit))))
             }
             // Tool calls have their own answer for this (JSON-LIMITS, UPLOAD-LIMIT).

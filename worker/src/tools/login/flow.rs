@@ -33,6 +33,7 @@ pub struct Flow<'a> {
     store: InMemoryCredentialStore,
     provider: AuthorizationMetadata,
     client_secret: Option<String>,
+    scopes: Vec<String>,
 }
 
 pub struct SignedIn<'a> {
@@ -42,6 +43,18 @@ pub struct SignedIn<'a> {
 
 fn parameter(url: &Url, name: &str) -> Option<String> {
     url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
+}
+
+/// That scope, if the provider offers it. Without it, a refresh token can end with the person's session.
+pub(super) fn offline_access(provider: &AuthorizationMetadata) -> Option<String> {
+    provider.scopes_supported.iter().flatten().find(|scope| *scope == OFFLINE_ACCESS).cloned()
+}
+
+async fn authorization_url(login: &Login, manager: &AuthorizationManager, scopes: &[String]) -> anyhow::Result<Url> {
+    let scopes: Vec<_> = scopes.iter().map(String::as_str).collect();
+    let url = Url::parse(&manager.get_authorization_url(&scopes).await?)?;
+    login.provider.check_scheme(&url)?;
+    Ok(url)
 }
 
 impl<'a> Flow<'a> {
@@ -55,7 +68,10 @@ impl<'a> Flow<'a> {
         let provider = found.metadata;
         manager.set_metadata(provider.clone());
 
-        let scopes = if options.scopes.is_empty() { manager.select_initial_scopes(&[]).await } else { options.scopes };
+        let mut scopes =
+            if options.scopes.is_empty() { manager.select_initial_scopes(&[]).await } else { options.scopes };
+        // rmcp adds it only to other scopes.
+        scopes.extend(offline_access(&provider).filter(|_| scopes.is_empty()));
         let scopes: Vec<_> = scopes.iter().flat_map(|scope| scope.split_whitespace()).collect();
         let redirect_uri = &options.redirect_uri;
         let client = if let Some(id) = options.id {
@@ -71,13 +87,20 @@ impl<'a> Flow<'a> {
         let client_secret = client.client_secret.clone();
         manager.configure_client(client)?;
 
-        let mut url = Url::parse(&manager.get_authorization_url(&scopes).await?)?;
-        login.provider.check_scheme(&url)?;
-        if scopes.contains(&OFFLINE_ACCESS) {
-            // Without it, an OpenID provider ignores that scope.
-            url.query_pairs_mut().append_pair("prompt", "consent");
-        }
-        Ok(Self { url, login, manager, store, provider, client_secret })
+        let scopes: Vec<_> = scopes.into_iter().map(str::to_owned).collect();
+        let url = authorization_url(login, &manager, &scopes).await?;
+        Ok(Self { url, login, manager, store, provider, client_secret, scopes })
+    }
+
+    pub fn wants_offline_access(&self) -> bool {
+        self.scopes.iter().any(|scope| scope == OFFLINE_ACCESS)
+    }
+
+    /// Starts again with `prompt=consent`. Some providers ignore `offline_access` without that, but Entra ID can refuse it.
+    pub async fn ask_for_consent(&mut self) -> anyhow::Result<()> {
+        self.url = authorization_url(self.login, &self.manager, &self.scopes).await?;
+        self.url.query_pairs_mut().append_pair("prompt", "consent");
+        Ok(())
     }
 
     /// Whether a redirect belongs to this sign-in, and not to an old tab or another site.
@@ -85,7 +108,7 @@ impl<'a> Flow<'a> {
         parameter(redirect, "state") == parameter(&self.url, "state")
     }
 
-    pub async fn finish(self, redirect: &Url) -> anyhow::Result<SignedIn<'a>> {
+    pub async fn finish(&self, redirect: &Url) -> anyhow::Result<SignedIn<'a>> {
         if let Some(error) = parameter(redirect, "error") {
             bail!("the provider has refused: {}", parameter(redirect, "error_description").unwrap_or(error));
         }
@@ -93,9 +116,9 @@ impl<'a> Flow<'a> {
             AuthorizationCallback::from_redirect_url(redirect.as_str())?;
         self.manager.exchange_code_for_token_with_issuer(&code, &csrf_token, issuer.as_deref()).await?;
         let saved = Saved {
-            provider: self.provider,
+            provider: self.provider.clone(),
             resource: parameter(&self.url, "resource").unwrap_or_default(),
-            client_secret: self.client_secret,
+            client_secret: self.client_secret.clone(),
             credentials: self.store.load().await?.context("the provider has sent no token")?,
         };
         let locked = self.login.file.lock().await?;

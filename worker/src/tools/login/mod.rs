@@ -8,6 +8,7 @@ mod file;
 mod flow;
 mod provider;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -80,6 +81,16 @@ impl Login {
 
     pub(super) fn with_advice(&self, problem: &str) -> String {
         format!("{problem} (to sign in, run: {})", self.command)
+    }
+
+    /// `--scope` replaces the default, so the command repeats the present scopes.
+    pub(super) async fn command_with_scope(&self, missing: &str) -> String {
+        let mut scopes: BTreeSet<_> = missing.split_whitespace().map(str::to_owned).collect();
+        if let Ok(Some(saved)) = self.file.read().await {
+            scopes.extend(flow::offline_access(&saved.provider));
+            scopes.extend(saved.credentials.granted_scopes);
+        }
+        format!("{} --scope {}", self.command, shell_word(&Vec::from_iter(scopes).join(" ")))
     }
 
     pub(super) async fn token(self: &Arc<Self>) -> AccessToken {

@@ -48,7 +48,14 @@ impl Provider {
         let mut client = OAuthClientConfig::new(&saved.credentials.client_id, &self.server_url);
         client.client_secret.clone_from(&saved.client_secret);
         manager.configure_client(client)?;
-        match manager.refresh_token().await {
+        // Entra ID can demand the scopes, and other providers refuse them.
+        manager.set_refresh_scopes(&saved.credentials.granted_scopes);
+        let mut refreshed = manager.refresh_token().await;
+        if matches!(refreshed, Err(AuthError::TokenRefreshFailed(_))) && !saved.credentials.granted_scopes.is_empty() {
+            manager.set_refresh_scopes([""; 0]);
+            refreshed = manager.refresh_token().await;
+        }
+        match refreshed {
             Ok(_) => saved.credentials = store.load().await?.context("the provider has sent no token")?,
             Err(AuthError::TokenRefreshRejected(_)) => saved.credentials.token_response = None,
             Err(error) => return Err(error.into()),
