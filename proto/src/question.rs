@@ -36,6 +36,9 @@ pub enum Question {
         schema: String,
         can_skip: bool,
         definition: Option<DefinitionDoubt>,
+        /// Since feature level 7.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        moved: Option<MovedDestination>,
     },
     /// The action could repeat an earlier effect of its step. Below feature level 7 there is only one cause, and no `earlier`: a person
     /// has completed the step without this action, and a rework has led there again.
@@ -126,6 +129,13 @@ impl EarlierEffects {
             EarlierEffect::OtherCluster { .. } => None,
         })
     }
+}
+
+/// Where a call was to land when it was proposed, and where its maker would send it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovedDestination {
+    pub from: String,
+    pub to: String,
 }
 
 /// Why the definition of a tool, which pages have from the proposer, may be wrong.
@@ -401,6 +411,12 @@ impl Offer {
 
     pub fn refusal(&self, answer: Answer) -> Option<&str> {
         self.refused.get(answer.as_str()).map(String::as_str)
+    }
+
+    /// Whether the agents go on to make calls after a return, without deciding on them anew.
+    pub fn return_makes_calls(&self) -> bool {
+        let kinds = [QuestionKind::EscalatedActions, QuestionKind::MissingResult, QuestionKind::ImpossibleAction];
+        !self.checks_again && (self.shows_calls || kinds.into_iter().any(|kind| self.asks(kind)))
     }
 
     /// Whether a return makes a call that the server has stopped.

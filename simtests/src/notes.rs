@@ -20,10 +20,11 @@ pub enum Question {
 }
 
 /// Each question with a part of the first line of its note. A note about a limit and an announcement counts as one about the limit.
-const WORDS: [(Question, &str); 11] = [
+const WORDS: [(Question, &str); 12] = [
     (Question::Limit, "the limit "),
     (Question::Announcement, "another cluster"),
     (Question::ChangedTool, "has changed since"),
+    (Question::ChangedTool, "another destination"),
     (Question::PassedOver, "could repeat an earlier call"),
     (Question::PassedOver, "completed before without"),
     (Question::Expired, "has waited too long"),

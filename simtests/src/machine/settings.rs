@@ -84,6 +84,7 @@ impl Machine {
             has_seen_group: Arc::new(|_, _| true),
             operated_by: Live::fixed(OperatedBy::OnlyOrganization(ORG.to_owned())),
             read_process: |folder, file| Document::read_with_workflows(folder, file, |_| Ok(())),
+            check_correction: |_, _, _| None,
             diagnostics: Arc::new(|| unreachable!("no simulated operator asks for diagnostics")),
             retention: self.retention_rules(),
             evaluator: Some(Evaluator::new(

@@ -15,7 +15,7 @@ use crate::clients::call::Call;
 use crate::clients::payments::PAYER;
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
-use crate::invariants::{backtests, budgets, consents, effects, progress};
+use crate::invariants::{actions, backtests, budgets, consents, effects, progress};
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::world::sleep_ms;
@@ -23,6 +23,8 @@ use crate::world::sleep_ms;
 /// More than a seed has ready at one time.
 const LISTED_MAX: usize = 50;
 const SCHEMA: &str = "3f2a";
+/// Proposals name the first.
+const DESTINATIONS: [&str; 3] = ["https://bank.example", "https://test.bank.example", "https://other.example"];
 
 struct Claim {
     run: &'static str,
@@ -103,7 +105,10 @@ impl Swarm {
     async fn propose(&mut self, case: usize, claim: &Claim) {
         let orders = self.next_proposal(case);
         let pin = json!({ "type": "string", "format": "password" });
-        let definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
+        let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
+        if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
+            definition["destination"] = DESTINATIONS[0].into();
+        }
         let mut previous = None;
         for order in &orders {
             let fields = json!({
@@ -172,7 +177,13 @@ impl Swarm {
     /// `None` unless the agent may make the call. Its claim has ended then.
     async fn begin(&mut self, case: usize, claim: &Claim, action: &Value) -> Option<&'static Value> {
         let schema = if self.happens(4) { dice().of(&["same:77c0", "differs:3f2a", SCHEMA]) } else { "same:3f2a" };
-        let begin = claim.write("quorate_begin_action", json!({ "action": action, "schema": schema }));
+        let mut fields = json!({ "action": action, "schema": schema });
+        let is_bound = claim.view["extensions"]["tools"]["actions"]["definitions"][TOOL]["destination"].is_string();
+        let moved = (is_bound && self.happens(4)).then(|| dice().of(&DESTINATIONS[1..]));
+        if is_bound {
+            fields["destination"] = moved.unwrap_or(DESTINATIONS[0]).into();
+        }
+        let begin = claim.write("quorate_begin_action", fields);
         if self.happens(4) {
             faults::pause_writes(claim.run, begin).await;
             return None;
@@ -197,6 +208,7 @@ impl Swarm {
         let (answer, ()) = join(call, change).await;
         let answer = answer.unwrap_or_else(|error| panic!("{} cannot begin action {action}: {error}", claim.run));
         if !answer["call"].is_null() {
+            moved.inspect(|destination| actions::check_destination(claim.run, destination));
             return Some(answer);
         }
         let note = match answer["waiting"]["reason"].as_str() {

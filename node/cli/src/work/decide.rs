@@ -171,6 +171,8 @@ impl Decide {
         if let Some(asked) = item.escalation.as_ref().filter(|_| offer.has_stopped_call() && decision == releasing) {
             let lines: Vec<_> = asked.note.lines().map(line).collect();
             eprintln!("Returning the step makes this call anyway:\n  {}\n", lines.join("\n  "));
+        } else if offer.return_makes_calls() && decision == releasing {
+            eprintln!("Returning the step lets the agents make its open calls.\n");
         }
         if offer.checks_again && decision == releasing {
             eprintln!("Returning the step allows nothing. The call is made only if its limits have room now.\n");

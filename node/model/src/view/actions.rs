@@ -60,6 +60,8 @@ pub struct Definition {
     pub title: Option<String>,
     pub description: Option<String>,
     pub destructive: bool,
+    /// Where its calls land, according to the proposer. The maker must have the same.
+    pub destination: Option<String>,
     #[serde(deserialize_with = "exact_object")]
     pub input_schema: Object,
 }

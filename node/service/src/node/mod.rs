@@ -211,6 +211,7 @@ impl Node {
             profiles,
             tools: tools().iter().map(|tool| tool.name).collect(),
             read_process: options.read_process,
+            check_correction: options.check_correction,
             diagnostics: options.diagnostics,
             status: status::cluster(
                 Arc::clone(&groups),

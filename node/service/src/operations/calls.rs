@@ -7,11 +7,13 @@ use quorate_model::admin::{
     MadeByHandRequest, RecordedCall, RunActions, RunCalls, SettleCallRequest, SettleResult, SettledCall,
     SkipActionRequest, UnsettledCalls, UnsettledQuery,
 };
+use quorate_model::view::Actions;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::{self, Settled, Settlement};
 use quorate_proto::{Caller, Code, FeatureLevels, Grant, Refusal, Reply, RunId, WorkItemId};
+use quorate_statemachine::shard::actions::correction;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
@@ -171,8 +173,22 @@ impl Operations {
         CorrectRequest { snapshot, action, pointer, value, note }: CorrectRequest,
     ) -> Result<FoundRun, OperationError> {
         self.api.require_level(FeatureLevels::AMENDMENTS).await?;
+        let WorkItemId { run, number } = item_id(item)?;
+        let shown = self.api.actions(caller, ActionsOf { run, item: Some(number) }).await?;
+        if let Some(message) = self.mismatch(&shown, action, &pointer, &value) {
+            return Err(Refusal::new(Code::Invalid, message).into());
+        }
         let decision = Decision::Corrected { action, pointer, value, note: optional_note(note)? };
         self.decide_item(caller, id, item, snapshot, decision).await
+    }
+
+    /// A validator cannot run in a shard. The shard finds all other faults of a correction.
+    fn mismatch(&self, shown: &Actions, action: u32, pointer: &str, typed: &str) -> Option<String> {
+        let action =
+            shown.actions.iter().find(|own| own.action == action && own.correctable.iter().any(|it| it == pointer))?;
+        let old = action.arguments.clone().into();
+        let new = correction::with_typed(&old, pointer, typed).ok()?;
+        (self.check_correction)(&shown.definitions.get(&action.tool)?.input_schema, &old, &new)
     }
 
     /// For the decisions that the tool `decide` lacks.

@@ -59,7 +59,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use agentprocess::workflow::Workflows;
-use agentprocess::{Document, Issue};
+use agentprocess::{Document, Issue, json};
 use quorate_env::live::Live;
 use quorate_model::admin::NodeDiagnostics;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
@@ -98,6 +98,10 @@ pub type Diagnose = Arc<dyn Fn() -> NodeDiagnostics + Send + Sync>;
 /// simulation do not depend on a CEL parser.
 pub type ReadProcess = fn(Option<&str>, &[u8]) -> Result<(Document, Workflows), Vec<Issue>>;
 
+/// Says why a tool must not get corrected arguments. It takes the tool's input schema, and the old and the new arguments.
+/// A server has the validator with which workers judge proposals.
+pub type CheckCorrection = fn(&json::Object, &json::Value, &json::Value) -> Option<String>;
+
 /// The operations of one node.
 #[derive(Clone)]
 pub struct Operations {
@@ -113,6 +117,7 @@ pub struct Operations {
     /// The tools that `describe` lists.
     pub tools: Vec<&'static str>,
     pub read_process: ReadProcess,
+    pub check_correction: CheckCorrection,
     pub status: Cluster,
     pub plan: Plan,
     pub gate: CheckGate,

@@ -10,14 +10,14 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::actions::ActionRule;
 use quorate_proto::condition::at;
 use quorate_proto::tools::{ToolCall, ToolRules};
-use quorate_proto::{Code, Refusal, codec};
+use quorate_proto::{Code, FeatureLevels, Refusal, codec};
 
 use super::context::Context;
 use super::plan::{self, Action, Plan};
 use super::propose::Proposal;
 use super::state::State;
 use super::voiding::Voiding;
-use super::{completion, correction, judge, references, shown};
+use super::{completion, correction, judge, level_6, references, shown};
 use crate::gates::following;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::rules;
@@ -26,6 +26,7 @@ use crate::shard::run::change::Change;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Amendment, Correction, Shown, ToolEvent};
 use crate::shard::run::gates::{self, Facts};
+use crate::shard::storage::read;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::event;
 use crate::store::Fatal;
@@ -215,7 +216,10 @@ impl Amendable {
             return Err(refuse::forbidden(message).into());
         };
         let old = Value::from(action.call.arguments.clone());
-        let new = correction::corrected(rule, self.definition(action), &old, pointer, typed).map_err(invalid)?;
+        let new = correction::corrected(rule, &old, pointer, typed).map_err(invalid)?;
+        if read::feature_level(facts.store())? < FeatureLevels::EFFECTS {
+            level_6::check_correction(self.definition(action), &new, pointer).map_err(invalid)?;
+        }
         if value_bytes(&new) > ACTION_BYTES_MAX {
             return Err(invalid(format!("The arguments of an action have at most {} KiB.", ACTION_BYTES_MAX >> 10)));
         }

@@ -3,35 +3,60 @@
 //! Pages take a tool's title and its secret arguments from the proposer's definition. A proposer could lie, and so hide the payee.
 //! The maker has the real tool, so it compares the two, and puts the result before its hash: `same:3f2a` or `differs:3f2a`. A plain
 //! hash confirms nothing, since a proposer can send the right hash with a wrong definition.
+//!
+//! The maker also says where it would send the call. The entry has that after the hash, on a line of its own.
 
-use quorate_proto::question::DefinitionDoubt;
+use agentprocess::json::Value;
+use quorate_proto::FeatureLevels;
+use quorate_proto::question::{DefinitionDoubt, MovedDestination};
 
 use super::context::Context;
 use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
 use crate::store::Fatal;
 
 const SAME: &str = "same:";
 const DIFFERS: &str = "differs:";
+/// The field of a definition.
+pub const DESTINATION: &str = "destination";
 
 pub(super) struct Comparison<'a> {
     /// Keeps [`DIFFERS`], so that the waiver of a plain hash does not cover a difference that a maker has found.
     pub(super) hash: Option<&'a str>,
     pub(super) doubt: Option<DefinitionDoubt>,
+    pub(super) moved: Option<MovedDestination>,
+}
+
+/// The `schema` of an entry. Since feature level 7.
+pub fn with_destination(schema: &str, destination: &str) -> String {
+    format!("{schema}\n{destination}")
 }
 
 impl<'a> Comparison<'a> {
-    pub(super) fn of(facts: Facts<'_>, tool: &str, schema: Option<&'a str>) -> Result<Self, Fatal> {
-        if !Context::of(facts)?.has_definition(tool) {
-            return Ok(Self { hash: schema, doubt: None });
+    pub(super) fn of(facts: Facts<'_>, tool: &str, stated: Option<&'a str>) -> Result<Self, Fatal> {
+        let context = Context::of(facts)?;
+        let has_destinations = read::feature_level(facts.store())? >= FeatureLevels::EFFECTS;
+        let Some((schema, to)) = stated.and_then(|text| text.split_once('\n')).filter(|_| has_destinations) else {
+            return Ok(Self::of_schema(facts, context.has_definition(tool), stated));
+        };
+        let definition = context.definition(facts.journal, tool)?;
+        let from = definition.as_ref().and_then(|definition| definition.get(DESTINATION)).and_then(Value::as_str);
+        let moved = from.filter(|from| *from != to).map(|from| MovedDestination { from: from.into(), to: to.into() });
+        Ok(Self { moved, ..Self::of_schema(facts, definition.is_some(), Some(schema)) })
+    }
+
+    fn of_schema(facts: Facts<'_>, has_definition: bool, schema: Option<&'a str>) -> Self {
+        if !has_definition {
+            return Self { hash: schema, doubt: None, moved: None };
         }
         if let Some(hash) = schema.and_then(|schema| schema.strip_prefix(SAME)) {
-            return Ok(Self { hash: Some(hash), doubt: None });
+            return Self { hash: Some(hash), doubt: None, moved: None };
         }
         if schema.is_some_and(|schema| schema.starts_with(DIFFERS)) {
-            return Ok(Self { hash: schema, doubt: Some(DefinitionDoubt::Differs {}) });
+            return Self { hash: schema, doubt: Some(DefinitionDoubt::Differs {}), moved: None };
         }
         // Without a work item, only rules have allowed the action, and they do not read the definition.
         let has_asked_people = facts.head.items > 0;
-        Ok(Self { hash: schema, doubt: has_asked_people.then_some(DefinitionDoubt::NotCompared {}) })
+        Self { hash: schema, doubt: has_asked_people.then_some(DefinitionDoubt::NotCompared {}), moved: None }
     }
 }

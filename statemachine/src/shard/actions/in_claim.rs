@@ -11,7 +11,7 @@ use super::context::{Context, RecordedAmendment};
 use super::plan::{Action, Plan};
 use super::{secrets, state};
 use crate::shard::run::data::value_bytes;
-use crate::shard::run::event::{Event, Record};
+use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
 use crate::store::Fatal;
@@ -52,7 +52,21 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
         set_list(&mut fields, "decisions", [teller.amendments()?, rejections].concat());
         fields.set("definitions", context.definitions(facts)?);
     }
+    if read::feature_level(facts.store())? >= FeatureLevels::EFFECTS {
+        fields.set("bindsDestinations", true);
+    }
+    if !queue.is_empty() && follows_settlement(facts, step)? {
+        fields.set("followsSettlement", true);
+    }
     Ok(Some(fields))
+}
+
+/// Whether an answer about a call has given the step back to the agents, and not a decision on its work item.
+fn follows_settlement(facts: Facts<'_>, step: StepIndex) -> Result<bool, Fatal> {
+    let Some(returned) = facts.head.steps[step].handoff.returned else { return Ok(false) };
+    let settles =
+        |event: &Event| matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Settled { .. }));
+    facts.journal.with_row(returned.revision, |row| row.events.iter().any(settles))
 }
 
 struct Teller<'a> {

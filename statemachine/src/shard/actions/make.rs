@@ -205,8 +205,9 @@ fn doubt(
     if has_effects && let Some(question) = earlier_effects(change, plan, action)? {
         return Ok(Some(question));
     }
-    let Comparison { hash, doubt: definition } = Comparison::of(facts, &action.call.tool, schema)?;
-    let is_changed = definition.is_some() || (action.schema.is_some() && action.schema.as_deref() != hash);
+    let Comparison { hash, doubt: definition, moved } = Comparison::of(facts, &action.call.tool, schema)?;
+    let is_changed =
+        definition.is_some() || moved.is_some() || (action.schema.is_some() && action.schema.as_deref() != hash);
     let is_passed_over = !has_effects && level_6::was_passed_over(facts, &action.row);
     let expiring = rule.action().and_then(|rule| Some((rule, rule.valid_for?)));
     if !is_changed && !is_passed_over && expiring.is_none() {
@@ -221,7 +222,7 @@ fn doubt(
     let can_skip = skip::is_possible(change, step, number)?;
     let schema = hash.unwrap_or_default().to_owned();
     let changed =
-        is_changed.then(|| Question::ChangedTool { action: number, tool: tool(), schema, can_skip, definition });
+        is_changed.then(|| Question::ChangedTool { action: number, tool: tool(), schema, can_skip, definition, moved });
     let passed_over =
         is_passed_over.then(|| Question::PassedOverAction { action: number, tool: tool(), can_skip, earlier: None });
     if let Some(question) = changed.into_iter().chain(passed_over).find(|question| !is_waived(question)) {

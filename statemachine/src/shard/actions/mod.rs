@@ -7,15 +7,16 @@
 
 pub(crate) mod amend;
 pub(crate) mod by_hand;
-mod comparison;
+pub mod comparison;
 pub(crate) mod completion;
 pub mod context;
-mod correction;
+pub mod correction;
 pub(crate) mod decisions;
 pub(crate) mod effects;
 mod expiry;
 pub(crate) mod in_claim;
 pub(crate) mod judge;
+mod level_6;
 pub(crate) mod lineage;
 pub(crate) mod make;
 mod names;

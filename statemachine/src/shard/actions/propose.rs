@@ -2,8 +2,8 @@
 
 use agentprocess::StepIndex;
 use agentprocess::json::{Value, canonical};
-use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules, Try};
+use quorate_proto::{FeatureLevels, codec};
 use sha2::{Digest, Sha256};
 
 use super::plan::{self, Action, ActionRow, List, Plan};
@@ -13,6 +13,7 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::keys::Key;
+use crate::shard::storage::read;
 use crate::shard::tools::calls::WHOLE_CLAIM;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::objection::Objection;
@@ -68,7 +69,9 @@ pub(crate) fn add(
     let present = |number| successors.get(&number).copied().unwrap_or(number);
     let proposed = proposal.number(change, &mut plan, |number| is_program && is_earlier(present(number)))?;
     let number = present(proposed);
-    if number != proposed {
+    // The same call can have its keys in another order, and people may have approved the one in the list of another step.
+    let is_fixed = plan.fixed_for(Facts::of(change), |_| true).contains(&number);
+    if number != proposed || (is_fixed && read::feature_level(change.store)? >= FeatureLevels::EFFECTS) {
         let Action { call, copy, .. } = Action::of(Facts::of(change), number)?;
         proposal = Proposal { call, copy, ..proposal };
     }

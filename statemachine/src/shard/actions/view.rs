@@ -33,14 +33,14 @@ use crate::shard::run::head::StepState;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
-use crate::shard::tools;
 use crate::shard::tools::masking::Secrets;
+use crate::shard::tools::{self, conceal};
 use crate::store::{Fatal, Read};
 
 /// The field with what the limits know about the actions of an open approval.
 pub const LIMITS: &str = "limits";
-/// Of the result of one action.
-const RESULT_BYTES_MAX: usize = 1024;
+/// Of the result of each action. A run with only one action shows all that it has recorded, as for a deferred call.
+pub const RESULT_BYTES_MAX: usize = 1024;
 
 /// Answers [`Query::Actions`](quorate_proto::Query::Actions).
 pub fn of_runs(
@@ -91,6 +91,7 @@ struct View<'a> {
     names: Names,
     /// `None` once the answer is too large.
     bytes_left: Option<u64>,
+    result_bytes_max: usize,
 }
 
 impl<'a> View<'a> {
@@ -111,6 +112,7 @@ impl<'a> View<'a> {
             round: Round::of(facts, &plan, &context, until)?,
             names: Names::until(until),
             bytes_left: Some(bytes_max),
+            result_bytes_max: RESULT_BYTES_MAX,
             facts,
             at,
             plan,
@@ -172,6 +174,9 @@ impl<'a> View<'a> {
         let mut seen = BTreeSet::new();
         listed.retain(|number| seen.insert(*number));
         let numbers = [self.begun_besides(&listed)?, listed].concat();
+        if numbers.len() == 1 {
+            self.result_bytes_max = usize::MAX;
+        }
         let mut fields = Object::new();
         fields.set("actions", self.actions(&numbers, None, None)?).set("reasons", self.reasons(None)?);
         Ok((numbers.len(), fields))
@@ -333,9 +338,14 @@ impl<'a> View<'a> {
                 fields.set("isNew", !before.contains(number));
             }
             if let State::Called(call, _) = state {
-                let start = |text: String| text[..text.floor_char_boundary(RESULT_BYTES_MAX)].to_owned();
-                let text = state.result(facts)?.map(|result| start(result.text));
-                fields.set("call", u64::from(call)).set("result", text);
+                let mut result = state.result(facts)?;
+                if let Some(result) = &mut result {
+                    conceal::cut(result, self.result_bytes_max);
+                }
+                fields.set("call", u64::from(call)).set("result", result.as_ref().map(|result| result.text.as_str()));
+                if result.is_some_and(|result| result.is_cut) {
+                    fields.set("resultCut", true);
+                }
             }
             all.push(Value::from(fields));
             if !self.fits(&all[all.len() - 1]) {

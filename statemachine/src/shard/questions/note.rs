@@ -1,7 +1,9 @@
 //! The note of a question. It is never stored and never read. But signed audit entries have it, so a released note keeps its words.
 
 use quorate_proto::limits::{AllowedBy, period_text};
-use quorate_proto::question::{DefinitionDoubt, EarlierEffect, EarlierEffects, Question, StopCause, StoppedCall};
+use quorate_proto::question::{
+    DefinitionDoubt, EarlierEffect, EarlierEffects, MovedDestination, Question, StopCause, StoppedCall,
+};
 
 use super::released::notes::{self, CHOICES, SKIP_CHOICE};
 
@@ -17,6 +19,10 @@ pub fn of(question: &Question) -> String {
                 period_text(*valid_for)
             ),
         ],
+        Question::ChangedTool { action, tool, definition, moved: Some(moved), .. } => {
+            let doubt = definition.iter().flat_map(|doubt| of_definition(*action, tool, *doubt));
+            of_move(*action, tool, moved).into_iter().chain(doubt).collect()
+        }
         Question::ChangedTool { action, tool, definition: Some(doubt), .. } => of_definition(*action, tool, *doubt),
         Question::PassedOverAction { action, tool, earlier: Some(earlier), .. } => of_effects(*action, tool, earlier),
         Question::UnknownCall { .. }
@@ -55,6 +61,15 @@ fn of_effects(stopped: u32, tool: &str, earlier: &EarlierEffects) -> Vec<String>
             .to_owned(),
     );
     lines
+}
+
+fn of_move(action: u32, tool: &str, MovedDestination { from, to }: &MovedDestination) -> [String; 4] {
+    [
+        format!("Action {action}, of {tool}, would now go to another destination."),
+        format!("It was proposed for: {from}"),
+        format!("It would go to: {to}"),
+        "Giving this step back to the agents makes its calls there.".to_owned(),
+    ]
 }
 
 fn of_definition(action: u32, tool: &str, doubt: DefinitionDoubt) -> Vec<String> {

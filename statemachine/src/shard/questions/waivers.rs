@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::released::subjects;
 use super::seen::Acceptance;
+use crate::shard::actions::comparison::with_destination;
 use crate::shard::actions::plan::Plan;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -25,7 +26,7 @@ pub(crate) enum Waiver {
     Limit { name: String, key: String },
     /// The call of this object did not happen in another cluster. Without people: the run has recorded it as one of its calls.
     Announcement { name: String, number: u32 },
-    /// The actions of the step still fit the tool with this schema.
+    /// The actions of the step still fit the tool with this schema, and at its destination if that has moved.
     Schema { step: u32, attempt: usize, tool: String, schema: String },
     /// Nobody has made the open actions of the step by hand. Only questions from below feature level 7 ask for it.
     PassedOver { step: u32, attempt: usize },
@@ -127,8 +128,9 @@ pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec
             };
             stopped.causes.iter().map(waiver).collect()
         }
-        Question::ChangedTool { tool, schema, .. } => {
-            vec![Waiver::Schema { step, attempt, tool: tool.clone(), schema: schema.clone() }]
+        Question::ChangedTool { tool, schema, moved, .. } => {
+            let schema = moved.as_ref().map_or_else(|| schema.clone(), |moved| with_destination(schema, &moved.to));
+            vec![Waiver::Schema { step, attempt, tool: tool.clone(), schema }]
         }
         Question::PassedOverAction { earlier: None, .. } => vec![Waiver::PassedOver { step, attempt }],
         Question::PassedOverAction { tool, earlier: Some(earlier), .. } => {

@@ -126,7 +126,7 @@ pub(crate) fn shortened(mut result: CallResult) -> CallResult {
     result
 }
 
-fn cut(result: &mut CallResult, bytes_max: usize) {
+pub(crate) fn cut(result: &mut CallResult, bytes_max: usize) {
     let end = result.text.floor_char_boundary(bytes_max);
     result.is_cut |= end < result.text.len();
     result.text.truncate(end);

@@ -73,6 +73,7 @@ pub(crate) fn operations(api: &Arc<Api>) -> Operations {
         profiles: Vec::new(),
         tools: Vec::new(),
         read_process: quorate_workflow::read_process,
+        check_correction: |_, _, _| None,
         status: Arc::new(move || Box::pin(std::future::ready(status.clone()))),
         plan: Arc::new(|| Box::pin(std::future::ready(Err(Unavailable("no catalog".to_owned()))))),
         gate: Arc::new(|_| Box::pin(std::future::ready(Err(Unavailable("no catalog".to_owned()).into())))),

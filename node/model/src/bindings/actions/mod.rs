@@ -121,7 +121,7 @@ impl Reader<'_> {
         let tiers = self.tiers(node, steps.as_ref().map_or(&[], |steps| &steps.approvals), &scope);
         let same_approver = self.same_approver(&node.get("same_approver"), &tiers);
         let mut tiers = tiers.into_iter();
-        let action = ActionRule {
+        let mut action = ActionRule {
             first_tier: tiers.next().unwrap_or_default(),
             further_tiers: tiers.collect(),
             same_approver,
@@ -135,10 +135,11 @@ impl Reader<'_> {
             correctable: self.pointers(&node.get("correctable")),
             receipt: self.flag(&node.get("receipt")).unwrap_or_default(),
             valid_for: self.period(&node.get("valid_for")),
-            final_errors: self.flag(&node.get("final_errors")).unwrap_or_default(),
+            final_errors: false,
             has_own_route: false,
             proposed_in,
         };
+        action.final_errors = self.final_errors(&node.get("final_errors"), &action);
         self.warn_of_misspelt_values(&node.get("limits"), &action);
         self.check_showing(node, &action);
         let effect = self.effect(node);
@@ -151,6 +152,14 @@ impl Reader<'_> {
             ..ToolRule::default()
         };
         Some((steps?.made_in, rule))
+    }
+
+    /// With `unless_amount`, a rule starts to ask about its errors when an owner gives it an amount.
+    fn final_errors(&mut self, node: &Node<'_>, action: &ActionRule) -> bool {
+        if node.value.and_then(Value::as_str) == Some("unless_amount") {
+            return action.amounts().next().is_none();
+        }
+        self.typed(node, "true, false or unless_amount", Value::as_bool).unwrap_or_default()
     }
 
     /// `writes` and `hash_only` hold for a tool in all steps.

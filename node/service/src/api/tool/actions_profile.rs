@@ -1,16 +1,19 @@
 //! The tools of the extension `quorate-actions-1` (ACTIONS, `docs/reference/profiles/actions.md`). `quorate_begin_call` proposes.
 
 use agentprocess::json::Value;
+use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::tools::CallEntry;
+use quorate_statemachine::shard::actions::comparison::{DESTINATION, with_destination};
 use quorate_statemachine::shard::actions::view::of_runs;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{receipts, view};
 
+use super::tools_profile::check_destination;
 use crate::api::Api;
 use crate::api::calls::call::Call;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{ToolResult, storage_error};
+use crate::api::envelope::{ToolResult, invalid, storage_error};
 
 fn action(call: &Call) -> Option<u32> {
     call.arguments.number("action").and_then(|number| u32::try_from(number).ok())
@@ -23,8 +26,14 @@ impl Api {
 
     pub(crate) async fn begin_action(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
-        let entry =
-            CallEntry::BeginAction { action: action(call).unwrap_or(0), schema: call.arguments.string("schema") };
+        let mut schema = call.arguments.string("schema");
+        if let Some(destination) = call.arguments.str(DESTINATION) {
+            check_destination(Some(destination))?;
+            let hash = schema.ok_or_else(|| invalid(vec!["schema: required with destination".to_owned()]))?;
+            let is_compared = self.groups.feature_level() >= FeatureLevels::EFFECTS;
+            schema = Some(if is_compared { with_destination(&hash, destination) } else { hash });
+        }
+        let entry = CallEntry::BeginAction { action: action(call).unwrap_or(0), schema };
         let mut answer = self.record_calls(call, &token, entry).await?;
         let Value::Object(fields) = &mut answer else { return Ok(answer) };
         let Some(number) = fields.get("call").and_then(|number| u32::try_from(number.as_u64()?).ok()) else {

@@ -8,6 +8,7 @@ use quorate_proto::shard::{Action, Token};
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
 use quorate_proto::{Code, FeatureLevels, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
+use quorate_statemachine::shard::actions::comparison::DESTINATION;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{conceal, success, view};
 use quorate_statemachine::store::{Fatal, Read};
@@ -50,13 +51,24 @@ fn tool_call(fields: &Object) -> Result<ToolCall, Refusal> {
 }
 
 fn definition(fields: &Object) -> Result<Option<Object>, Refusal> {
-    let Some(definition) = fields.get("definition") else { return Ok(None) };
-    let text = definition.to_string();
+    let Some(definition) = fields.get("definition").and_then(Value::as_object) else { return Ok(None) };
+    let mut limited = definition.clone();
+    // That has a limit of its own.
+    check_destination(limited.remove(DESTINATION).as_ref().and_then(Value::as_str))?;
+    let text = limited.to_string();
     if text.len() > DEFINITION_BYTES_MAX || agentprocess::json::parse(text.as_bytes(), DEFINITION_DEPTH_MAX).is_err() {
         let issue = format!("definition: at most {DEFINITION_BYTES_MAX} bytes, and {DEFINITION_DEPTH_MAX} levels");
         return Err(invalid(vec![issue]));
     }
-    Ok(definition.as_object().cloned())
+    Ok(Some(definition.clone()))
+}
+
+/// A question's note has it on one line.
+pub(super) fn check_destination(destination: Option<&str>) -> Result<(), Refusal> {
+    if destination.is_some_and(|text| text.contains(char::is_control)) {
+        return Err(invalid(vec!["destination: must be one line".to_owned()]));
+    }
+    Ok(())
 }
 
 fn call_result(fields: &Object) -> CallResult {

@@ -9,6 +9,8 @@ pub(super) fn sentences(offer: &Offer) -> Vec<String> {
         "have the call checked again"
     } else if offer.has_stopped_call() {
         "allow the call"
+    } else if offer.return_makes_calls() {
+        "let the agents make its open calls"
     } else {
         "return the step with a note"
     };

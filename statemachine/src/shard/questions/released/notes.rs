@@ -202,7 +202,14 @@ pub fn read(note: &str) -> Question {
         })
     } else if note.starts_with(CHANGED) {
         let action = number("since action ", " ");
-        Question::ChangedTool { action, tool: between(CHANGED, " "), schema: String::new(), can_skip, definition: None }
+        Question::ChangedTool {
+            action,
+            tool: between(CHANGED, " "),
+            schema: String::new(),
+            can_skip,
+            definition: None,
+            moved: None,
+        }
     } else if note.starts_with(PASSED_OVER) {
         Question::PassedOverAction {
             action: number(PASSED_OVER, ","),

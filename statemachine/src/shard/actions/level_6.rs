@@ -1,0 +1,47 @@
+//! How 0.5.0 checks a corrected value against the schema of its tool. Replicas below feature level 7 must still decide by it.
+
+use agentprocess::json::{Number, Object, Value, canonical};
+use quorate_proto::amount::Amount;
+use quorate_proto::condition::{at, for_people};
+
+use super::correction::is_whole;
+
+pub(super) fn check_correction(definition: Option<&Object>, corrected: &Value, pointer: &str) -> Result<(), String> {
+    let schema = definition.and_then(|definition| schema_at(definition, pointer));
+    schema.zip(at(corrected, pointer)).map_or(Ok(()), |(schema, value)| check_schema(schema, value))
+}
+
+fn schema_at<'a>(definition: &'a Object, pointer: &str) -> Option<&'a Object> {
+    let inner = |schema: &'a Value, part| at(schema, &format!("/properties/{part}")).or_else(|| at(schema, "/items"));
+    pointer.split('/').skip(1).try_fold(definition.get("inputSchema")?, inner)?.as_object()
+}
+
+fn check_schema(schema: &Object, value: &Value) -> Result<(), String> {
+    if let Some(choices) = schema.get("enum").and_then(Value::as_array)
+        && choices.iter().all(|choice| canonical(choice) != canonical(value))
+    {
+        return Err(format!(
+            "The tool takes one of {}.",
+            choices.iter().map(for_people).collect::<Vec<_>>().join(", ")
+        ));
+    }
+    if let Some(max) = schema.get("maxLength").and_then(Value::as_u64)
+        && value.as_str().is_some_and(|text| text.chars().count() as u64 > max)
+    {
+        return Err(format!("The tool takes at most {max} characters."));
+    }
+    let Some(number) = value.as_number() else { return Ok(()) };
+    if schema.get("type").and_then(Value::as_str) == Some("integer") && !is_whole(number.as_str()) {
+        return Err("The tool takes a whole number.".to_owned());
+    }
+    let amount = |number: &Number| Amount::of_text(number.as_str());
+    let bound = |name| schema.get(name).and_then(Value::as_number).filter(|bound| amount(bound).is_some());
+    // A negative number is no amount, and so is less than each bound.
+    if let Some(min) = bound("minimum").filter(|min| amount(number) < amount(min)) {
+        return Err(format!("The tool takes at least {}.", min.as_str()));
+    }
+    if let Some(max) = bound("maximum").filter(|max| amount(number) > amount(max)) {
+        return Err(format!("The tool takes at most {}.", max.as_str()));
+    }
+    Ok(())
+}
