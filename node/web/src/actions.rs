@@ -2,6 +2,8 @@
 
 pub(crate) mod controls;
 mod sheet;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 

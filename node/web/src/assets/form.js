@@ -141,8 +141,9 @@ if (form) {
     const lines = event.clipboardData?.getData("text").trim().split(/[\r\n]+/) ?? [], input = event.target;
     if (lines.length < 2 || !(input instanceof HTMLInputElement) || input.type !== "text") return;
     event.preventDefault();
-    input.setRangeText(lines.join("; "), input.selectionStart ?? 0, input.selectionEnd ?? 0, "end");
-    save();
+    input.setCustomValidity(`Nothing was pasted. The text has ${lines.length} lines, and this field takes one.`);
+    input.reportValidity();
+    for (const name of ["input", "blur"]) input.addEventListener(name, () => input.setCustomValidity(""), { once: true });
   });
   find("input[data-bytes-max]").forEach(input => input.addEventListener("change", () => uploadAll(input)));
   form.addEventListener("submit", event => {

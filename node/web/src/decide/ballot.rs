@@ -89,13 +89,18 @@ impl Ballot {
             let fail = Way { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
             let returned =
                 returning(offer).map_or_else(|| give_back("yes"), |title| way("returned", "yes", title, "b", "on"));
+            let with_later_calls = |way: Way| Way { text: format!("Any later calls are made. {}", way.text), ..way };
             let all = [
                 (Answer::Return, returned.title.clone(), returned),
-                (Answer::Skip, "Go on without this action".to_owned(), way(SKIPPED, "omit", "Skip it", "s", "on")),
+                (
+                    Answer::Skip,
+                    "Go on without this action".to_owned(),
+                    with_later_calls(way(SKIPPED, "omit", "Skip it", "s", "on")),
+                ),
                 (
                     Answer::MadeByHand,
                     "Record it as made".to_owned(),
-                    way(MADE_BY_HAND, "hand", "It is made by hand", "h", "on"),
+                    with_later_calls(way(MADE_BY_HAND, "hand", "It is made by hand", "h", "on")),
                 ),
                 (
                     Answer::Complete,
@@ -149,18 +154,23 @@ impl Ballot {
     }
 }
 
-/// What a return does, if the server has stopped a call.
+/// What a return does, if it can cause a call.
 fn returning(offer: &Offer) -> Option<&'static str> {
+    let asks = |kinds: &[QuestionKind]| kinds.iter().any(|kind| offer.asks(*kind));
     if offer.needs_second_person(Answer::Return) {
         Some("Allow the call")
     } else if offer.checks_again {
-        Some("Check again")
-    } else if offer.asks(QuestionKind::PassedOverAction) {
-        Some("Make the open calls")
+        Some("Check again, and make the call if it fits")
     } else if offer.has_stopped_call() {
         Some("Make the call anyway")
+    } else if offer.asks(QuestionKind::ExpiredApproval) {
+        Some("Approve it again, and make the call")
+    } else if asks(&[QuestionKind::PassedOverAction, QuestionKind::ChangedTool, QuestionKind::EscalatedActions]) {
+        Some("Make the open calls")
+    } else if asks(&[QuestionKind::MissingResult, QuestionKind::ImpossibleAction]) {
+        Some("Try the open calls again")
     } else {
-        offer.asks(QuestionKind::ExpiredApproval).then_some("Approve it again")
+        offer.return_makes_calls().then_some("Let the agents make its calls")
     }
 }
 
@@ -202,4 +212,22 @@ pub(super) fn deciders(run: &Run, item: &Item) -> String {
     };
     let group = group_name(&run.version, &run.titles, &item.view.step_id, group).unwrap_or_else(|| group.to_owned());
     format!("Anybody in {group} may decide. The first decision counts.")
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_statemachine::shard::questions::table::{Check, rows};
+
+    use super::*;
+
+    #[test]
+    fn the_button_of_each_return_that_can_cause_a_call_says_so() {
+        for kind in QuestionKind::ALL.iter().copied() {
+            let Some((_, checks)) = rows(kind).iter().find(|(answer, _)| *answer == Answer::Return) else { continue };
+            let shows_calls = checks.contains(&Check::Shown);
+            let offer = Offer { question: vec![kind.as_str().to_owned()], shows_calls, ..Offer::default() };
+            let is_about_calls = !matches!(kind, QuestionKind::Escalation | QuestionKind::UnsureCheck);
+            assert_eq!(returning(&offer).is_some_and(|button| button.contains("call")), is_about_calls, "{kind:?}");
+        }
+    }
 }

@@ -150,6 +150,11 @@ impl CallsPage {
         Self::new(web, visitor, &run, &web.api.run_calls(&visitor.caller, run.id()?, None).await?).await
     }
 
+    /// For templates: the button for that answer.
+    fn not_happened(&self) -> &'static str {
+        if self.has_ended { "It did not happen" } else { "It did not happen: make it again" }
+    }
+
     /// For templates: the note of a refused answer.
     fn typed(&self, call: &Call, answer: &str) -> &str {
         let sent = self.refused.as_ref().map(|(_, sent)| sent);

@@ -6,6 +6,7 @@ use quorate_model::bindings::holds_calls;
 use quorate_model::story::{Act, Fact, Story};
 use quorate_model::view::allowed::Allowed;
 use quorate_proto::InboxQuery;
+use quorate_statemachine::shard::change::SERVER;
 
 use super::quotes::Quote;
 use crate::Web;
@@ -41,9 +42,11 @@ pub(super) fn omit_fixed_sentences(story: &mut Story, run: &Run) {
     }
 }
 
-/// What became of earlier calls.
-pub(super) fn warnings(run: &Run) -> impl Iterator<Item = String> {
-    input(run, "earlier").into_iter().flat_map(str::lines).map(str::to_owned)
+/// What became of the agent's other calls. The inputs have that as of the start, and the gateway's escalation as of now.
+pub(super) fn warnings(run: &Run, item: &Item) -> Vec<String> {
+    let escalation = item.view.escalation.as_ref().filter(|escalation| escalation.by != SERVER);
+    let text = escalation.map(|escalation| escalation.note.as_str()).or_else(|| input(run, "earlier"));
+    text.into_iter().flat_map(str::lines).map(str::to_owned).collect()
 }
 
 /// The next call of the same agent that waits for the visitor. `None` also if the server cannot tell now.

@@ -258,7 +258,7 @@ impl Page {
             self.inputs.clear();
             self.quotes.retain(|quote| !quote.is_by_agent);
             self.quotes.push(held::claim(run));
-            self.briefing.warnings.extend(held::warnings(run));
+            self.briefing.warnings.extend(held::warnings(run, item));
         }
         let Some(proposal) = &mut self.proposal else { return };
         self.frame.title = proposal.headline.headline.to_string();

@@ -14,7 +14,7 @@ use super::Reader;
 use crate::table::table;
 
 /// These inputs of a held call repeat its action, or only serve the gateway.
-const CALL_INPUTS: [&str; 7] = ["call", "tool", "arguments", "digest", "position", "session", "replica"];
+const CALL_INPUTS: [&str; 8] = ["call", "tool", "arguments", "destination", "digest", "position", "session", "replica"];
 
 /// A name and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -242,6 +242,7 @@ impl<'a> Walk<'a> {
             _ => self.blank_row(),
         };
         row.kind = hint.kind(value);
+        row.is_kind_declared = matches!(hint, Hint::Declared(_));
         row.raw = Some(value.clone());
         row
     }
@@ -264,10 +265,15 @@ impl<'a> Walk<'a> {
                 kinds::time_unit(row.kind).filter(|_| value.as_str().and_then(Timestamp::parse).is_none())
             {
                 row.input = row.input.map(|input| Input::time(input.pointer, at, unit));
+            } else if row.is_kind_declared {
+                row.input = row.input.map(Input::time_as_text);
             }
         } else {
             row.value = self.text(value);
-            row.view = value.as_str().map(|text| kinds::view_of_text(row.kind, text)).unwrap_or_default();
+            row.view = value
+                .as_str()
+                .map(|text| kinds::view_of_text(row.kind, row.is_kind_declared, text))
+                .unwrap_or_default();
             if let Source::Action(action, _) = self.source {
                 row.named = action.names.get(&pointer).map(|name| Name::of(name, self.format));
             }

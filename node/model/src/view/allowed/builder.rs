@@ -2,6 +2,7 @@
 
 use agentprocess::json::Value;
 use quorate_statemachine::shard::actions::secrets::overlaps;
+use quorate_statemachine::shard::actions::view::RESULT_BYTES_MAX;
 
 use super::arguments::{self, Budget, ROOM, Source};
 use super::history::with_values;
@@ -30,6 +31,11 @@ fn excerpt(text: &str, max: usize) -> Option<String> {
     Some(visible(&one_line(start, max))).filter(|line| !line.is_empty())
 }
 
+fn start_of_result(text: &str) -> String {
+    let start = &text[..text.floor_char_boundary(RESULT_BYTES_MAX)];
+    visible_lines(start) + if start.len() < text.len() { " …" } else { "" }
+}
+
 fn has_same_rule(one: &Action, other: &Action) -> bool {
     let [shown, other_shown] = [one, other].map(|it| it.show.iter().map(|(at, show)| (at, &show.title, show.kind)));
     one.tool == other.tool && one.amount == other.amount && shown.eq(other_shown)
@@ -52,6 +58,7 @@ impl<'a> Builder<'a> {
             tool: visible(&action.tool),
             title: own_title.unwrap_or_else(|| visible(&title(name))),
             description: definition.and_then(|it| excerpt(it.description.as_deref()?, DESCRIPTION_CHARS_MAX)),
+            destination: definition.and_then(|it| it.destination.as_deref()).map(visible),
             is_destructive: definition.is_some_and(|it| it.destructive),
             ..Call::default()
         };
@@ -68,7 +75,7 @@ impl<'a> Builder<'a> {
             step: action.made_in.clone(),
             state: action.state.clone(),
             tag: (action.state != "open").then(|| state_text(&action.state)),
-            result: action.result.as_deref().filter(|result| !result.is_empty()).map(visible_lines),
+            result: action.result.as_deref().filter(|result| !result.is_empty()).map(start_of_result),
             ..self.blank_call(action)
         };
         let source = Source::Action(action, self.actions.definitions.get(&action.tool).map(|it| &it.input_schema));

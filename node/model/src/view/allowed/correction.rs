@@ -49,6 +49,8 @@ enum Unit {
     Time {
         milliseconds: i64,
     },
+    /// The tool gets it as it is typed, with its offset.
+    TimeAsText,
 }
 
 /// The agent's value of an argument that a person has corrected.
@@ -105,11 +107,17 @@ impl Input {
         Self { pointer, typed: at.to_string(), help, kind: InputKind::Line, unit: Unit::Time { milliseconds } }
     }
 
+    pub(super) fn time_as_text(self) -> Self {
+        Self { help: "Time in the same form".to_owned(), unit: Unit::TimeAsText, ..self }
+    }
+
     fn read(&self, typed: &str) -> Result<String, String> {
         match &self.unit {
             // Browsers send each line end as CR LF.
             Unit::Text if self.typed.contains("\r\n") => Ok(typed.replace("\r\n", "\n").replace('\n', "\r\n")),
             Unit::Text => Ok(typed.replace("\r\n", "\n")),
+            Unit::TimeAsText if Timestamp::parse(typed.trim()).is_some() => Ok(typed.trim().to_owned()),
+            Unit::TimeAsText => Err(format!("Enter a time in this form: {}", self.typed)),
             Unit::Other(kind) => Ok(read(*kind, typed)?.to_string()),
             Unit::Time { milliseconds } => {
                 let at = read(FieldType::Datetime, typed)?.as_str().and_then(Timestamp::parse);

@@ -1,4 +1,6 @@
 //! Infers the kind of a value from the tool's schema, the argument's name and the value, in that order.
+//!
+//! Only the owner and the schema can declare a kind. All else is a guess, whose view has the whole text.
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
@@ -31,8 +33,8 @@ fn words_of(name: &str) -> Vec<String> {
 /// What is known about the kind before the value is read.
 #[derive(Clone, Copy)]
 pub(super) enum Hint {
-    Known(ValueKind),
-    /// The value alone never makes a mail, since a script could then hide its lines in tags.
+    Declared(ValueKind),
+    Named(ValueKind),
     MaybeHtml,
     MaybePatch,
     None,
@@ -51,16 +53,16 @@ fn of_schema(schema: &Object) -> Option<ValueKind> {
 impl Hint {
     pub(super) fn of(place: &Place<'_>) -> Self {
         if let Some(kind) = place.kind.or_else(|| of_schema(place.schema?)) {
-            return Self::Known(kind);
+            return Self::Declared(kind);
         }
         let words = words_of(place.key);
         let words: Vec<_> = words.iter().map(String::as_str).collect();
         match words[..] {
-            ["old", last] if EDIT_NAMES.contains(&last) => Self::Known(ValueKind::OldText),
-            ["new", last] if EDIT_NAMES.contains(&last) => Self::Known(ValueKind::NewText),
-            [.., last] if CODE_NAMES.contains(&last) => Self::Known(ValueKind::Code),
+            ["old", last] if EDIT_NAMES.contains(&last) => Self::Named(ValueKind::OldText),
+            ["new", last] if EDIT_NAMES.contains(&last) => Self::Named(ValueKind::NewText),
+            [.., last] if CODE_NAMES.contains(&last) => Self::Named(ValueKind::Code),
             [.., last] if MAIL_NAMES.contains(&last) || words.contains(&"html") => Self::MaybeHtml,
-            [.., last] if PROSE_NAMES.contains(&last) => Self::Known(ValueKind::Text),
+            [.., last] if PROSE_NAMES.contains(&last) => Self::Named(ValueKind::Text),
             [.., "patch" | "diff" | "input"] => Self::MaybePatch,
             _ => Self::None,
         }
@@ -69,13 +71,23 @@ impl Hint {
     pub(super) fn kind(self, value: &Value) -> Option<ValueKind> {
         let text = value.as_str().unwrap_or_default();
         match self {
-            Self::Known(kind) => Some(kind),
+            Self::Declared(kind) | Self::Named(kind) => Some(kind),
             Self::MaybeHtml => Some(if has_tags(text) { ValueKind::Html } else { ValueKind::Text }),
             Self::MaybePatch if text.lines().any(|line| line.starts_with("@@")) => Some(ValueKind::Patch),
+            // Code is shown from left to right, letter by letter.
+            Self::MaybePatch | Self::None if is_mostly_right_to_left(text) => None,
             Self::MaybePatch | Self::None if text.contains('\n') => Some(ValueKind::Code),
             Self::MaybePatch | Self::None => Timestamp::parse(text).map(|_| ValueKind::Time),
         }
     }
+}
+
+/// Such as Hebrew and Arabic.
+fn is_mostly_right_to_left(text: &str) -> bool {
+    let own = text
+        .matches(|c| matches!(c, '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fdff}' | '\u{fe70}'..='\u{fefc}'))
+        .count();
+    2 * own > text.matches(char::is_alphabetic).count()
 }
 
 /// The milliseconds in one unit of a time that is a number.
@@ -91,13 +103,14 @@ pub(super) fn time(kind: Option<ValueKind>, value: &Value) -> Option<Timestamp> 
     })
 }
 
-pub(super) fn view_of_text(kind: Option<ValueKind>, text: &str) -> View {
+pub(super) fn view_of_text(kind: Option<ValueKind>, is_declared: bool, text: &str) -> View {
     match kind {
-        None if text.len() <= INLINE_CHARS_MAX => View::Plain,
+        None if text.len() <= INLINE_CHARS_MAX && !text.contains('\n') => View::Plain,
         _ if text.trim().is_empty() && !text.contains('\n') => View::Plain,
         Some(ValueKind::Code | ValueKind::OldText | ValueKind::NewText) => View::Code(diff::code(&visible_lines(text))),
         Some(ValueKind::Patch) => View::Diff(diff::patch(&visible_lines(text))),
-        Some(ValueKind::Html) => View::Mail(Mail::of(text)),
+        Some(ValueKind::Html) if is_declared => View::Mail(Mail::of(text)),
+        Some(ValueKind::Html) => View::Mail(Mail::guessed(text)),
         Some(ValueKind::List) => {
             View::List(visible_lines(text).split([',', ';', '\n']).map(|item| item.trim().to_owned()).collect())
         }

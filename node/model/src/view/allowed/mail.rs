@@ -30,6 +30,10 @@ pub struct Mail {
     pub links: Vec<Link>,
     pub notes: Vec<&'static str>,
     pub source: String,
+    /// Set if HTML is only a guess. `text` is then the whole value, and this is what a browser would show.
+    pub as_html: Option<String>,
+    /// Whether it says so with `dir`.
+    pub is_right_to_left: bool,
 }
 
 /// Its target is in three parts, so that the host can stand out.
@@ -51,6 +55,7 @@ struct Reader {
     /// The target of the open `a` element, and where its text starts.
     anchor: Option<(String, usize)>,
     is_in_code: bool,
+    is_right_to_left: bool,
 }
 
 /// Whether the text has a common tag. `Mira <mira@example.com>` has none.
@@ -71,7 +76,13 @@ impl Mail {
         for token in Tokenizer::new_with_emitter(html, emitter).flatten() {
             match token {
                 Token::StartTag(tag) => reader.open(&tag),
-                Token::EndTag(tag) => reader.close(&String::from_utf8_lossy(&tag.name)),
+                Token::EndTag(tag) => {
+                    let element = String::from_utf8_lossy(&tag.name);
+                    if !is_plain_element(&element) && reader.notes.is_empty() {
+                        reader.notes.insert(HAS_MORE);
+                    }
+                    reader.close(&element);
+                }
                 Token::String(text) if !reader.is_in_code => reader.write(&String::from_utf8_lossy(&text)),
                 Token::Comment(_) | Token::Error(_) => _ = reader.notes.insert(HAS_MORE),
                 Token::String(_) | Token::Doctype(_) => {}
@@ -83,7 +94,16 @@ impl Mail {
             links: reader.links,
             notes: reader.notes.into_iter().collect(),
             source: visible_lines(html),
+            as_html: None,
+            is_right_to_left: reader.is_right_to_left,
         }
+    }
+
+    /// It can be Markdown with one tag, whose `count<limit && total>0` a browser would drop.
+    pub(super) fn guessed(text: &str) -> Self {
+        let mail = Self::of(text);
+        let as_html = mail.text.iter().map(|span| span.text.as_str()).collect();
+        Self { text: vec![Span::same(&mail.source)], notes: Vec::new(), as_html: Some(as_html), ..mail }
     }
 
     /// `old` is the mail before a rework, which had another source.
@@ -117,6 +137,7 @@ impl Reader {
             let value = String::from_utf8_lossy(value);
             match &*String::from_utf8_lossy(name) {
                 "href" if element == "a" => self.anchor = Some((value.into_owned(), self.text.len())),
+                "dir" => self.is_right_to_left |= value.eq_ignore_ascii_case("rtl"),
                 "alt" => self.write(&format!(" (image: {value})")),
                 "style" | "hidden" => _ = self.notes.insert(HAS_STYLES),
                 name if TARGETS.contains(&name) => {

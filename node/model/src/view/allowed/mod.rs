@@ -85,6 +85,8 @@ pub struct Call {
     pub title: String,
     pub description: Option<String>,
     pub is_destructive: bool,
+    /// Where it lands.
+    pub destination: Option<String>,
     /// The owner's template of the headline.
     template: Option<String>,
     /// The actions whose results it uses.

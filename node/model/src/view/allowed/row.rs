@@ -47,6 +47,8 @@ pub struct Argument {
     pub corrected: Option<Corrected>,
     pub(super) raw: Option<Value>,
     pub(super) kind: Option<ValueKind>,
+    /// By the owner or the schema.
+    pub(super) is_kind_declared: bool,
     pub(super) declared: Declared,
     /// Sentences about changes that a diff cannot show, such as those of line ends.
     pub(super) remarks: Vec<String>,

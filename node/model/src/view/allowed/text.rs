@@ -32,7 +32,11 @@ impl Allowed {
         let mut described = BTreeSet::new();
         for call in &self.calls {
             call.write(&mut text, self.calls.len() > 1);
-            if let Some(description) = call.description.as_ref().filter(|_| described.insert(&call.tool)) {
+            let is_first = described.insert(&call.tool);
+            if let Some(destination) = call.destination.as_ref().filter(|_| is_first) {
+                _ = write!(text, "\n  Destination of {}: {destination}", call.tool);
+            }
+            if let Some(description) = call.description.as_ref().filter(|_| is_first) {
                 _ = write!(text, "\n  About the tool “{}”: {description}", call.title);
             }
         }
@@ -89,7 +93,10 @@ impl Argument {
             View::Diff(lines) => lines.iter().flat_map(|line| [line.start().to_owned(), line.text()]).collect(),
             View::List(items) => items.iter().flat_map(|item| ["\n• ", item]).collect(),
             View::Prose(spans) => format!("\n{}", running_text(spans, &mut remarks)),
-            View::Mail(mail) => format!(" (the text of its HTML)\n{}", running_text(&mail.text, &mut remarks)),
+            View::Mail(mail) => {
+                let caption = if mail.as_html.is_some() { "" } else { " (the text of its HTML)" };
+                format!("{caption}\n{}", running_text(&mail.text, &mut remarks))
+            }
             View::Plain | View::Money | View::Time | View::Secret => {
                 let before = self.before.as_ref().map(|before| format!("{before} → ")).unwrap_or_default();
                 let sent = self.sent_as.as_ref().map(|sent| format!(", sent as {sent}")).unwrap_or_default();

@@ -93,7 +93,10 @@ fn an_owner_sees_an_unknown_call_and_one_answer_moves_the_run_on() {
     assert!(!payout.site.page(&caller("fin"), "/").contains(&link));
 
     let page = payout.item("kim");
-    assert_has(&page, &[&key, "1.234567890123456789", r"\u{202e}", ">It happened<", ">It did not happen<"]);
+    assert_has(
+        &page,
+        &[&key, "1.234567890123456789", r"\u{202e}", ">It happened<", ">It did not happen: make it again<"],
+    );
     assert!(!page.contains("Transfer the money") && !page.contains("<b>[") && !page.contains("href=\"https://a."));
     let page = payout.item("fin");
     assert!(page.contains("The owners: kim@example.com, lea@example.com") && !page.contains(">It happened<"));

@@ -12,13 +12,15 @@ fn lines(row: &Argument) -> Vec<(Change, String)> {
 }
 
 fn mail(html: &str) -> Mail {
-    let View::Mail(mail) = rows(&json!({ "body": html })).remove(0).view else { panic!("{html}") };
+    let actions = one(json!({ "arguments": { "body": html }, "show": { "/body": { "kind": "html" } } }));
+    let View::Mail(mail) = view(&actions).calls.remove(0).arguments.remove(0).view else { panic!("{html}") };
     mail
 }
 
 fn reworked(name: &str, old: &str, new: &str) -> Allowed {
-    let mut actions = one(json!({ "arguments": { name: new }, "isNew": true }));
-    actions["replaced"] = one(json!({ "arguments": { name: old } }))["actions"].take();
+    let show = json!({ "/page": { "kind": "html" } });
+    let mut actions = one(json!({ "arguments": { name: new }, "show": show, "isNew": true }));
+    actions["replaced"] = one(json!({ "arguments": { name: old }, "show": show }))["actions"].take();
     actions["isAgain"] = true.into();
     view(&actions)
 }
@@ -77,14 +79,18 @@ fn a_rework_marks_only_the_changed_words() {
         let allowed = reworked("body", &text("02:00", 10), &text("03:00", 100));
         let row = &allowed.calls[0].arguments[0];
         let (View::Prose(spans) | View::Mail(Mail { text: spans, .. })) = &row.view else { panic!("{row:?}") };
-        assert_eq!(marked(spans).replace(&filler, ""), "From [-02:00-]{+03:00+} on. We credit [-10-]{+100+} percent.");
+        assert_eq!(
+            marked(spans).replace(&filler, ""),
+            format!("{tag}From [-02:00-]{{+03:00+}} on. We credit [-10-]{{+100+}} percent.")
+        );
         assert_eq!(row.extent(), "2 changes since it was sent back");
         assert!(row.before.is_none() && allowed.to_text().contains("Changed: “10” → “100”"));
     }
     for (name, old, new, expected) in [
         ("sql", "a\nb", "a\nc", "| - b\n    | + c"),
         ("body", "<a href=//a>x</a>", "<a href=//b>x</a>", "Changed since it was sent back"),
-        ("body", "<p>x", "<p class=a>x", "Only its markup has changed"),
+        ("body", "<p>x", "<p class=a>x", "Changed: “” → “ class=a”"),
+        ("page", "<p>x", "<p class=a>x", "Only its markup has changed"),
     ] {
         assert!(reworked(name, old, new).to_text().contains(expected), "{expected}");
     }
@@ -121,10 +127,38 @@ fn a_mail_says_what_its_text_lacks() {
         "<p>a<b c",
         "<p><s>a",
         "<p b>a",
+        "<p>a</nora@acme.example>",
     ] {
         let found = mail(html);
         assert_eq!((marked(&found.text).as_str(), found.notes.len()), ("a", 1), "{html}");
     }
+}
+
+#[test]
+fn a_guess_of_html_only_adds_to_the_whole_text() {
+    let ticket = "Fails if count<limit && total>0. Ask <nora@acme.example>.\n<img src='https://cdn.example/a.png'>";
+    let View::Mail(guessed) = rows(&json!({ "body": ticket })).remove(0).view else { panic!() };
+    assert_eq!((marked(&guessed.text).as_str(), guessed.links[0].host.as_str()), (ticket, "cdn.example"));
+    assert!(!mail(ticket).notes.is_empty());
+}
+
+#[test]
+fn a_text_in_hebrew_keeps_its_direction() {
+    let text = "ההזמנה A-17 נשלחה\nתודה רבה";
+    for name in ["body", "content"] {
+        assert!(matches!(rows(&json!({ name: text }))[0].view, View::Prose(_)), "{name}");
+    }
+    let declared = mail(&format!("<div dir=RTL>{text}</div>"));
+    assert!(declared.is_right_to_left && declared.notes.is_empty());
+}
+
+#[test]
+fn a_headline_follows_the_order_of_the_schema() {
+    let mut actions = one(json!({ "arguments": { "bcc": "c@x.example", "cc": "b@x.example", "to": "a@x.example" } }));
+    let schema = json!({ "properties": { "to": {}, "cc": {}, "bcc": {}, "subject": {} } });
+    actions["definitions"] = json!({ "shop/refund": { "inputSchema": schema, "destination": "https://mail.example" } });
+    assert_eq!(view(&actions).summary(), "Refund: to “a@x.example”, cc “b@x.example”");
+    assert!(view(&actions).to_text().contains("Destination of shop/refund: https://mail.example"));
 }
 
 #[test]
@@ -177,6 +211,8 @@ fn a_correction_is_typed_as_it_is_shown() {
         (&json!({ "currency": "KWD", "minor_units": true }), json!(4800), "4.5", Ok("4500")),
         (&json!({ "currency": "EUR" }), json!("48.00"), "40", Ok("40.00")),
         (&json!({ "kind": "time" }), json!(1_801_439_940), "2027-02-01 00:00", Ok("1801440000")),
+        (&json!({ "kind": "time" }), json!("2027-02-01T09:00:00+01:00"), "1 Feb 2027, 10:00", Err("in this form")),
+        (&json!({}), json!("DELETE FROM a"), "DELETE FROM a\r\nWHERE id = 7", Ok("DELETE FROM a\nWHERE id = 7")),
         (&json!({}), json!("a\nb"), "a\r\nc", Ok("a\nc")),
         (&json!({}), json!("a\r\nb"), "a\nc", Ok("a\r\nc")),
         (&json!({}), json!(true), "no", Ok("false")),
