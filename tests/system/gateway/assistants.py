@@ -51,7 +51,7 @@ class Job:
         repository = str(self.workplace.folder / self.agent)
         for number in range(COMMITS):
             path = f"{repository}/{number}.txt"
-            edit = {"oldText": "absent" if number in WRONG_EDITS else "draft", "newText": "final"}
+            edit = {"oldText": "TIMEOUT=30" if number in WRONG_EDITS else "draft", "newText": "final"}
             arguments: list[Json] = [
                 {"path": path, "content": "draft"},
                 {"path": path, "edits": [edit]},
@@ -148,7 +148,7 @@ def main() -> None:
         workplace = Workplace(bed.folder / "project", postgres)
         servers = workplace.servers()
         (bed.folder / "mcp.json").write_text(json.dumps({"mcpServers": servers}))
-        prepare(bed, {}, options=[f"--final-errors={name}" for name in servers])
+        prepare(bed, {})
         gateway = Gateway(bed)
         gateway.start()
         gateway.wait_until_ready()
@@ -161,6 +161,8 @@ def main() -> None:
         with ThreadPoolExecutor() as threads:
             for figures in threads.map(work, AGENTS, [claude_code, codex]):
                 print(json.dumps(figures), flush=True)
+        unsettled = json.loads(bed.operate("runs", "calls", "--json"))["items"]
+        assert not unsettled, f"an operator has to answer: {unsettled}"
 
 
 if __name__ == "__main__":

@@ -15,6 +15,20 @@ from support.launcher import free_port, wait_for
 HOLD = "agent-calls"
 
 
+class Exact(float):
+    """A number that `repr` spells as its sender did."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+    def __repr__(self) -> str:
+        return self.text
+
+
+def parse_exactly(text: str) -> Any:
+    return json.loads(text, parse_float=Exact)
+
+
 def environment_of(bed: Bed) -> dict[str, str]:
     return {"PATH": os.environ["PATH"], "QUORATE_TOOL_LOGINS": str(bed.folder / "logins")}
 
@@ -28,7 +42,7 @@ def prepare(bed: Bed, rules: dict[str, str], escalations: str = "g_ops", options
     )
     bindings = bed.folder / HOLD / "bindings.yaml"
     for tool, rule in rules.items():
-        before, after = bindings.read_text().split(f'"{tool}": {{ valid_for: 1d }}')
+        before, after = bindings.read_text().split(f'"{tool}": {{ valid_for: 1d, final_errors: unless_amount }}')
         bindings.write_text(f"{before}{tool}: {rule}{after}")
     bindings.write_text(bindings.read_text().replace('escalations: "g_finance"', f"escalations: {escalations}"))
     (bed.folder / "gateway.key").write_text(wait_for("a key", lambda: bed.operate("agent-keys", "create", "gateway")))
@@ -103,7 +117,7 @@ class Agent:
         if status >= 500:
             raise OSError(text)
         assert status == 200 and "result" in json.loads(text), text
-        return dict(json.loads(text)["result"])
+        return dict(parse_exactly(text)["result"])
 
     def call(self, tool: str, arguments: Json) -> Answer:
         return Answer(self.send(self.gateway, "tools/call", {"name": tool, "arguments": arguments}))

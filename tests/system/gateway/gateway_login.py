@@ -60,6 +60,10 @@ class Proof:
         first_line = login.stdout.readline()
         assert first_line.startswith("Open this address"), first_line
         sign_in_at_provider(login.stdout.readline().strip(), account)
+        # This provider follows OpenID Connect, and ignores offline_access until it has asked for consent.
+        lines = [login.stdout.readline() for _ in range(3)]
+        assert "wants your consent" in lines[-1], lines
+        sign_in_at_provider(login.stdout.readline().strip(), account)
         printed = login.communicate(timeout=60)[0]
         assert login.returncode == 0 and "Warning" not in printed, printed
 

@@ -82,12 +82,14 @@ def main() -> None:
         printed = user.serve(first_terminal, user.home / ".quorate-dev")
         assert first_terminal.splitlines()[-1] in printed, f"init must advise the README's command: {printed}"
         assert "--ttl 30d" in printed and "tokens of the approvers" not in printed, printed
+        # She removes the servers from her agent's file. The gateway reads its own file again at each new session.
+        (user.project / "mcp.json").write_text(json.dumps({"mcpServers": {}}))
         user.run(second_terminal)
         assert user.token_days() > TOKEN_DAYS_MIN
         user.run(f"claude --print 'Write a note.' --allowedTools {NAMESPACE}")
         assert (user.project / "notes.txt").read_text() == "Hello"
 
-        printed = user.serve("quorate dev --gateway mcp.json --listen 127.0.0.1:0", user.project / ".quorate-dev")
+        printed = user.serve("quorate dev --gateway tools.json --listen 127.0.0.1:0", user.project / ".quorate-dev")
         assert "tokens of the approvers" in printed, f"a data folder in the project needs a warning: {printed}"
     print("ok: by the README, a write is held, approved and made, and the tool server reads none of our secrets")
 

@@ -27,18 +27,32 @@ class HeldWorkday:
         self.counts = Counter[str]()
         self.seed = seed
         self.round = 0
+        self.moved: str | None = None
         self.runs: set[str] = set()
         self.last_writes: dict[str, Call] = {}
-        servers = {name: entry | {"stateless": not has_sessions} for name, entry in workplace.servers().items()}
-        (bed.folder / "mcp.json").write_text(json.dumps({"mcpServers": servers}))
-        # The errors of the other servers wait for an owner, and must stop no work either.
-        prepare(bed, {}, escalations="g_finance", options=["--final-errors=files"])
+        self.servers = {name: entry | {"stateless": not has_sessions} for name, entry in workplace.servers().items()}
+        self.write_config()
+        prepare(bed, {}, escalations="g_finance")
         self.tokens = {agent: token_of(bed, agent) for agent in AGENTS}
         self.approver = bed.browser("fin@example.com", "g_finance")
         self.gateways = [Gateway(bed), Gateway(bed)]
         for gateway in self.gateways:
             gateway.start()
             gateway.wait_until_ready()
+
+    def write_config(self) -> None:
+        """With new credentials."""
+        for entry in self.servers.values():
+            entry["env"] = entry["env"] | {"API_TOKEN": f"token-of-round-{self.round}"}
+        (self.bed.folder / "mcp.json").write_text(json.dumps({"mcpServers": self.servers}))
+
+    def change_config(self, moved: str) -> None:
+        """Only the calls of one server get another destination, which has the same data."""
+        self.servers[moved]["env"] = self.servers[moved]["env"] | {"REGION": f"region-{self.round}"}
+        self.write_config()
+        self.moved = moved
+        for gateway in self.gateways:
+            self.restart_gateway(gateway, is_killed=True)
 
     def send(self, agent: str, tool: str, arguments: Json) -> Answer:
         replica = (AGENTS.index(agent) + self.round // 2) % 2 if self.has_sessions else self.chance.randrange(2)
@@ -95,19 +109,20 @@ class HeldWorkday:
     def result_of(self, call: Call, run: str) -> Answer:
         def ended() -> Answer:
             answer = self.send(call.agent, "wait_for_call", {"id": run, "seconds": 0})
-            if "may depend on one that has not succeeded" in answer.text:
+            is_moved = "another destination" in answer.text
+            if is_moved or "may depend on one that has not succeeded" in answer.text:
+                assert not is_moved or call.server == self.moved, answer.text
                 form = pages.read_item(self.approver, run, self.work_items(run)[0]["id"])
-                assert form, "the approver cannot decide about a call after a failed one"
+                assert form, "the approver cannot decide about her call"
                 pages.decide(self.approver, form, "returned")
-                self.counts["confirmed after an error"] += 1
+                self.counts["confirmed at another destination" if is_moved else "confirmed after an error"] += 1
             if answer.is_open:
                 raise OSError(answer.text)
             return answer
 
         return wait_for(f"the end of {call}", ended)
 
-    def restart_gateway(self, *, is_killed: bool) -> None:
-        gateway = self.gateways[self.round % 2]
+    def restart_gateway(self, gateway: Gateway, *, is_killed: bool) -> None:
         if is_killed:
             gateway.process.kill()
             gateway.process.wait()
@@ -121,8 +136,10 @@ class HeldWorkday:
         """A kill during a call leaves it unknown, and a restart ends the calls of a session. So neither occurs."""
         self.chance.seed(f"{self.seed} {self.round}")
         phase = self.round % 3
+        gateway = self.gateways[self.round % 2]
+        self.moved = None
         if self.has_sessions and phase == 1:
-            self.restart_gateway(is_killed=True)
+            self.restart_gateway(gateway, is_killed=True)
         before = self.workplace.state()
         runs = [self.hold(call) for call in calls]
         wait_for("the approvals", lambda: all(map(self.work_items, runs)))
@@ -132,9 +149,9 @@ class HeldWorkday:
             self.bed.node.start()
             self.bed.cluster.wait_until_ready()
         if not self.has_sessions and phase == 1:
-            self.restart_gateway(is_killed=True)
+            self.change_config(moved=self.chance.choice(calls).server)
         (self.approve_together if self.round % 2 else self.approve_singly)(runs)
         if not self.has_sessions and phase == 2:
-            self.restart_gateway(is_killed=False)
+            self.restart_gateway(gateway, is_killed=False)
         self.round += 1
         return [self.result_of(call, run) for call, run in zip(calls, runs, strict=True)]

@@ -1,4 +1,4 @@
-"""Makes a seeded plan of calls for the servers `files`, `git` and `db`. Each agent has its own repository and tables.
+"""Makes a seeded plan of calls for the servers `files`, `git`, `db` and `mongo`. Each agent has its own repository and tables.
 
 The plan draws from few values, so many calls occur again, and some edits and inserts fail.
 """
@@ -39,6 +39,7 @@ class Round:
 class Planner:
     agent: str
     chance: random.Random
+    has_mongodb: bool
 
     def file(self, tool: str, name: str, **arguments: object) -> Call:
         return Call(self.agent, "files", tool, {"path": f"{FOLDER}/{self.agent}/{name}", **arguments})
@@ -48,6 +49,18 @@ class Planner:
 
     def sql(self, statement: str) -> Call:
         return Call(self.agent, "db", "execute_sql", {"sql": statement.replace("@", f"{self.agent}_")})
+
+    def mongo(self, tool: str, **arguments: object) -> Call:
+        place = {"connectionId": "preconfigured", "database": self.agent, "collection": "tickets"}
+        return Call(self.agent, "mongo", tool, {**place, **arguments})
+
+    def tickets(self) -> list[Call]:
+        """The oldest ticket is the least urgent one. The two indexes differ only in the order of their keys."""
+        numbers = self.chance.sample(range(6), 3)
+        documents = [{"_id": number, "priority": number, "created": number / 4, "é": [number]} for number in numbers]
+        orders = [{"priority": -1, "created": 1}, {"created": 1, "priority": -1}]
+        indexes = [self.mongo("create-index", definition=[{"type": "classic", "keys": keys}]) for keys in orders]
+        return [self.mongo("insert-many", documents=documents), *indexes]
 
     def commit(self) -> list[Call]:
         content = f"DEBUG={self.chance.randrange(100)}\nimage: postgres:16\n"
@@ -77,6 +90,7 @@ class Planner:
     def jobs(self, count: int) -> list[list[Call]]:
         """Each kind occurs once before any occurs again."""
         kinds = [self.commit, self.toggle, self.edit, self.archive, self.double]
+        kinds += [self.tickets] if self.has_mongodb else []
         jobs: list[list[Call]] = []
         while len(jobs) < count:
             jobs += [kind() for kind in self.chance.sample(kinds, len(kinds))]
@@ -84,12 +98,14 @@ class Planner:
 
     def reads(self) -> list[Call]:
         files = [self.file("read_text_file", name) for name in [*FILES, "absent"]]
-        return [*files, self.git("git_status"), self.git("git_diff_unstaged")]
+        most_urgent = self.mongo("find", sort={"priority": -1, "created": 1}, limit=2)
+        tickets = [most_urgent, self.mongo("collection-indexes")] if self.has_mongodb else []
+        return [*files, self.git("git_status"), self.git("git_diff_unstaged"), *tickets]
 
 
-def plan(seed: int, rounds: int) -> list[Round]:
+def plan(seed: int, rounds: int, *, has_mongodb: bool) -> list[Round]:
     chance = random.Random(seed)
-    planners = [Planner(agent, chance) for agent in AGENTS]
+    planners = [Planner(agent, chance, has_mongodb) for agent in AGENTS]
     jobs = [planner.jobs(2 * rounds) for planner in planners]
     planned = []
     for _ in range(rounds):

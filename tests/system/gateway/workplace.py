@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from gateway import parse_exactly
 from install import install_node, install_python
 from support.client import Json
 from support.launcher import free_port, wait_for
@@ -72,8 +73,9 @@ def start_postgres() -> Iterator[Postgres]:
 class Workplace:
     """Its database has the name of its folder."""
 
-    def __init__(self, folder: Path, postgres: Postgres) -> None:
+    def __init__(self, folder: Path, postgres: Postgres, mongodb: Json | None = None) -> None:
         self.folder = folder
+        self.mongodb = mongodb
         self.postgres = postgres
         postgres.query("postgres", f"CREATE DATABASE {folder.name}")
         for agent in AGENTS:
@@ -104,6 +106,7 @@ class Workplace:
             "files": {"command": "node", "args": files, "env": {}},
             "git": {"command": str(python), "args": ["-m", "mcp_server_git"], "env": GIT_ENVIRONMENT},
             "db": {"command": "node", "args": database, "env": {"DSN": self.postgres.url(self.folder.name)}},
+            **({"mongo": self.mongodb} if self.mongodb else {}),
         }
 
     def state(self) -> dict[str, str]:
@@ -143,7 +146,7 @@ class StdioClient:
     def request(self, method: str, params: Json) -> Json:
         self.last_id += 1
         self.send({"id": self.last_id, "method": method, "params": params})
-        for message in map(json.loads, self.process.stdout or []):
+        for message in map(parse_exactly, self.process.stdout or []):
             if message.get("id") == self.last_id:
                 return dict(message["result"])
         raise OSError(f"{self.process.args!r} has exited")
