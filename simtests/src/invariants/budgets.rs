@@ -25,6 +25,11 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
     if bank.entries_of(call.case).any(|earlier| earlier.is_call() && earlier.order == call.order) {
         return Vec::new();
     }
+    // So does a try that the bank has never seen. It may have got room under limits that have changed since.
+    let denied = &bank.cases[call.case].run.denied_announcements;
+    if denied.iter().any(|(order, changes)| *order == call.order && *changes < bank.policy_changes) {
+        return Vec::new();
+    }
     let mut needed = Vec::new();
     let is_approved = bank.cases[call.case].run.is_approved(&call.order);
     for limit in bank.policy.limits.iter().filter(|limit| !(limit.unless_approved && is_approved)) {

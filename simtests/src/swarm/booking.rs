@@ -173,6 +173,8 @@ impl Swarm {
             self.bank.misreported.insert(order.invoice);
             if has_happened {
                 self.bank.entries.push(self.bank.entry(case, order, EntryKind::Call(call), false));
+            } else {
+                self.bank.cases[case].run.denied_announcements.push((order.clone(), self.bank.policy_changes));
             }
         }
         if !has_happened {
