@@ -163,9 +163,12 @@ impl Swarm {
     /// Few runs get from their start to a payment in the time that a restore loses.
     async fn hurry_new_case(&mut self) {
         self.add_case();
-        for _ in 0..dice().between(0, 8) {
-            self.advance(self.bank.cases.len() - 1).await;
+        let case = self.bank.cases.len() - 1;
+        self.mood = dice().of(&[Mood::Careless, Mood::Willing]);
+        for _ in 0..dice().of(&[0, 2, 4, 8, 12, 12]) {
+            self.advance(case).await;
         }
+        self.mood = Mood::Careless;
     }
 
     fn open_cases(&self) -> Vec<usize> {

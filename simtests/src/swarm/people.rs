@@ -132,7 +132,11 @@ impl Swarm {
                 page.id()
             ));
             if is_accepted {
-                return self.book(case, &page, &button, &unfinished);
+                self.book(case, &page, &button, &unfinished);
+                if has_outage {
+                    budgets::check_usage(&self.bank).await;
+                }
+                return;
             }
         }
         reassign(item).await;

@@ -26,13 +26,15 @@ actions:
     correctable: [/amount]
     valid_for: 3h
   mail/send: { correctable: [/subject] }
+  mail/announce: { show: { /body: { kind: html } } }
+  desk/open_ticket: { correctable: [/title] }
   it/grant:
     show:
       /account: { title: Person, name: { from: it/directory, id: id, text: name } }
       /group: { title: Group, name: { from: it/directory, id: id, text: name } }
       /until: { kind: time }
 `;
-const HELD_INPUTS = "call: string, agent: string, agent_reason: string, tool: string, arguments: object, digest: string";
+const HELD_INPUTS = "call: string, agent: string, agent_reason: string, tool: string, arguments: object, digest: string, earlier: { type: string, optional: true }";
 const HELD_RULES = `actions:
   db/run_sql: { headline: "Run SQL on {/database}", valid_for: 30m }
   repo/edit_file: { headline: "Edit {/path}" }
@@ -159,6 +161,71 @@ async function mail() {
   await check("mail");
 }
 
+/** Proposes one call, and opens its approval. @param {string} tool @param {object} given */
+async function open(tool, given) {
+  const run = await server.start("desk", { order: "A-18", message: "Please take care of this." });
+  await scripted.goto(await server.propose(run, [[tool, given]], "It is ready."));
+  return run;
+}
+
+async function ticket() {
+  const body = `The list stays empty if count<limit && total>0.\n\n<img src="list.png">\n\nReported by <nora@acme.example>.`;
+  const run = await open("desk/open_ticket", { title: "Empty list", body });
+  for (const part of ["count<limit && total>0", "<nora@acme.example>", "list.png"]) await see(scripted, part);
+  await check("ticket");
+
+  const title = "DELETE FROM sessions\nWHERE user_id = 7";
+  await scripted.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await scripted.evaluate(text => navigator.clipboard.writeText(text), title);
+  await scripted.locator(".correct summary").click();
+  await scripted.locator(".correct textarea").selectText();
+  await scripted.keyboard.press("Control+V");
+  await scripted.getByRole("button", { name: "Use this value" }).click();
+  await see(scripted, "It is not approved yet");
+  await keyboard.choose(approving(scripted));
+  await see(scripted, "You approved");
+  assert.deepEqual(await server.make(run), [{ title, body }]);
+}
+
+async function table() {
+  const rows = "<tr><th>Plan</th><th>Old</th><th>New</th></tr><tr><td>Team</td><td>10</td><td>12</td></tr><tr><td>Firm</td><td>40</td><td>45</td></tr>";
+  await open("mail/announce", { to: "customers@example.com", subject: "Prices", body: `<p>From March:</p><table>${rows}</table>` });
+  assert.match((await texts(".allows"))[0], /Team\W+10\W+12\s+Firm\W+40\W+45[^]*Its tags are left out/);
+  await check("table");
+}
+
+async function rightToLeft() {
+  await open("mail/send", { to: "noa@example.com", subject: "הזמנה A-17", body: "שלום נועה, ההזמנה A-17 נשלחה היום.\nתודה רבה." });
+  const [greeting, order, later] = await scripted.locator(".letter").evaluate(letter => ["שלום", "ההזמנה", "נשלחה"].map(word => {
+    const walker = document.createTreeWalker(letter, NodeFilter.SHOW_TEXT);
+    while (walker.nextNode() && !walker.currentNode.textContent?.includes(word));
+    const range = new Range(), start = walker.currentNode.textContent?.indexOf(word) ?? 0;
+    range.setStart(walker.currentNode, start);
+    range.setEnd(walker.currentNode, start + word.length);
+    return range.getBoundingClientRect().left;
+  }));
+  assert(greeting > order && order > later, "the words go from right to left");
+  await check("right-to-left");
+}
+
+/** The gateway gives an approved call back, since the call before it has failed. */
+async function afterFailure() {
+  const given = { database: "billing-prod", script: "DELETE FROM invoices_2019" };
+  const earlier = "An earlier call of this agent comes first: copy invoices_2019.";
+  const run = await server.start("held-calls", { call: "db/run_sql", agent: "Release agent", agent_reason: "It is copied.", tool: "db/run_sql", arguments: given, digest: "ee3551bd", earlier });
+  await scripted.goto(await server.propose(run, [["db/run_sql", given]], "The agent asks to call a tool."));
+  await see(scripted, earlier);
+  await keyboard.choose(approving(scripted));
+  await see(scripted, "You approved");
+  const { token } = await server.agent("claim", { runId: run, stepId: "make" });
+  await server.agent("escalate", { token, note: "An earlier call of this agent has failed: copy invoices_2019." });
+  const { workItems } = await server.call("ops@example.com", "get_run", { runId: run });
+  await scripted.goto(`/runs/${run}/items/${workItems[0].id}`);
+  for (const text of ["has failed: copy invoices_2019", "Make the open calls"]) await see(scripted, text);
+  assert.doesNotMatch((await texts(".notice:visible")).join(), /comes first/);
+  await check("after-failure");
+}
+
 async function several() {
   const run = await server.start("desk", { order: "Audit team", message: "Please let our auditors read the ledger until the end of January." });
   const names = { "u-1048": "Amara Okafor", "u-1172": "Ravi Nair", "u-1305": "Lucía Ortega", "g-210": "Ledger readers", "g-104": "VPN users", "g-001": "Production admins" };
@@ -218,7 +285,7 @@ async function hostile() {
 try {
   server.publish("desk", "order: string, message: string", DESK_RULES);
   server.publish("held-calls", HELD_INPUTS, HELD_RULES);
-  for (const test of [payment, code, mail, several, hostile]) {
+  for (const test of [payment, code, mail, ticket, table, rightToLeft, afterFailure, several, hostile]) {
     await test();
     console.log(`ok: approving, ${test.name}`);
   }
