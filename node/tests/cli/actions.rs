@@ -345,7 +345,7 @@ async fn a_command_records_an_action_as_made_by_hand() {
     let log = payout.audit_log().await;
     assert!(std::fs::read_to_string(&log).unwrap().contains("T-4711"));
     let (_, report, error) = run(&["audit", "verify", &log, "--four-eyes", "--json"]);
-    assert!(report.contains(r#""approvedByOthers":2,"approvedByRequester":0,"calls":2"#), "{report}{error}");
+    assert!(report.contains(r#""calls":2,"approvedByOthers":2,"approvedByRequester":0"#), "{report}{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -120,8 +120,9 @@ async fn dev_keeps_its_data_after_a_restart() {
     let mode = std::fs::metadata(data.join("dev.json")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     let keys: Vec<_> = dev.as_object().unwrap().keys().map(String::as_str).collect();
-    assert_eq!(keys, ["admin", "mcp", "organization", "tokens", "web"]);
-    let names: Vec<_> = dev["tokens"].as_object().unwrap().keys().map(String::as_str).collect();
+    assert_eq!(keys, ["mcp", "admin", "web", "organization", "tokens"]);
+    let mut names: Vec<_> = dev["tokens"].as_object().unwrap().keys().map(String::as_str).collect();
+    names.sort_unstable();
     assert_eq!(names, ["agent-1", "agent-2", "fin@example.com", "mira@example.com", "ops@example.com"]);
     assert_eq!(dev["organization"], "demo");
 

@@ -31,7 +31,7 @@ ROUNDS_MIN = 2
 
 
 def comparable(answer: Answer, workplace: Workplace) -> str:
-    """Keeps the order of keys and the digits of numbers. Only the fields of a block are MCP's own, and have no order."""
+    """Keeps the order of keys and the digits of numbers. Only the fields of a block have no order."""
     blocks = [sorted(block.items()) for block in answer.result["content"]]
     structured = answer.result.get("structuredContent")
     # A deferred error without structured content gets the call's id and state there.

@@ -33,7 +33,7 @@ def start_mongodb() -> Iterator[Json]:
         options = [f"--dbpath={data}", "--bind_ip=127.0.0.1", f"--port={port}", "--nounixsocket"]
         with subprocess.Popen([find_mongod(), *options], stdout=subprocess.DEVNULL) as server:
             try:
-                wait_for("MongoDB", lambda: socket.create_connection(("127.0.0.1", port)).close() is None)
+                wait_for("MongoDB", lambda: socket.create_connection(("127.0.0.1", port))).close()
                 settings = {
                     "HOME": data,
                     "MDB_MCP_CONNECTION_STRING": f"mongodb://127.0.0.1:{port}",

@@ -1,6 +1,7 @@
-"""Makes a seeded plan of calls for the servers `files`, `git`, `db` and `mongo`. Each agent has its own repository and tables.
+"""Makes a seeded plan of calls for the servers `files`, `git`, `db` and `mongo`.
 
-The plan draws from few values, so many calls occur again, and some edits and inserts fail.
+Each agent has its own repository and tables. The plan draws from few values, so many calls occur again, and some edits
+and inserts fail.
 """
 
 import json

@@ -130,7 +130,7 @@ async fn a_proposal_must_fit_the_schema_of_its_tool() {
         (r#""amount.value": "48""#, "/amount.value is unknown (known are amount, count,"),
         (r#""amount": {"value": "48", "currency": "EUR"}"#, "/amount/currency is unknown"),
         (r#""lines": [{"value": "1"}, {"value": "2", "tax": 3}]"#, "/lines/1/tax is unknown"),
-        (r#""amount": {"value": "all"}"#, "/amount is not valid"),
+        (r#""amount": {"value": "all"}"#, "/amount/value does not match"),
         (r#""count": "4""#, r#"/count is not of type "integer""#),
         (r#""count": 10.00"#, "/count is greater than the maximum of 9"),
         (r#""count": 1e999"#, "/count is greater than the maximum of 9"),

@@ -47,7 +47,7 @@ async fn a_write_waits_for_a_person_and_is_made_once_by_any_replica() {
     site.gateways[0].kill().await.unwrap();
     let repeat = second.call(PAY, payment(48)).await.ok();
     assert!(repeat.starts_with("[Nothing was sent now.") && repeat.ends_with("payment 1"), "{repeat}");
-    assert_eq!(site.shop.payments(), [r#""amount":48,"order":"A-17""#]);
+    assert_eq!(site.shop.payments(), [r#""order":"A-17","amount":48"#]);
     assert_eq!(site.fixture.view(id).await["run"]["startedBy"], "bot");
 }
 
@@ -67,7 +67,7 @@ async fn a_second_effect_is_asked_for_and_its_approver_is_told_of_the_first() {
     assert_eq!(agent.result_of(&second).await.ok(), "payment 2");
     let summary = site.fixture.view(&second).await["data"]["steps"]["propose"]["summary"].to_string();
     assert!(summary.contains("was made before") && summary.contains(first.id()), "{summary}");
-    assert_eq!(site.fixture.view(&second).await["data"]["inputs"]["call"], "Second time: pay 48, A-17");
+    assert_eq!(site.fixture.view(&second).await["data"]["inputs"]["call"], "Second time: pay A-17, 48");
     assert_eq!(agent.call(PAY, again(first.id())).await.id(), second);
     assert_eq!(site.shop.payments().len(), 2);
 

@@ -181,7 +181,7 @@ done
 echo '{"output": {"payment": "P"}, "summary": "Paid.", "usage": {"model": "own", "prompt_tokens": 7, "outputTokens": 3}}'"#,
     );
     fixture.once("-- ./script").await.unwrap();
-    assert_eq!(fixture.read("paid"), "{\"account\":\"DE02 1203\",\"amount\":48.0,\"order\":\"A\"}\n");
+    assert_eq!(fixture.read("paid"), "{\"order\":\"A\",\"account\":\"DE02 1203\",\"amount\":48.0}\n");
     let key = record(&fixture, &run).into_iter().find(|event| event["what"] == "call_begun").unwrap()["key"].take();
     assert_eq!(
         fixture.read("statuses"),

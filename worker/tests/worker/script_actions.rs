@@ -43,7 +43,7 @@ pay='echo "$QUORATE_TOOL $(cat)" >>paid; echo "$QUORATE_IDEMPOTENCY_KEY" >>keys;
 "$QUORATE" actions make -- sh -c "$pay"; "$QUORATE" actions make -- sh -c "$pay" >list"#;
     script(&fixture, lines);
     fixture.once(SCRIPT).await.unwrap();
-    let paid = ["A", "B", "B"].map(|order| format!("shop/refund {{\"amount\":1.10,\"order\":\"{order}\"}}\n"));
+    let paid = ["A", "B", "B"].map(|order| format!("shop/refund {{\"order\":\"{order}\",\"amount\":1.10}}\n"));
     assert_eq!([fixture.read("paid"), fixture.read("printed")], [paid.concat(), "77\n".to_owned()]);
     assert_eq!(fixture.read("keys").lines().collect::<std::collections::BTreeSet<_>>().len(), 3);
     assert_eq!(listed(&fixture, "/result"), json!(vec![format!("{:>2000}", "P"); 3]));

@@ -119,7 +119,7 @@ async fn a_program_gets_each_digit_and_the_key_in_its_argument() {
     let run =
         work(&fixture, "bound", "A", r#"more=', "once": 1, "amount": 1.234567890123456789'; with cat >input"#).await;
     let key = &recorded_calls(&fixture, &run)[0].key;
-    assert_eq!(fixture.read("input").trim(), format!(r#"{{"amount":1.234567890123456789,"once":{key},"order":"A"}}"#));
+    assert_eq!(fixture.read("input").trim(), format!(r#"{{"order":"A","amount":1.234567890123456789,"once":{key}}}"#));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
 use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
-use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
+use quorate_proto::question::{Answer, EarlierEffect, EarlierEffects, Question, QuestionKind};
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
 
 use super::comparison::Comparison;
@@ -16,9 +16,9 @@ use super::{effects, expiry, judge, references, skip, tiers};
 use crate::shard::questions::ask::ask;
 use crate::shard::questions::released::level_6;
 use crate::shard::questions::waivers::{self, Waiver, Waivers};
-use crate::shard::restored::lost;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
+use crate::shard::run::event::Event;
 use crate::shard::run::gates::{self, Facts};
 use crate::shard::storage::read;
 use crate::shard::tools::calls::holder;
@@ -235,12 +235,33 @@ fn doubt(
     }))
 }
 
+/// The calls of a lost run are in no list of its repeat. So whoever lets a step go on does that only for its present actions, and a
+/// rework asks again. Since feature level 7.
+fn lost_run_after_rework(
+    facts: Facts<'_>,
+    plan: &Plan,
+    waivers: &Waivers,
+    step: u32,
+) -> Result<Option<Question>, Fatal> {
+    let about_restore = waivers.answers().map(|(answer, _)| answer).filter(|answer| {
+        answer.step == step && answer.question == [QuestionKind::RestoredStep] && answer.answer == Answer::Return
+    });
+    let Some(answered) = about_restore.map(|answer| answer.revision).max() else { return Ok(None) };
+    let mut lists = plan.fixed(facts).into_iter().filter_map(|(proposer, _)| facts.head.steps[proposer].current);
+    if lists.all(|completion| completion.at.revision < answered) {
+        return Ok(None);
+    }
+    let as_facts = |event: &Event| if let Event::Restored { undone, .. } = event { Some(undone.clone()) } else { None };
+    let of_lost_run = facts.journal.with_row(1, |row| row.events.iter().find_map(as_facts))?;
+    Ok(of_lost_run.map(|facts| Question::Restored { needs_check: true, facts }))
+}
+
 /// The question about the [effects] that the action could repeat, also those of a lost run, unless people have answered it for the
 /// present list.
 fn earlier_effects(change: &Change, plan: &Plan, action: &Action) -> Result<Option<Question>, Fatal> {
     let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
     let (waivers, round) = (Waivers::of(facts, plan, step)?, effects::round(facts, plan, step));
-    if let Some(question) = lost::question_after_rework(facts, plan, &waivers, action.row.made_in)? {
+    if let Some(question) = lost_run_after_rework(facts, plan, &waivers, action.row.made_in)? {
         return Ok(Some(question));
     }
     let tool = action.call.tool.clone();

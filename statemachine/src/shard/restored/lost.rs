@@ -4,18 +4,14 @@
 //! business key. Without a key, it is compared by its inputs and by its requester. All shards have these rows.
 
 use quorate_proto::codec;
-use quorate_proto::question::{Answer, Question, QuestionKind};
 use sha2::{Digest as _, Sha256};
 
 use super::{Doubts, has_confirmations};
-use crate::shard::actions::plan::Plan;
-use crate::shard::questions::waivers::Waivers;
 use crate::shard::request_ids::run_keys::key_of;
 use crate::shard::rules;
 use crate::shard::run::change::Change;
 use crate::shard::run::data;
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
@@ -93,27 +89,6 @@ pub(super) fn take(change: &mut Change) -> Result<Option<Doubts>, Fatal> {
         change.emit(Event::Restored { summary: SUMMARY.to_owned(), undone: doubts.facts() })?;
     }
     Ok(found)
-}
-
-/// The calls of a lost run are in no list of its repeat. So whoever lets a step go on does that only for its present actions, and a
-/// rework asks again. Since feature level 7.
-pub(crate) fn question_after_rework(
-    facts: Facts<'_>,
-    plan: &Plan,
-    waivers: &Waivers,
-    step: u32,
-) -> Result<Option<Question>, Fatal> {
-    let about_restore = waivers.answers().map(|(answer, _)| answer).filter(|answer| {
-        answer.step == step && answer.question == [QuestionKind::RestoredStep] && answer.answer == Answer::Return
-    });
-    let Some(answered) = about_restore.map(|answer| answer.revision).max() else { return Ok(None) };
-    let mut lists = plan.fixed(facts).into_iter().filter_map(|(proposer, _)| facts.head.steps[proposer].current);
-    if lists.all(|completion| completion.at.revision < answered) {
-        return Ok(None);
-    }
-    let as_facts = |event: &Event| if let Event::Restored { undone, .. } = event { Some(undone.clone()) } else { None };
-    let of_lost_run = facts.journal.with_row(1, |row| row.events.iter().find_map(as_facts))?;
-    Ok(of_lost_run.map(|facts| Question::Restored { needs_check: true, facts }))
 }
 
 /// People have answered all doubts of this run. Until then the rows stay, since it could end and be started a third time.

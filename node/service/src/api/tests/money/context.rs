@@ -1,6 +1,7 @@
 //! What an approval knows around its actions: the tool's definition, names, and refused calls.
 
 use quorate_model::view::actions::ObjectionKind;
+use quorate_proto::FeatureLevels;
 
 use super::amendments::{correct, euros, rule};
 use super::{CENTS, Company, TIERS};
@@ -8,9 +9,11 @@ use crate::api::tests::action_limits::assert_has;
 use crate::api::tests::server::{TestServer, text};
 use crate::api::tests::tool_calls::refusal;
 
+/// From feature level 7 on, the worker's validator judges corrections before they reach the shard.
 #[test]
 fn the_first_definition_masks_secrets_and_judges_corrections() {
     let server = TestServer::new();
+    server.groups.set_feature_level(FeatureLevels::QUESTIONS);
     let run = Company::new(&server, &format!("{CENTS}, {TIERS}, correctable: [/pin, /days, /speed]")).start();
     let schema = r#"{"pin":{"format":"password"},"days":{"type":"integer","minimum":1,"maximum":9},"speed":{"enum":["slow","fast"]}}"#;
     let call = r#"{"amount":48000,"currency":"eur","pin":"hunter2","days":3,"speed":"slow"}"#;
