@@ -188,9 +188,9 @@ async function ticket() {
 }
 
 async function table() {
-  const rows = "<tr><th>Plan</th><th>Old</th><th>New</th></tr><tr><td>Team</td><td>10</td><td>12</td></tr><tr><td>Firm</td><td>40</td><td>45</td></tr>";
+  const rows = "<tr><th>Plan</th><th>Old</th><th>New</th></tr><tr><td>Team</td><td>10</td><td>12</td></tr><tr><td>Firm</td><td></td><td>45</td></tr>";
   await open("mail/announce", { to: "customers@example.com", subject: "Prices", body: `<p>From March:</p><table>${rows}</table>` });
-  assert.match((await texts(".allows"))[0], /Team\W+10\W+12\s+Firm\W+40\W+45[^]*Its tags are left out/);
+  assert.match((await texts(".allows"))[0], /Team \| 10 \| 12\s+\| Firm \| \| 45[^]*Its tags are left out/);
   await check("table");
 }
 
@@ -268,7 +268,7 @@ async function hostile() {
   assert.match(await approving(scripted).innerText(), /folded and unread/);
   await scripted.locator(".correct summary").click();
   await check("hostile");
-  await scripted.keyboard.press("End");
+  await scripted.keyboard.press("Control+End");
   await scripted.keyboard.insertText("!");
   await scripted.keyboard.press("Control+Enter");
   await see(scripted, "It is not approved yet");

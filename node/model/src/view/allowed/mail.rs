@@ -130,6 +130,8 @@ impl Reader {
             "script" => _ = self.notes.insert(HAS_SCRIPT),
             "style" => _ = self.notes.insert(HAS_STYLES),
             "li" => self.write("• "),
+            // An empty cell keeps its place, so that no value moves into another column.
+            "td" | "th" => self.write(" | "),
             other if is_plain_element(other) => {}
             _ => _ = self.notes.insert(HAS_MORE),
         }
@@ -156,7 +158,6 @@ impl Reader {
             self.add(Link::new(&self.text[start..].trim().replace('\n', " "), &target));
         }
         let gap = match element {
-            "td" | "th" => "\t",
             _ if PARAGRAPHS.contains(&element) => "\n\n",
             _ if LINES.contains(&element) => "\n",
             _ => "",
@@ -176,7 +177,7 @@ impl Reader {
         for c in text.chars() {
             if !c.is_ascii_whitespace() {
                 self.text.push(c);
-            } else if !self.text.ends_with([' ', '\t', '\n']) {
+            } else if !self.text.ends_with([' ', '\n']) {
                 self.text.push(' ');
             }
         }
