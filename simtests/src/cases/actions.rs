@@ -14,7 +14,7 @@ use crate::clients::payments::owner::{Owner, with_people};
 use crate::clients::payments::shape::Shape;
 use crate::clients::payments::{AT_GATEWAY, PAYER, TREASURER, policy, refund, routine, start_run, treasurer};
 use crate::invariants::{digests, indexes, payouts, tool_calls, unsettled};
-use crate::rules::{PAY, Rules};
+use crate::rules::{Limit, PAY, Rules};
 use crate::world::{sleep_ms, world};
 
 /// Seeds have one such process each.
@@ -123,6 +123,29 @@ pub async fn actions_withdrawn_by_their_agent() -> Option<()> {
             withdrawal.send().await?;
             assert!(claim.begin_action(1, SCHEMAS[0]).await.is_none());
         }
+    }
+    Some(())
+}
+
+/// Each return answers only the present question, and not the earlier one about another action and limit.
+pub async fn level_5_actions_under_two_limits() -> Option<()> {
+    let mut rules = refund::action_rules();
+    rules.actions.get_mut(CHEQUE)?.limits.extend([Limit::daily(50), Limit::INVOICE]);
+    Owner::publish(PROCESS, refund::shape(), rules).await?;
+    let run = start_run(json!({ "process": PROCESS, "inputs": {} })).await?;
+    let claim = Claim::of_step(PROCESS, run, "assess").await?;
+    for (amount, invoice) in [(10, "A"), (11, "A"), (40, "B")] {
+        claim.begin_call(CHEQUE, &json!({ "amount": amount, "to": "alice", "invoice": invoice })).await?;
+    }
+    claim.submit(work(1, Some("release"))).await?;
+    treasurer::decide_first(run, "approved").await?;
+    let mut claim = Claim::of_step(PROCESS, run, PAY).await?;
+    pay(&claim, 1, Fate::Paid).await?;
+    for action in [2, 3] {
+        assert!(claim.begin_action(action, SCHEMAS[0]).await.is_none());
+        treasurer::decide_first(run, "returned").await?;
+        claim = Claim::of_step(PROCESS, run, PAY).await?;
+        pay(&claim, action, Fate::Paid).await?;
     }
     Some(())
 }

@@ -34,6 +34,7 @@ cases![
     actions::actions_skipped_and_erased,
     actions::actions_with_final_errors,
     actions::actions_withdrawn_by_their_agent,
+    actions::level_5_actions_under_two_limits,
     outcomes::cut_calls,
     outcomes::second_effects,
     outcomes::level_5_contradicting_answers,

@@ -10,7 +10,7 @@ use agentprocess::time::Timestamp;
 use quorate_audit::log::{Approvals, CallId, SignedFile, Trust, VerifiedFile, VerifyOptions, verify};
 use quorate_audit::reconcile::{Finding, Kind, Ledger, ReconcileOptions, Report, reconcile};
 use quorate_audit::statement::StatementOptions;
-use quorate_proto::FeatureLevels;
+use quorate_proto::{FeatureLevels, RunId};
 use serde_json::Value;
 
 use super::audit::{Download, download};
@@ -18,7 +18,7 @@ use crate::dice::dice;
 use crate::swarm::bank::{Bank, Entry, EntryKind};
 use crate::swarm::calendar::HOUR_MS;
 use crate::swarm::order::{ACCOUNTS, EUR, Order};
-use crate::swarm::page::{Page, list};
+use crate::swarm::page::{list, timeline};
 use crate::swarm::people::REQUESTER;
 use crate::swarm::transfer_id;
 use crate::world::world;
@@ -80,12 +80,10 @@ pub async fn check(bank: &Bank) {
     require!(is_found, "reconcile overlooks {error} for invoice {invoice}: {}", serde_json::json!(report.findings));
 }
 
-/// A run that a restore has stopped says so in its record.
-pub async fn check_timeline(page: &Page) {
-    if page.is_about_restore() {
-        let events = page.timeline().await;
-        require!(events.iter().any(|event| event == "restored"), "the run of {} has only {events:?}", page.id());
-    }
+/// A run that a restore has stopped says so in its record. So does the repeat of a lost run.
+pub async fn check_names_restore(reader: &'static str, run: RunId) {
+    let events = timeline(reader, run).await;
+    require!(events.iter().any(|event| event == "restored"), "{run} has only {events:?}");
 }
 
 /// The entry of a call names all people who have caused it. The report lists the requester's consents, and the payments by hand.

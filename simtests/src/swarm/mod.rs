@@ -228,6 +228,9 @@ impl Swarm {
     /// The requester repeats a start that a restore has lost. Her program sends the same request id, and her browser a new one.
     async fn start(&mut self, case: usize) -> &'static str {
         let inputs = json!({ "manager": format!("{MANAGER}@example.com"), "case": case });
+        if self.bank.cases[case].run.waits_for_owner {
+            start_by_mistake(&inputs).await;
+        }
         // If the backup lacks the run, only its request id leads to its announcements.
         let is_from_browser = self.bank.cases[case].run.waits_for_owner && dice().percent(70);
         let request = format!("case-{case}{}", if is_from_browser { "-again" } else { "" });
@@ -262,6 +265,15 @@ impl Swarm {
             progress::report_dead_end(case, open_note(case.run.id.expect("a run")).await);
         }
     }
+}
+
+/// Another person enters the inputs of a lost run, reads the warning, and cancels.
+async fn start_by_mistake(inputs: &Value) {
+    let started = requests::call(Call::write(OPERATOR, "start_run", json!({ "process": PROCESS, "inputs": inputs })));
+    let run = started.await.expect("a start")["run"]["id"].as_str().expect("the id of a run");
+    books::check_names_restore(OPERATOR, run.parse().expect("the id of a run")).await;
+    let cancel = Call::write(OPERATOR, "cancel", json!({ "runId": run, "reason": "a mistake" }));
+    requests::call(cancel).await.expect("an operator cancels her run");
 }
 
 /// The bank's id of the entry with this index.

@@ -1,8 +1,8 @@
 //! The page of a work item, as one person reads it. She knows nothing else.
 
 use quorate_model::admin::RecordedCall;
-use quorate_proto::WorkItemId;
 use quorate_proto::actions::ActionsOf;
+use quorate_proto::{RunId, WorkItemId};
 use quorate_service::operations::Inspector;
 use serde_json::Value;
 
@@ -94,19 +94,6 @@ impl Page {
         recorded_calls(self.reader, self.id().run.to_string()).await
     }
 
-    /// The names of all events in the run's timeline.
-    pub async fn timeline(&self) -> Vec<Value> {
-        let run = self.id().run;
-        let journal =
-            operate(
-                self.reader,
-                move |node, caller, _| async move { Ok(node.api.long_journal(&caller, run, None).await?) },
-            );
-        let changes: Vec<_> =
-            journal.await.expect("an assignee reads the run").changes.into_iter().map(to_json).collect();
-        changes.iter().flat_map(|change| list(&change["events"])).map(|event| event["what"].clone()).collect()
-    }
-
     /// The actions that the run's own page shows as still to be made.
     pub async fn unfinished_actions(&self) -> Vec<Action> {
         let run = self.id().run;
@@ -126,6 +113,14 @@ pub async fn recorded_calls(reader: &'static str, run: String) -> Vec<RecordedCa
         node.operations.run_calls(&inspector, &run).await
     });
     calls.await.map(|found| found.calls).unwrap_or_default()
+}
+
+/// The names of all events in the run's timeline.
+pub async fn timeline(reader: &'static str, run: RunId) -> Vec<Value> {
+    let journal =
+        operate(reader, move |node, caller, _| async move { Ok(node.api.long_journal(&caller, run, None).await?) });
+    let changes: Vec<_> = journal.await.expect("she may read the run").changes.into_iter().map(to_json).collect();
+    changes.iter().flat_map(|change| list(&change["events"])).map(|event| event["what"].clone()).collect()
 }
 
 /// The limits that a note, or the reason of a wait, names.

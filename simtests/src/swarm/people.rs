@@ -116,7 +116,9 @@ impl Swarm {
         for person in people {
             let Some(page) = Page::read(person, item).await else { continue };
             consents::check_page(&mut self.bank, case, &page);
-            books::check_timeline(&page).await;
+            if page.is_about_restore() {
+                books::check_names_restore(person, page.id().run).await;
+            }
             budgets::check_findings(&self.bank, case, &page);
             self.try_refused_button(case, &page).await;
             let Some(button) = dice().any(&self.buttons(case, &page).await) else { continue };
