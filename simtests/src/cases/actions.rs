@@ -134,7 +134,7 @@ pub async fn level_5_actions_under_two_limits() -> Option<()> {
     Owner::publish(PROCESS, refund::shape(), rules).await?;
     let run = start_run(json!({ "process": PROCESS, "inputs": {} })).await?;
     let claim = Claim::of_step(PROCESS, run, "assess").await?;
-    for (amount, invoice) in [(10, "A"), (11, "A"), (40, "B")] {
+    for (amount, invoice) in [(10, "INV-1"), (11, "INV-1"), (40, "INV-2")] {
         claim.begin_call(CHEQUE, &json!({ "amount": amount, "to": "alice", "invoice": invoice })).await?;
     }
     claim.submit(work(1, Some("release"))).await?;
