@@ -13,6 +13,11 @@
 {{- /* By default, a tool can take five minutes. */}}
 {{- $routes = append $routes (dict "name" (printf "%s-gateway" $name) "port" 8090 "body" "16m" "seconds" "360" "host" .Values.mcpGateway.host) }}
 {{- end }}
+{{- /* The Ingresses share a Secret. cert-manager fills it for only one of them, so each names all hosts. */}}
+{{- $hosts := list }}
+{{- range $routes }}
+{{- $hosts = append $hosts (default $.Values.ingress.host .host | quote) }}
+{{- end }}
 {{- range $routes }}
 {{- if $.Values.ingress.enabled }}
 {{- $host := default $.Values.ingress.host .host | required "Set ingress.host to the host name of the server." | quote }}
@@ -32,7 +37,7 @@ spec:
   ingressClassName: {{ . }}
   {{- end }}
   {{- with $.Values.ingress.tlsSecret }}
-  tls: [{ hosts: [{{ $host }}], secretName: {{ . }} }]
+  tls: [{ hosts: [{{ join ", " $hosts }}], secretName: {{ . }} }]
   {{- end }}
   rules:
     - host: {{ $host }}
