@@ -63,6 +63,19 @@ pub async fn actions_none_proposed() -> Option<()> {
     Some(())
 }
 
+/// Only a person can complete a step that lacks its required action, and the record then says what is missing.
+pub async fn actions_required_and_missing() -> Option<()> {
+    let mut rules = refund::action_rules();
+    let mut owner = Owner::publish(PROCESS, refund::shape(), rules.clone()).await?;
+    let run = start_towards(PAY).await?;
+    rules.actions.get_mut(CHEQUE)?.call.required = true;
+    owner.bind(rules).await?;
+    let claim = Claim::of_step(PROCESS, run, PAY).await?;
+    assert!(claim.submit(work(1, None)).await.is_none());
+    claim.write("escalate", json!({ "note": "Nothing was proposed." })).send().await?;
+    treasurer::decide_first(run, "completed").await
+}
+
 /// A failed action stops the later ones until an owner answers. An erasure then leaves no row of them.
 pub async fn actions_skipped_and_erased() -> Option<()> {
     Owner::publish(PROCESS, refund::shape(), refund::action_rules()).await?;

@@ -31,6 +31,7 @@ cases![
     actions::actions_of_many_processes,
     actions::actions_without_bindings,
     actions::actions_none_proposed,
+    actions::actions_required_and_missing,
     actions::actions_skipped_and_erased,
     actions::actions_with_final_errors,
     actions::actions_withdrawn_by_their_agent,
