@@ -88,7 +88,12 @@ impl Judge<'_> {
     /// Maps each payment to an earlier one of another run with the same references, amount and payee.
     /// Spellings count as equal if `once_for` takes them as equal.
     fn duplicates(&self) -> BTreeMap<usize, usize> {
-        let mut paid: Vec<_> = (0..self.payments.len()).filter(|payment| self.is_paid(*payment)).collect();
+        // A line with only the amount and the date of an unsettled call can be any other payment.
+        let is_guessed = |payment: usize| {
+            self.payments[payment].call.outcome != Outcome::Done
+                && self.pairs.line_of[payment].is_some_and(|line| self.pairs.named[line].is_empty())
+        };
+        let mut paid: Vec<_> = (0..self.payments.len()).filter(|it| self.is_paid(*it) && !is_guessed(*it)).collect();
         let terms = |position: &usize| {
             let payment = &self.payments[*position];
             (payment.amount(), payment.currency.code())

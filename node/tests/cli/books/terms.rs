@@ -147,6 +147,19 @@ fn the_instructed_amount_explains_an_exchange_rate_and_a_fee() {
 }
 
 #[test]
+fn a_line_that_only_could_be_an_unsettled_call_makes_no_duplicate() {
+    let plain = json!({});
+    let log =
+        signed([ended(call(1, 10, &plain), "unknown", ""), ended(call(2, 20, &plain), "done", "")].concat(), &march());
+    let kinds = |first_text: &str| {
+        let statement = csv(&format!("2027-03-10,-48,EUR,{first_text}\n2027-03-20,-48,EUR,INV-1"));
+        findings(&log, &statement, &[]).join(", ")
+    };
+    assert!(!kinds("another payment").contains("made_twice"), "{}", kinds("another payment"));
+    assert!(kinds("INV-1").contains("made_twice"), "{}", kinds("INV-1"));
+}
+
+#[test]
 fn a_difference_that_can_be_right_names_the_option_that_accepts_it() {
     let plain = json!({});
     for (log, rows) in [
