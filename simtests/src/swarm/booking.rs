@@ -6,9 +6,9 @@ use quorate_proto::FeatureLevels;
 use super::Swarm;
 use super::bank::{Consent, Entry, EntryKind, Waiver};
 use super::features::Feature;
-use super::limit::ONCE;
+use super::limit::{ONCE, TOTALS};
 use super::order::Order;
-use super::page::{Action, Page, limits_in};
+use super::page::{Action, Page, limits_in, names_limit};
 use super::people::Button;
 use super::policy::RECHECK;
 use super::requests::feature_level;
@@ -142,10 +142,16 @@ impl Swarm {
     fn release(&mut self, case: usize, page: &Page) {
         let orders = page.orders();
         let mut warns = ["passed_over_action", "announcement", "restored_step"].iter().any(|kind| page.asks(kind));
-        for limit in limits_in(page.note(), &self.bank.policy).into_iter().filter(|it| it.may_be_passed_by(page.reader))
-        {
-            warns |= limit.name == ONCE;
-            let waiver = Waiver { order: orders[0].clone(), limit: limit.name, by: page.reader, promised_for: None };
+        let present = limits_in(page.note(), &self.bank.policy).into_iter();
+        let mut passed: Vec<_> = present.filter(|it| it.may_be_passed_by(page.reader)).map(|it| it.name).collect();
+        // At the old level, she also waives a limit that was renamed meanwhile. It can get its name back.
+        if feature_level() < FeatureLevels::EFFECTS {
+            let is_gone = |name: &&str| self.bank.policy.limits.iter().all(|limit| limit.name != *name);
+            passed.extend(TOTALS.into_iter().filter(is_gone).filter(|name| names_limit(page.note(), name)));
+        }
+        for limit in passed {
+            warns |= limit == ONCE;
+            let waiver = Waiver { order: orders[0].clone(), limit, by: page.reader, promised_for: None };
             self.bank.cases[case].run.waivers.push(waiver);
         }
         let is_about_call = page.asks("unknown_call") || page.asks("failed_call");

@@ -11,7 +11,7 @@ use crate::world::world;
 
 pub const NAMES: [&str; 3] = [TOTALS[0], "supplier", ONCE];
 /// The names of the limit on the sum of all payments.
-const TOTALS: [&str; 2] = ["total", "overall"];
+pub const TOTALS: [&str; 2] = ["total", "overall"];
 /// The name of the limit with `once_for`.
 pub const ONCE: &str = "invoice";
 

@@ -125,7 +125,11 @@ pub async fn timeline(reader: &'static str, run: RunId) -> Vec<Value> {
 
 /// The limits that a note, or the reason of a wait, names.
 pub fn limits_in(note: &str, policy: &Policy) -> Vec<Limit> {
-    policy.limits.iter().copied().filter(|limit| note.contains(&format!("The limit {} ", limit.name))).collect()
+    policy.limits.iter().copied().filter(|limit| names_limit(note, limit.name)).collect()
+}
+
+pub fn names_limit(note: &str, name: &str) -> bool {
+    note.contains(&format!("The limit {name} "))
 }
 
 fn actions_in(content: &Value) -> Vec<Action> {
