@@ -192,7 +192,10 @@ impl Swarm {
         add(8, page.asks("restored_run"), Button::Confirm);
         for call in if is_about_call { page.calls().await } else { Vec::new() } {
             let order = Order::read(&serde_json::from_str(call.arguments.get()).expect("JSON"));
-            for answer in call.answers.iter().filter(|it| call.unsettled && !call.refused.contains_key(it)) {
+            // A failed call of an earlier round is not listed as unsettled, but the question names it.
+            let is_named = page.note().contains(&format!("after call {} ", call.call));
+            let is_open = call.unsettled || (is_named && call.outcome == "failed" && !call.freed);
+            for answer in call.answers.iter().filter(|it| is_open && !call.refused.contains_key(it)) {
                 let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
                 add(3, is_enabled, Button::Settle { call: call.call, order: order.clone(), answer: *answer });
             }

@@ -4,7 +4,7 @@ use agentprocess::StepIndex;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::question::{Answer, Question};
 use quorate_proto::tools::{CallAnswer, Settled, Settlement};
-use quorate_proto::{Code, Refusal, Reply, RunId};
+use quorate_proto::{Code, FeatureLevels, Refusal, Reply, RunId};
 
 use super::return_step::{self, Calling};
 use super::tool_calls::no_such_call;
@@ -20,6 +20,7 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::steps::claimable::step_not_found;
+use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, Calls, event, unsettled};
 use crate::store::Fatal;
 
@@ -139,8 +140,16 @@ fn waits_only_for_calls(change: &Change, calls: &Calls) -> Result<bool, Fatal> {
         return Ok(false);
     }
     let question = ask::open(Facts::of(change), calls.position as StepIndex)?;
-    let is_about_calls = matches!(question, None | Some(Question::UnknownCall { .. } | Question::FailedAction { .. }));
-    Ok(is_about_calls && !calls.is_past && unsettled::numbers(calls, step).is_empty())
+    if !calls.is_past {
+        let is_about_calls =
+            matches!(question, None | Some(Question::UnknownCall { .. } | Question::FailedAction { .. }));
+        return Ok(is_about_calls && unsettled::numbers(calls, step).is_empty());
+    }
+    // A rework can put a failed action behind a new one. The question is then about a past call.
+    let is_asked = matches!(question, Some(Question::FailedAction { call, .. }) if calls.get(call).is_some());
+    let latest = Calls::in_change(change, calls.position as StepIndex)?;
+    let is_last_obstacle = [calls, &latest].into_iter().all(|calls| unsettled::numbers(calls, step).is_empty());
+    Ok(is_asked && is_last_obstacle && read::feature_level(change.store)? >= FeatureLevels::EFFECTS)
 }
 
 fn note_for_agent(number: u32, answer: CallAnswer) -> String {

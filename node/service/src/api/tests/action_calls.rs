@@ -315,6 +315,20 @@ fn an_unknown_call_stops_the_actions_of_a_later_round() {
 }
 
 #[test]
+fn the_answer_about_a_failed_call_of_an_earlier_round_moves_the_step_on() {
+    let server = TestServer::new();
+    let refund = start(&server, ABOVE_100);
+    refund.make(&approved(&refund, &[amount(200)]), 1, "failed", "");
+    refund.complete_by_hand();
+    refund.decide("fin", "rejected");
+    let claim = approved(&refund, &[amount(201), amount(200)]);
+    refund.make(&claim, 2, "done", "R-2");
+    assert!(refund.stopped_at(&claim, 1).starts_with("A call has failed"));
+    settle(&refund, "olga", 1, CallAnswer::NotHappened).unwrap();
+    assert!(refund.stopped_at(&refund.claim("pay"), 1).contains("has completed this step without action 1"));
+}
+
+#[test]
 fn a_test_run_shows_actions_and_makes_none() {
     let server = TestServer::new();
     let refund = start_in_mode(&server, ABOVE_100, "test");
