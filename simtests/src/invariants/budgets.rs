@@ -169,8 +169,11 @@ fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
         let has_older_period = entry.at < limit.since && !can_be_recounted(bank, entry);
         // It keeps its room for a next try, and each attempt at that starts its period again.
         let awaits_retry = entry.is_denied && !bank.cases[entry.case].run.has_ended;
+        let latest_attempt = entry.corrected_at.unwrap_or(entry.at);
         entry.kind != EntryKind::Skip
-            && (has_older_period || awaits_retry || limit.still_counts(Timestamp(entry.at.0 + CLOCK_SLACK_MS), now))
+            && (has_older_period
+                || awaits_retry
+                || limit.still_counts(Timestamp(latest_attempt.0 + CLOCK_SLACK_MS), now))
     };
     bank.entries.iter().filter(may_count).map(|entry| limit.taken_by(&entry.order, order)).sum()
 }

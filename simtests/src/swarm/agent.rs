@@ -18,7 +18,7 @@ use crate::dice::dice;
 use crate::invariants::{actions, backtests, budgets, consents, effects, progress};
 use crate::rare::{self, RareState};
 use crate::report;
-use crate::world::sleep_ms;
+use crate::world::{sleep_ms, world};
 
 /// More than a seed has ready at one time.
 const LISTED_MAX: usize = 50;
@@ -281,7 +281,9 @@ impl Swarm {
         let Some(LateAnswer { entry, call }) = self.late_answers.pop() else { return };
         if requests::call(call).await.is_ok() {
             report::note(format_args!("an agent reports late that {:?} is done", self.bank.entries[entry]));
-            self.bank.entries[entry].is_denied = false;
+            let entry = &mut self.bank.entries[entry];
+            entry.corrected_at = entry.is_denied.then(|| world().now()).or(entry.corrected_at);
+            entry.is_denied = false;
         }
     }
 

@@ -90,6 +90,8 @@ pub struct Entry {
     pub is_paid: bool,
     /// Whether the server has been told that it did not happen.
     pub is_denied: bool,
+    /// When the server has learned that it did happen, after all.
+    pub corrected_at: Option<Timestamp>,
     /// Whether a question has since warned a person of it.
     pub is_shown: bool,
     /// Whether a restore has gone back to a time before it.
@@ -173,6 +175,7 @@ impl Bank {
             kind,
             is_paid,
             is_denied: false,
+            corrected_at: None,
             is_shown: false,
             is_lost: false,
             is_unrecorded: false,

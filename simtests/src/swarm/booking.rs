@@ -170,6 +170,7 @@ impl Swarm {
         let has_happened = answer == CallAnswer::Happened;
         let is_asked = |entry: &&mut Entry| entry.case == case && entry.kind == EntryKind::Call(call) && !entry.is_lost;
         if let Some(entry) = self.bank.entries.iter_mut().find(is_asked) {
+            entry.corrected_at = (entry.is_denied && has_happened).then(|| world().now());
             entry.is_denied = !has_happened;
             let is_stored = feature_level() >= FeatureLevels::EFFECTS;
             entry.retried_by = (answer == CallAnswer::NotHappened && is_stored).then_some(person);
