@@ -112,14 +112,6 @@ pub fn check_completion(run: &str, asked: Duration) {
     require!(!is_required || !is_overlooked, "{} is paid without its required action, and does not say so", run.id);
 }
 
-/// For an action that the cluster has just let an agent send to another destination than that of its proposal.
-pub fn check_destination(run: &str, destination: &str) {
-    let run = run.parse().ok().and_then(Run::get).expect("a run with a claim");
-    let line = format!("It would go to: {destination}\n");
-    let was_asked = run.events().any(|(_, event)| server_note(event).is_some_and(|(_, note)| note.contains(&line)));
-    require!(was_asked, "{} sends a call to {destination}, and has asked nobody", run.id);
-}
-
 /// For an action that the cluster has just let an agent begin with this schema.
 pub fn check_schema(run: &str, action: u32, schema: &str) {
     let run = run.parse().ok().and_then(Run::get).expect("a run with a claim");

@@ -30,6 +30,7 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
     if denied.iter().any(|(order, changes)| *order == call.order && *changes < bank.policy_changes) {
         return Vec::new();
     }
+    let has_denied_try = denied.iter().any(|(order, _)| *order == call.order);
     let mut needed = Vec::new();
     let is_approved = bank.cases[call.case].run.is_approved(&call.order);
     for limit in bank.policy.limits.iter().filter(|limit| !(limit.unless_approved && is_approved)) {
@@ -37,6 +38,11 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
         let total = least_used(bank, limit, &call.order) + limit.taken_by(&call.order, &call.order);
         if can_judge && total <= limit.at_most() {
             note_new_period(bank, limit, call);
+            continue;
+        }
+        // People may also have let later calls go past the room of that try.
+        let mut all_waivers = bank.cases.iter().flat_map(|case| &case.run.waivers);
+        if has_denied_try && all_waivers.any(|waiver| waiver.limit == limit.name && waiver.order != call.order) {
             continue;
         }
         let waivers = &bank.cases[call.case].run.waivers;

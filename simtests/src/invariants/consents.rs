@@ -158,3 +158,10 @@ pub fn check_refused_route(bank: &Bank, case: usize, approvals: &[&str]) {
     let is_enough = needed.iter().all(|approval| approvals.contains(approval));
     require!(!is_enough || run.proposals > 1, "{:?} needs more than {approvals:?} for {:?}", run.id, run.orders);
 }
+
+/// For an action that the cluster has just let an agent send to another destination than that of its proposal.
+pub fn check_destination(bank: &Bank, case: usize, destination: &str) {
+    let (run, line) = (&bank.cases[case].run, format!("It would go to: {destination}\n"));
+    let is_accepted = run.accepted_changes.iter().any(|note| note.contains(&line));
+    require!(is_accepted, "{:?} sends a call to {destination}, and nobody has accepted that", run.id);
+}

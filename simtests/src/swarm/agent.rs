@@ -15,7 +15,7 @@ use crate::clients::call::Call;
 use crate::clients::payments::PAYER;
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
-use crate::invariants::{actions, backtests, budgets, consents, effects, progress};
+use crate::invariants::{backtests, budgets, consents, effects, progress};
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::world::{sleep_ms, world};
@@ -208,7 +208,7 @@ impl Swarm {
         let (answer, ()) = join(call, change).await;
         let answer = answer.unwrap_or_else(|error| panic!("{} cannot begin action {action}: {error}", claim.run));
         if !answer["call"].is_null() {
-            moved.inspect(|destination| actions::check_destination(claim.run, destination));
+            moved.inspect(|destination| consents::check_destination(&self.bank, case, destination));
             return Some(answer);
         }
         let note = match answer["waiting"]["reason"].as_str() {

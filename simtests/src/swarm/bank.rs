@@ -45,6 +45,8 @@ pub struct Run {
     /// The person who has typed each corrected value, by invoice and pointer. The agent's own value has no entry.
     pub correctors: BTreeMap<(usize, &'static str), &'static str>,
     pub waivers: Vec<Waiver>,
+    /// The notes of the questions about a changed tool that a person has returned.
+    pub accepted_changes: Vec<String>,
     /// Tries that only a restore has recorded, and that a person has denied. Each has the count of policy changes until then.
     pub denied_announcements: Vec<(Order, usize)>,
     pub proposals: usize,

@@ -154,6 +154,7 @@ impl Swarm {
             let waiver = Waiver { order: orders[0].clone(), limit, by: page.reader, promised_for: None };
             self.bank.cases[case].run.waivers.push(waiver);
         }
+        self.bank.cases[case].run.accepted_changes.extend(page.asks("changed_tool").then(|| page.note().to_owned()));
         let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
         for order in &orders {
             self.warn(case, order, |entry| warns || (is_about_call && entry.is_call()));
