@@ -172,7 +172,9 @@ fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
 fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 - CLOCK_SLACK_MS);
     let may_count = |entry: &&Entry| {
-        let has_older_period = entry.at < limit.since && !can_be_recounted(bank, entry);
+        // A recount also passes over a try that did not happen. Its room can go to the next try, with the longer of both periods.
+        let was_denied = entry.is_denied || entry.corrected_at.is_some();
+        let has_older_period = entry.at < limit.since && (was_denied || !can_be_recounted(bank, entry));
         // It keeps its room for a next try, and each attempt at that starts its period again.
         let awaits_retry = entry.is_denied && !bank.cases[entry.case].run.has_ended;
         let latest_attempt = entry.corrected_at.unwrap_or(entry.at);
