@@ -15,13 +15,24 @@ pub(crate) fn warn_of_surprises(text: &str, warnings: &mut Issues) {
     // The parser counts columns in characters.
     let lines: Vec<Vec<char>> = text.lines().map(|line| line.chars().collect()).collect();
     let (mut finder, mut parser) = (LineFinder::default(), Parser::new_from_str(text));
+    let mut last_column = 0;
     while let Some(Ok((event, span))) = parser.next_event() {
         finder.handle(&event, 0);
-        let Event::Scalar(value, ScalarStyle::Plain, _, None) = &event else { continue };
+        let Event::Scalar(value, style, _, tag) = &event else { continue };
+        // The scalar before a value is its key.
+        let key_column = std::mem::replace(&mut last_column, span.start.col());
+        if *style != ScalarStyle::Plain || tag.is_some() {
+            continue;
+        }
         let line = lines.get(span.end.line().saturating_sub(1));
         let rest = line.and_then(|line| line.get(span.end.col()..)).unwrap_or_default();
+        let next_line = lines.get(span.end.line()).filter(|_| rest.iter().all(|c| c.is_whitespace()));
         let path = finder.path();
-        for message in [lost_text(path, value, rest), curly_quotes(value), odd_number(value)].into_iter().flatten() {
+        let lost = match next_line {
+            Some(next_line) => lost_line(path, value, next_line, key_column),
+            None => lost_text(path, value, rest),
+        };
+        for message in [lost.map(lost_warning), curly_quotes(value), odd_number(value)].into_iter().flatten() {
             if !warnings.is_full() {
                 warnings.add(path, message);
             }
@@ -29,22 +40,45 @@ pub(crate) fn warn_of_surprises(text: &str, warnings: &mut Issues) {
     }
 }
 
-/// ` #` starts a comment. An intended one has a space after it, and does not interrupt a sentence.
-fn lost_text(path: &str, value: &str, rest: &[char]) -> Option<String> {
-    let spaces = rest.iter().take_while(|c| matches!(**c, ' ' | '\t')).count();
-    let comment = rest.get(spaces..).filter(|comment| comment.first() == Some(&'#') && !value.is_empty())?;
+/// ` #` starts a comment. An intended one has a space after it, and does not interrupt a sentence. Returns one that is not intended.
+fn lost_text<'a>(path: &str, value: &str, rest: &'a [char]) -> Option<&'a [char]> {
+    let (spaces, comment) = comment_in(rest).filter(|_| !value.is_empty())?;
+    let is_sentence = is_sentence(path, value);
+    let is_interrupted = is_sentence && spaces == 1 && !has_full_stop(value);
+    let is_text = is_sentence || value.contains(' ') || path.contains(".one_of[");
+    let is_in_text = comment.get(1).is_some_and(|next| next.is_numeric() || (is_text && next.is_alphabetic()));
+    (is_interrupted || is_in_text).then_some(comment)
+}
+
+/// The same for the line after a sentence. If it is indented further than the key, it looks like the sentence's last line.
+fn lost_line<'a>(path: &str, value: &str, line: &'a [char], key_column: usize) -> Option<&'a [char]> {
+    let (indent, comment) = comment_in(line).filter(|_| !value.is_empty() && is_sentence(path, value))?;
+    let is_in_text = comment.get(1).is_some_and(|next| next.is_alphanumeric());
+    (indent > key_column && (is_in_text || !has_full_stop(value))).then_some(comment)
+}
+
+/// The number of spaces, and the comment that follows them.
+fn comment_in(text: &[char]) -> Option<(usize, &[char])> {
+    let spaces = text.iter().take_while(|c| matches!(**c, ' ' | '\t')).count();
+    text.get(spaces..).filter(|comment| comment.first() == Some(&'#')).map(|comment| (spaces, comment))
+}
+
+fn is_sentence(path: &str, value: &str) -> bool {
     // A field can have the name of such a key.
     let is_type = FieldType::from_name(value).is_some();
-    let is_sentence = !is_type && path.rsplit('.').next().is_some_and(|key| TEXT_KEYS.contains(&key));
-    let is_interrupted = is_sentence && spaces == 1 && !value.ends_with(['.', '?', '!']);
-    let is_in_text = comment.get(1).is_some_and(|next| next.is_alphanumeric()) && (is_sentence || value.contains(' '));
-    (is_interrupted || is_in_text).then(|| {
-        let lost: String = comment.iter().collect();
-        format!(
-            "# starts a comment, so this is lost: {}; put the whole text in quotes",
-            truncate_for_issue(lost.trim_end())
-        )
-    })
+    !is_type && path.rsplit('.').next().is_some_and(|key| TEXT_KEYS.contains(&key))
+}
+
+fn has_full_stop(sentence: &str) -> bool {
+    sentence.ends_with(['.', '?', '!'])
+}
+
+fn lost_warning(comment: &[char]) -> String {
+    let lost: String = comment.iter().collect();
+    format!(
+        "# starts a comment, so this is lost: {}; put the whole text in quotes",
+        truncate_for_issue(lost.trim_end())
+    )
 }
 
 /// Word processors replace straight quotes. YAML then takes them as a part of the value, and splits a list at commas in it.

@@ -37,6 +37,22 @@ fn hash_in_text_warns_with_the_lost_text() {
 }
 
 #[test]
+fn hash_at_the_start_of_a_wrapped_line_or_in_a_choice_warns() {
+    let lost = |text| [("steps[0].approve", text)];
+    assert_warnings(asking("Ask in\n      #finance, and never pay."), &lost("this is lost: #finance, and never pay.;"));
+    assert_warnings(asking("Agree.\n      #finance knows."), &lost("this is lost: #finance knows.;"));
+    assert_warnings(asking("Follow rule\n      # 4"), &lost("this is lost: # 4;"));
+    for intended in ["Agree.\n      # Ask legal", "Agree\n    #due: 2d", "Agree\n# Ask legal"] {
+        assert_warnings(asking(intended), &[]);
+    }
+    let choosing =
+        |choice: &str| LOAN.replace("tool: string", &format!("tool:\n    type: string\n    one_of:\n      - {choice}"));
+    assert_warnings(choosing("Plan #1"), &[("inputs.tool.one_of[0]", "this is lost: #1;")]);
+    assert_warnings(choosing("Channel #tools"), &[("inputs.tool.one_of[0]", "this is lost: #tools;")]);
+    assert_warnings(choosing("Saw # the big one"), &[]);
+}
+
+#[test]
 fn smart_quotes_are_a_warning() {
     let file = LOAN.replace("tool: string", "tool: { type: string, one_of: [“Saw”, “Drill, small”] }");
     let expected =
