@@ -2,7 +2,7 @@
 //!
 //! Only one chunk is in flight, because heartbeats and writes wait behind it on the same stream. The next one is read meanwhile.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -44,6 +44,8 @@ struct Outgoing {
     /// The start and the end of the last chunk that was sent to each peer. It continues at one of them, since its
     /// response may have been lost.
     peers: BTreeMap<u64, [Position; 2]>,
+    /// The peers that have installed it.
+    finished: BTreeSet<u64>,
 }
 
 impl Outgoing {
@@ -111,7 +113,14 @@ impl OutgoingSnapshot {
             last_sent: now,
             sent_bytes: 0,
             peers: BTreeMap::new(),
+            finished: BTreeSet::new(),
         });
+    }
+
+    /// Drops the snapshot if this peer has installed it, and needs one again. The log after it was then purged before it was kept. Peers
+    /// whose transfers overlap would otherwise get it again and again. Returns whether it was dropped.
+    fn drop_if_outdated(&self, peer: u64) -> bool {
+        self.lock().take_if(|outgoing| outgoing.finished.contains(&peer)).is_some()
     }
 
     /// Where the transfer to a peer continues after the chunk with this checksum.
@@ -131,10 +140,11 @@ impl OutgoingSnapshot {
     }
 
     /// Drops the snapshot after the last peer has received it.
-    fn finish_peer(&self, peer: u64) {
+    fn finish_peer(&self, meta: &SnapshotMeta, peer: u64) {
         let mut outgoing = self.lock();
-        if let Some(current) = outgoing.as_mut() {
+        if let Some(current) = outgoing.as_mut().filter(|outgoing| outgoing.meta == *meta) {
             current.peers.remove(&peer);
+            current.finished.insert(peer);
             if current.peers.is_empty() {
                 *outgoing = None;
             }
@@ -172,6 +182,9 @@ impl PeerClient {
             return Err(network_error("a received snapshot must be installed before it can be sent"));
         };
         let (meta, outgoing) = (snapshot.meta, &self.shared.outgoing_snapshot);
+        if outgoing.drop_if_outdated(self.target) {
+            return Err(network_error("the log no longer continues the snapshot"));
+        }
         let resumed = self.resume_position(&meta, timeout).await?;
         // After the first response: an unreachable peer must not keep a snapshot.
         outgoing.start(&meta, &rows);
@@ -195,7 +208,7 @@ impl PeerClient {
         }
         let install = Request::InstallSnapshot { vote: vote.into(), meta: (&meta).into() };
         let response = self.call(RPCTypes::InstallSnapshot, &install, INSTALL_TIMEOUT).await?;
-        outgoing.finish_peer(self.target);
+        outgoing.finish_peer(&meta, self.target);
         if matches!(response, Response::SnapshotInstalled(_)) {
             let seconds = started.elapsed().as_secs();
             tracing::info!(group = %name(self.group), peer = self.target, seconds, "sent a snapshot");
